@@ -223,7 +223,7 @@ export class ClusterReconciler {
       await this.#reconcileSecret(reconciliation);
       await this.#reconcileUsers(observed, reconciliation);
       await this.#reconcileMonitor(observed, reconciliation);
-      next = await this.#act(observation, next, reconciliation);
+      next = await this.#act(observation, confirmed(next, observed, memory), reconciliation);
       next = this.#reportWriteFailures(next, reconciliation);
     }
     const users = isActive ? memory.users.view : undefined;
@@ -411,9 +411,6 @@ export class ClusterReconciler {
     const { cluster, statefulSet } = objects;
     if (!mayStartPods(reconciliation) && leadsToNewPods(action, observation))
       return { requeueAfterMs: WRITE_RETRY_MS };
-    if (observation.spec.tls !== undefined && isRestart(action) && !memory.certificate.confirm()) {
-      return { ...(next.operation && { operation: next.operation }), requeueAfterMs: RETRY_MS };
-    }
     const { logger } = context;
     logger.info(action.type, { ...logFieldsOf(action), operation: next.operation?.type });
     try {
@@ -573,6 +570,13 @@ export class ClusterReconciler {
     this.#memories.delete(key);
     this.#rollSlots.forget(key);
   }
+}
+
+/** Postpones the restart of a pod until the certificate's Secret has just been read. */
+function confirmed(next: Plan, { spec }: Observed, { certificate }: Memory): Plan {
+  const { action, ...rest } = next;
+  const mayAct = spec.tls === undefined || !isRestart(action) || certificate.confirm();
+  return mayAct ? next : { ...rest, requeueAfterMs: RETRY_MS };
 }
 
 /**

@@ -49,10 +49,8 @@ export function chainFault(identity: TlsIdentity, use: CertificateUse): string |
     use === 'member' ? (['serverAuth', 'clientAuth'] as const) : ['serverAuth' as const];
   for (const one of chain) {
     const what = nameOf(one, certificate);
-    if (expiryMs(one) < Date.now()) return `${what} expired on ${one.validTo}; renew it`;
-    if (one.validFromDate.getTime() > Date.now()) {
-      return `${what} is not valid before ${one.validFrom}; wait, or check the clocks`;
-    }
+    const invalidity = invalidityOf(one);
+    if (invalidity !== undefined) return `${what} ${invalidity}`;
     // Node's `keyUsage` is the extended key usage. Without one, every purpose is allowed.
     const allowed = one.keyUsage as readonly string[] | undefined;
     const lacking = purposes.find((purpose) => allowed?.includes(PURPOSES[purpose]) === false);
@@ -91,6 +89,12 @@ export function strictFaults({ certificate, issuers }: TlsIdentity): readonly st
     const lacking = Object.entries(requirements).flatMap(([text, isMet]) => (isMet ? [] : text));
     return lacking.length === 0 ? [] : `${nameOf(one, certificate)} lacks ${lacking.join(' and ')}`;
   });
+}
+
+function invalidityOf(one: X509Certificate): string | undefined {
+  if (expiryMs(one) < Date.now()) return `expired on ${one.validTo}; renew it`;
+  const isEarly = one.validFromDate.getTime() > Date.now();
+  return isEarly ? `is not valid before ${one.validFrom}; wait, or check the clocks` : undefined;
 }
 
 function isSelfIssued({ subject, issuer }: X509Certificate): boolean {

@@ -102,12 +102,8 @@ function problemOf(observed: Observed, pod: PodView): string | undefined {
  * from the plan, because it would lose the working certificate in its memory.
  */
 export function withCertificateProblem(observed: Observed, plan: Plan): Plan {
-  const { spec, status, transport, certificate } = observed;
-  if (spec.tls === undefined || transport === 'plaintext' || isInactive(observed)) return plan;
-  const { reason, message = '' } = certificate ?? {};
-  // A new cluster waits for its Secret.
-  const isMissing = reason === 'SecretMissing' && status.lineage !== undefined;
-  if (reason !== 'CertificateInvalid' && !isMissing) return plan;
+  const message = secretProblem(observed);
+  if (message === undefined) return plan;
   // These two reasons may only be consequences of the certificate.
   const isCause = [undefined, 'PodFailing', 'QuorumLost'].includes(plan.stalled?.reason);
   const stalled = isCause ? ({ reason: 'TLSNotReady', message } as const) : plan.stalled;
@@ -115,6 +111,15 @@ export function withCertificateProblem(observed: Observed, plan: Plan): Plan {
   const stopsServer = isRestart(action) && podOf(observed, action.ordinal)?.problem === undefined;
   const allowed = stopsServer ? { requeueAfterMs: REQUEUE_LATER_MS } : plan;
   return { ...allowed, ...(stalled && { stalled }) };
+}
+
+function secretProblem(observed: Observed): string | undefined {
+  const { spec, status, transport, certificate } = observed;
+  if (spec.tls === undefined || transport === 'plaintext' || isInactive(observed)) return undefined;
+  const { reason, message } = certificate ?? {};
+  // A new cluster waits for its Secret.
+  const isMissing = reason === 'SecretMissing' && status.lineage !== undefined;
+  return reason === 'CertificateInvalid' || isMissing ? message : undefined;
 }
 
 const REMEDY =
