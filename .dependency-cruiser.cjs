@@ -290,7 +290,7 @@ module.exports = {
         GENERATED,
         '^proto/counters/sequences\\.ts$',
         '^proto/model/(commit-position|error|host-port|keyspace|lineage-path|logger|memory-budget|printable|problem|shortened)\\.ts$',
-        '^proto/security/(certificate-expiry|name-rule|tls-identity|users-file)\\.ts$',
+        '^proto/security/(certificate-expiry|certificate-faults|name-rule|tls-identity|users-file)\\.ts$',
         '^server/(version|node-version|log-output|log-transport|process-output)\\.ts$',
         CLIENT,
         'node_modules/',

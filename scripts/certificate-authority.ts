@@ -33,7 +33,9 @@ export class TestAuthority implements Pem {
 
   /** Creates a self-signed authority that expires in `lifeMs`. */
   static async create(commonName: string, lifeMs = DEFAULT_LIFE_MS): Promise<TestAuthority> {
-    return new TestAuthority(await createAuthority({ subject: `CN=${commonName}`, ...validityOf(lifeMs) }));
+    return new TestAuthority(
+      await createAuthority({ subject: `CN=${commonName}`, ...validityOf(lifeMs) }),
+    );
   }
 
   /** Issues a certificate with a new key. */

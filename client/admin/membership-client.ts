@@ -34,7 +34,7 @@ import { leaderAmong } from './leader-reports.ts';
 import { leadsToMember } from './member-check.ts';
 import { listedRules, reopeningRequest, type Reopening } from './sequence-messages.ts';
 import { messageOf } from '../../proto/model/error.ts';
-import { reservationOf } from '../../proto/session/pages.ts';
+import { reservationOf } from '../../proto/session/stream-pages.ts';
 
 export type MembershipClientOptions = AccessOptions & {
   readonly group: string;

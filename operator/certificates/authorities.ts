@@ -49,15 +49,21 @@ export async function advanced(stored: Authorities, facts: AuthorityFacts): Prom
   if (successor === undefined) return { trusted, signer };
 
   const leftMs = (signer ? expiryMs(signer.certificate) : presentUntilMs) - nowMs;
-  const earliestMs = facts.isDistributed(successor, leftMs)
-    ? nowMs + Math.min(lifetimeMs * WAITING_SHARE, leftMs / 2)
-    : undefined;
-  // A shorter lifetime in the spec brings the date forward.
-  const plannedMs = known && stored.successionMs;
-  const isPlanKept = plannedMs !== undefined && plannedMs <= nowMs + lifetimeMs * WAITING_SHARE;
-  const successionMs = isPlanKept ? plannedMs : earliestMs;
+  const successionMs = successionOf(successor, known && stored.successionMs, leftMs, facts);
   const succeeds = leftMs <= 0 || (successionMs ?? Infinity) <= nowMs;
   return succeeds ? { trusted, signer: successor } : { trusted, signer, successor, successionMs };
+}
+
+function successionOf(
+  successor: Authority,
+  plannedMs: number | undefined,
+  leftMs: number,
+  { nowMs, lifetimeMs, isDistributed }: AuthorityFacts,
+): number | undefined {
+  const latestMs = nowMs + lifetimeMs * WAITING_SHARE;
+  // A shorter lifetime in the spec brings the date forward.
+  if (plannedMs !== undefined && plannedMs <= latestMs) return plannedMs;
+  return isDistributed(successor, leftMs) ? Math.min(latestMs, nowMs + leftMs / 2) : undefined;
 }
 
 /** Returns the CAs for members that have a certificate from elsewhere, and trust only `bundle`. */

@@ -55,14 +55,23 @@ export function createLeaf({ names, usages, ...fields }: LeafFields, issuer: Pem
   return sign(fields, extensions, issuer);
 }
 
-async function sign(fields: CertificateFields, extensions: readonly Extension[], issuer?: Pem): Promise<Pem> {
-  const { publicKey, privateKey } = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
+async function sign(
+  fields: CertificateFields,
+  extensions: readonly Extension[],
+  issuer?: Pem,
+): Promise<Pem> {
+  const { publicKey, privateKey } = await webcrypto.subtle.generateKey(ALGORITHM, true, [
+    'sign',
+    'verify',
+  ]);
   const parent = issuer && new X509Certificate(issuer.cert);
   const certificate = await X509CertificateGenerator.create({
     ...fields,
     issuer: parent?.subjectName ?? fields.subject,
     publicKey,
-    signingKey: issuer ? createPrivateKey(issuer.key).toCryptoKey(ALGORITHM, false, ['sign']) : privateKey,
+    signingKey: issuer
+      ? createPrivateKey(issuer.key).toCryptoKey(ALGORITHM, false, ['sign'])
+      : privateKey,
     signingAlgorithm: ALGORITHM,
     extensions: [
       ...extensions,

@@ -407,7 +407,7 @@ export class ClusterReconciler {
   async #act(observation: Observation, next: Plan, reconciliation: Reconciliation): Promise<Plan> {
     const { action } = next;
     if (action === undefined) return next;
-    const { memory, objects, owner, context, attempts } = reconciliation;
+    const { memory, objects, owner, context } = reconciliation;
     const { cluster, statefulSet } = objects;
     if (!mayStartPods(reconciliation) && leadsToNewPods(action, observation))
       return { requeueAfterMs: WRITE_RETRY_MS };
@@ -429,20 +429,31 @@ export class ClusterReconciler {
       });
     } catch (error) {
       if (error instanceof StaleObservation || !(error instanceof Error)) throw error;
-      if (error instanceof ForeignObject) {
-        attempts.failed(`StatefulSet ${cluster.metadata.name}`, error);
-        return { requeueAfterMs: WRITE_RETRY_MS };
-      }
-      if (error instanceof ApiError && isPermanent(error)) {
-        this.#rememberRejection(action, error, observation, memory);
-      }
-      logger.warn(`${action.type} failed`, { error: error.message });
-      this.#event(cluster, action, { type: 'Warning', note: error.message });
-      return planAfterFailure(next, error);
+      return this.#actionFailed({ ...next, action }, error, observation, reconciliation);
     }
     const note = eventMessageOf(cluster.metadata.name, action, next.operation);
     this.#event(cluster, action, { type: 'Normal', note });
     return next;
+  }
+
+  /** Reports that the plan's action has failed, and returns the plan for the status. */
+  #actionFailed(
+    next: Plan & { readonly action: Action },
+    error: Error,
+    observation: Observation,
+    { memory, objects: { cluster }, context, attempts }: Reconciliation,
+  ): Plan {
+    const { action } = next;
+    if (error instanceof ForeignObject) {
+      attempts.failed(`StatefulSet ${cluster.metadata.name}`, error);
+      return { requeueAfterMs: WRITE_RETRY_MS };
+    }
+    if (error instanceof ApiError && isPermanent(error)) {
+      this.#rememberRejection(action, error, observation, memory);
+    }
+    context.logger.warn(`${action.type} failed`, { error: error.message });
+    this.#event(cluster, action, { type: 'Warning', note: error.message });
+    return planAfterFailure(next, error);
   }
 
   /** Keeps a rejected action from being planned again at once, which would block later steps. */

@@ -45,8 +45,7 @@ export function chainFault(identity: TlsIdentity, use: CertificateUse): string |
     const issuer = oneLine((issuers.at(-1) ?? certificate).issuer);
     return `tls.crt and ca.crt have no CA "${issuer}" that may sign certificates and has signed this chain; put the intermediate CAs into tls.crt and the root into ca.crt`;
   }
-  const purposes =
-    use === 'member' ? (['serverAuth', 'clientAuth'] as const) : ['serverAuth' as const];
+  const purposes = purposesOf(use);
   for (const one of chain) {
     const what = nameOf(one, certificate);
     const invalidity = invalidityOf(one);
@@ -65,6 +64,10 @@ export function chainFault(identity: TlsIdentity, use: CertificateUse): string |
   return hasKeyUsage(certificate, 'digitalSignature') === false
     ? 'the certificate lacks the key usage digitalSignature; issue it with that usage'
     : undefined;
+}
+
+function purposesOf(use: CertificateUse): readonly (keyof typeof PURPOSES)[] {
+  return use === 'member' ? ['serverAuth', 'clientAuth'] : ['serverAuth'];
 }
 
 /**

@@ -22,7 +22,7 @@ import {
 } from '../gen/atomic/v1/atomic.ts';
 import { failureOfCall, failureOfDetail, type CallEnd } from '../grpc/failure.ts';
 import { parsePosition, type CommitPosition } from '../model/commit-position.ts';
-import { pageOf } from './pages.ts';
+import { pageOf } from './stream-pages.ts';
 import type { SenderClock } from './route.ts';
 
 /** The part of a grpc-js duplex call that a stream uses. */

@@ -107,10 +107,12 @@ export function withCertificateProblem(observed: Observed, plan: Plan): Plan {
   // These two reasons may only be consequences of the certificate.
   const isCause = [undefined, 'PodFailing', 'QuorumLost'].includes(plan.stalled?.reason);
   const stalled = isCause ? ({ reason: 'TLSNotReady', message } as const) : plan.stalled;
-  const { action } = plan;
-  const stopsServer = isRestart(action) && podOf(observed, action.ordinal)?.problem === undefined;
-  const allowed = stopsServer ? { requeueAfterMs: REQUEUE_LATER_MS } : plan;
+  const allowed = stopsServer(observed, plan) ? { requeueAfterMs: REQUEUE_LATER_MS } : plan;
   return { ...allowed, ...(stalled && { stalled }) };
+}
+
+function stopsServer(observed: Observed, { action }: Plan): boolean {
+  return isRestart(action) && podOf(observed, action.ordinal)?.problem === undefined;
 }
 
 function secretProblem(observed: Observed): string | undefined {

@@ -12,7 +12,7 @@ import {
   type Scan,
 } from './commands/command.ts';
 import { CommandStep, type PendingStep } from './procedures/pending-step.ts';
-import { Procedure } from './procedures/procedure.ts';
+import type { Procedure } from './procedures/procedure.ts';
 import { modeOf } from './procedures/step.ts';
 import { encoded, error, utf8Bytes, type Protocol, type Reply } from './protocol/reply.ts';
 import type { Request } from './protocol/request.ts';

@@ -23,7 +23,12 @@ import {
   type CommitPosition,
 } from '../../../../proto/model/commit-position.ts';
 import { DATABASES, type RowSource } from '../../../../proto/counters/rows.ts';
-import type { Call, CounterPage, CounterService } from '../../../../proto/counters/service.ts';
+import type {
+  Call,
+  CounterPage,
+  CounterService,
+  ListQuery,
+} from '../../../../proto/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { ArgumentError, consistencyOf, listQueryOf, reservationsQueryOf } from './arguments.ts';
 import { parseBatch, parseProcedures } from './batch.ts';
@@ -235,10 +240,9 @@ export class ReceiverStream {
   }
 
   #runOther(batch: OperationBatch, seen: CommitPosition | undefined): void {
-    const { number, kind, sessionId, database, list = ListRequest.create() } = batch;
+    const { number, kind, sessionId } = batch;
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
-    const { reservations = ListReservationsRequest.create() } = batch;
-    const query = kind === Kind.KIND_LIST ? listQueryOf(list) : reservationsQueryOf(reservations);
+    const query = this.#queryOf(batch);
     // These callbacks must not refer to `batch`, whose unused fields no limit counts.
     const callOf = <Value>(fieldsOf: (value: Value) => Partial<BatchResult>): Call<Value> => {
       this.#others++;
@@ -259,8 +263,6 @@ export class ReceiverStream {
       throw new ArgumentError('operations: must be empty for this kind');
     const isMember = kind === Kind.KIND_REGISTER_MEMBER;
     if (isMember && this.#source !== 'member') throw new ArgumentError('kind: is only for members');
-    if (database >= (this.#source === 'member' ? DATABASES : 1))
-      throw new ArgumentError('database: is only for members');
     switch (kind) {
       case Kind.KIND_REGISTER_SESSION:
       case Kind.KIND_REGISTER_MEMBER:
@@ -272,7 +274,7 @@ export class ReceiverStream {
       case Kind.KIND_LIST:
       case Kind.KIND_LIST_RESERVATIONS: {
         const call = callOf(kind === Kind.KIND_LIST ? countersResultOf : reservationsResultOf);
-        this.#service.list({ ...call, ...query, database, signal: this.#cancelled.signal });
+        this.#service.list({ ...call, ...query, signal: this.#cancelled.signal });
         return;
       }
       case Kind.KIND_PING:
@@ -281,6 +283,17 @@ export class ReceiverStream {
       default:
         throw new ArgumentError(`kind: ${kind} is not supported by this server; upgrade it`);
     }
+  }
+
+  /** @throws ArgumentError */
+  #queryOf({ kind, database, list, reservations }: OperationBatch): ListQuery {
+    if (database >= (this.#source === 'member' ? DATABASES : 1))
+      throw new ArgumentError('database: is only for members');
+    const query =
+      kind === Kind.KIND_LIST
+        ? listQueryOf(list ?? ListRequest.create())
+        : reservationsQueryOf(reservations ?? ListReservationsRequest.create());
+    return { ...query, database };
   }
 
   #countBusyRejection(operations: number): void {

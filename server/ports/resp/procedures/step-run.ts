@@ -198,14 +198,19 @@ export class StepRun implements Leader {
       throw new LimitError(`ERR ${name} is not supported in scripts; send it on its own`);
     } catch (thrown) {
       if (!(thrown instanceof CommandError) || thrown instanceof AbortError) throw thrown;
-      // Valkey never loses a script, so the other commands of a transaction may rely on this one.
-      if (thrown.message === NO_SCRIPT && this.#isTransaction) throw new AbortError(NO_SCRIPT);
-      if (thrown instanceof LimitError) {
-        this.#unsupported = labelOf(request.word(0));
-        this.#limitsHit++;
-        if (this.#isTransaction && !isInScript) throw new AbortError(thrown.message);
-      }
-      return error(thrown.message);
+      return this.#errorReply(thrown, request, isInScript);
     }
+  }
+
+  /** @throws AbortError if the rest of a transaction must not be applied without this command. */
+  #errorReply(thrown: CommandError, request: Request, isInScript: boolean): Reply {
+    // Valkey never loses a script, so the other commands of a transaction may rely on this one.
+    if (thrown.message === NO_SCRIPT && this.#isTransaction) throw new AbortError(NO_SCRIPT);
+    if (thrown instanceof LimitError) {
+      this.#unsupported = labelOf(request.word(0));
+      this.#limitsHit++;
+      if (this.#isTransaction && !isInScript) throw new AbortError(thrown.message);
+    }
+    return error(thrown.message);
   }
 }
