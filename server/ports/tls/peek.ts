@@ -18,15 +18,15 @@ export function peek(
     socket.destroy();
   };
   const cancelTimeout = clock.after(timeoutMs, close);
+  let bytes = Buffer.alloc(0);
   const attempt = (): void => {
-    const bytes: unknown = socket.read(Math.max(length, socket.readableLength));
-    if (!(bytes instanceof Buffer)) return;
+    const chunk: unknown = socket.read(Math.max(1, socket.readableLength));
+    if (!(chunk instanceof Buffer)) return;
+    // The socket would keep a buffer for each packet: megabytes for a record sent byte by byte.
+    bytes = Buffer.concat([bytes, chunk]);
+    if (bytes.length < length) return;
     cancelTimeout();
     socket.off('error', close).off('end', close).off('readable', attempt);
-    if (bytes.length < length) {
-      socket.destroy();
-      return;
-    }
     socket.unshift(bytes);
     onBytes(bytes);
   };
