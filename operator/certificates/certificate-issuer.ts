@@ -1,9 +1,14 @@
 import { identityFrom } from '../../client/index.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import { expiryMs, firstToExpire } from '../../proto/security/certificate-expiry.ts';
-import { identityOf, type TlsParts } from '../../proto/security/tls-identity.ts';
+import type { TlsParts } from '../../proto/security/tls-identity.ts';
 import { durationMs } from '../api/duration.ts';
-import { CONTAINERS, issuedAuthoritySecretName, issuedSecretName } from '../api/names.ts';
+import {
+  CONTAINERS,
+  issuedAuthoritySecretName,
+  issuedSecretName,
+  type ClusterName,
+} from '../api/names.ts';
 import { AUTHORITY_LIFETIME, CERTIFICATE_LIFETIME, type TlsSpec } from '../api/tls.ts';
 import { containerStatusOf, type ClusterObjects } from '../observation/kubernetes-objects.ts';
 import { currentTls, memberPods, type CertificateView } from '../observation/pods/pod-tls.ts';
@@ -21,7 +26,6 @@ import {
   type Authority,
 } from './authorities.ts';
 import { memberCertificate } from './member-certificate.ts';
-import { isValidAt } from './validity.ts';
 
 /** The operator cannot watch Secrets. It reads them at this interval, or more often for a short lifetime. */
 const RECHECK_MS_MAX = 60_000;
@@ -156,31 +160,33 @@ async function startingPoint(
   { former, isFormerInUse, isIssuedInUse }: Mounts,
   { api, cluster }: SecretDependencies,
 ): Promise<{ readonly authorities: Authorities; readonly present: Usable | undefined } | string> {
-  const own = { authorities: stored, present: usable(issued) };
+  const own = { authorities: stored, present: usable(issued, cluster) };
   if (former === undefined || (isIssuedInUse && stored.signer !== undefined)) return own;
   const parts = tlsPartsIn(
     await api.get<SecretObject>(SECRETS, { namespace: cluster.namespace, name: former }),
   );
   try {
-    const untilMs = expiryMs(firstToExpire(identityFrom(parts, memberCertificateName(cluster))));
-    return { authorities: following(stored, parts.ca), present: { ...parts, untilMs } };
+    return { authorities: following(stored, parts.ca), present: checked(parts, cluster) };
   } catch (error) {
     const isCopied = stored.signer === undefined && own.present !== undefined;
     if (isCopied || !isFormerInUse) return own;
+    // Pods return from hibernation with the former Secret, and get the issued one only if they cannot start.
     return (
       `the members' Secret ${former} cannot be used (${messageOf(error)}): restore it until they have ` +
-      'restarted, or set spec.hibernate until all pods are gone'
+      'restarted, or delete it and set spec.hibernate until all pods are gone'
     );
   }
 }
 
-function usable(parts: TlsParts): Usable | undefined {
+/** @throws Error with the cause if the members cannot use the certificate. */
+function checked(parts: TlsParts, cluster: ClusterName): Usable {
+  const identity = identityFrom(parts, memberCertificateName(cluster));
+  return { ...parts, untilMs: expiryMs(firstToExpire(identity)) };
+}
+
+function usable(parts: TlsParts, cluster: ClusterName): Usable | undefined {
   try {
-    const identity = identityOf(parts);
-    const untilMs = expiryMs(firstToExpire(identity));
-    const nowMs = Date.now();
-    const isValid = identity.authority !== undefined && isValidAt(identity.certificate, nowMs);
-    return isValid && nowMs < untilMs ? { ...parts, untilMs } : undefined;
+    return checked(parts, cluster);
   } catch {
     return undefined;
   }

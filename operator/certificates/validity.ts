@@ -12,10 +12,6 @@ export function validityOf(lengthMs: number, nowMs: number): Omit<CertificateFie
   return { notBefore: new Date(startMs), notAfter: new Date(startMs + lengthMs) };
 }
 
-export function isValidAt(certificate: X509Certificate, nowMs: number): boolean {
-  return certificate.validFromDate.getTime() <= nowMs && nowMs < expiryMs(certificate);
-}
-
 /** Whether less than a share of a certificate's life is left, or more than the spec now allows. */
 export function needsRenewal(
   certificate: X509Certificate,

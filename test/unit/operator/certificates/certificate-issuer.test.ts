@@ -3,7 +3,9 @@ import { X509Certificate } from 'node:crypto';
 import { identityFrom } from '../../../../client/index.ts';
 import { ForeignObject } from '../../../../operator/cluster/objects/ownership.ts';
 import { ApiError } from '../../../../operator/controller/api-error.ts';
+import type { TlsParts } from '../../../../proto/security/tls-identity.ts';
 import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
+import { chainOf } from '../../../support/network/certificate-chains.ts';
 import {
   AUTHORITIES,
   authoritiesIn,
@@ -236,6 +238,27 @@ describe('a cluster that had secretName', () => {
     rig.usersBundle = own.cert;
     rig.canWriteUsers = true;
     await expectSwitch();
+  });
+
+  async function switchFrom({ cert, key, ca }: TlsParts): Promise<void> {
+    rig.put('own', { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca });
+    rig.mounts = ['own', 'own', 'own'];
+    await rig.step(0);
+    rig.mounts = [ISSUED, ISSUED, ISSUED];
+    await rig.step(MINUTE_MS);
+  }
+
+  it('keeps a self-signed certificate too', async () => {
+    await switchFrom(await chainOf([MEMBERS], [{}]));
+    expect(leaf().issuer).toBe('CN=leaf');
+  });
+
+  it('gives up a chain whose root is removed from the bundle too early', async () => {
+    await switchFrom(await chainOf([MEMBERS], [{}, {}, {}]));
+    rig.put(AUTHORITIES, { 'ca.crt': rig.kubernetes.secret(AUTHORITIES)?.['successor.crt'] ?? '' });
+    await rig.step(MINUTE_MS);
+    await rig.step(MINUTE_MS);
+    expect(() => identityFrom(rig.parts(), MEMBERS)).not.toThrow();
   });
 
   it('follows renewals of that Secret until the members have restarted', async () => {
