@@ -45,7 +45,7 @@ type Member = { readonly pod: PodObject; readonly shown: X509Certificate | undef
 export class ClusterCertificate {
   readonly #cluster: ClusterName;
   #identity: TlsIdentity | undefined;
-  /** Replaces `#identity` while the members reject that: the last one that they accepted. */
+  /** The last `#identity` that no running member rejected. The operator connects with it. */
   #accepted: TlsIdentity | undefined;
   /** The public certificate, or why it is unusable. */
   #public: { readonly secretName: string; readonly content: TlsIdentity | string } | undefined;
@@ -53,7 +53,6 @@ export class ClusterCertificate {
   #isFresh = false;
   /** The last certificate that could be parsed, even if it has expired. */
   #parsed: TlsIdentity | undefined;
-  #authority = '';
   /** Why the Secret was unusable when it was last read. */
   #problem: CertificateView | undefined;
   #isCompared = true;
@@ -72,11 +71,11 @@ export class ClusterCertificate {
     return this.#accepted ?? this.#identity;
   }
 
-  /** The CA certificates of the last usable certificate, in PEM; empty if there has been none. */
+  /** The CA certificates for clients, in PEM; empty until the members have accepted a certificate. */
   get authority(): string {
+    if (this.#accepted === undefined) return '';
     // Clients need both while the members still present the previous CA's certificate.
-    const previous = this.#accepted?.pem.ca ?? this.#authority;
-    return previous === this.#authority ? previous : `${previous}\n${this.#authority}`;
+    return [...new Set([this.#accepted.pem.ca, this.#identity?.pem.ca])].join('\n');
   }
 
   /** Result of the last check; undefined before the first. */
@@ -287,7 +286,6 @@ export class ClusterCertificate {
       const fault = await faultOf(identity, 'member');
       if (fault !== undefined) throw new Error(fault);
       this.#identity = identity;
-      this.#authority = parts.ca;
       return undefined;
     } catch (error) {
       const why = messageOf(error);

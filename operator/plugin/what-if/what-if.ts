@@ -3,6 +3,7 @@ import { eventMessageOf } from '../../cluster/execute/action-event.ts';
 import { observedFacts } from '../../observation/evidence.ts';
 import type { Fact, Observed } from '../../observation/observed.ts';
 import { faultTolerance, voterOf } from '../../observation/group/membership.ts';
+import { isRestart } from '../../cluster/plan/new-pods.ts';
 import { plan } from '../../cluster/plan/plan.ts';
 import { apply } from './apply.ts';
 
@@ -111,7 +112,6 @@ function toleranceDuring(
 ): number | undefined {
   if (before.group === undefined || after.group === undefined) return undefined;
   const [was, is] = [faultTolerance(before.group), faultTolerance(after.group)];
-  const isRestart = action?.type === 'evictPod' || action?.type === 'deletePod';
-  if (!isRestart) return Math.min(was, is);
+  if (!isRestart(action)) return Math.min(was, is);
   return voterOf(before, action.ordinal)?.participating === true ? was - 1 : was;
 }

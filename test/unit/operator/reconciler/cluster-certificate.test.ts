@@ -175,6 +175,14 @@ describe('a renewal', () => {
     expect(certificate.authority).not.toContain(ca.cert);
   });
 
+  it("does not replace the clients' CA if a new operator finds that the members reject it", async () => {
+    failure = 'untrusted';
+    await renew([MEMBERS, HOST], {}, {});
+    certificate = new ClusterCertificate(CLUSTER);
+    expect(await check(...pods)).toBe('CertificateInvalid');
+    expect(certificate.authority).toBe('');
+  });
+
   it.each<[string, string[], Link]>([
     [`lacks the name ${HOST}`, [MEMBERS], {}],
     ['lacks the key usage keyCertSign', [MEMBERS, HOST], { extensions: { usage: undefined } }],
