@@ -6,7 +6,7 @@ import { RawClient } from '../support/resp/raw-client.ts';
 const HOUR_MS = 3_600_000;
 const RULES = '--sequences=[{"keyspace":"default","prefix":"orders","step":60}]';
 
-const cluster = new ClusterProcess({ size: 1, firstPort: 24_670, resp: true, flags: [RULES] });
+const cluster = new ClusterProcess({ size: 1, firstPort: 26_510, resp: true, flags: [RULES] });
 const options = { servers: cluster.conf, timeoutMs: 120_000 };
 const client = connect(options);
 

@@ -11,12 +11,13 @@ import {
   FEW,
   FEW_RESERVATIONS,
   HELD_KEYS,
+  idOf,
   KEY,
   LONG_KEYS,
+  longKey,
+  MANY_RESERVATIONS,
   PLENTY,
   ROOMY,
-  idOf,
-  longKey,
   times,
 } from './data.ts';
 import { sendCalls } from './grpc-sender.ts';
@@ -135,6 +136,11 @@ const COUNTER_CASES = [
     { ...LONG_KEYS, title: 'of reads' },
   ),
   method(COUNTERS.list, () => api.ListRequest.create({ pageSize: 1_000 }), LONG_KEYS),
+  method(
+    COUNTERS.listReservations,
+    () => api.ListReservationsRequest.create({ pageSize: 1_000 }),
+    MANY_RESERVATIONS,
+  ),
   method(COUNTERS.registerSession, () => ({})),
   method(COUNTERS.closeSession, (n) => ({ sessionId: n + 1 })),
   method(BRAFT.get, () => ({ id: 1n })),

@@ -49,14 +49,12 @@ async function objects(selector: string, kinds = Object.values(LABELLED_RESOURCE
 async function asApplication(...args: readonly string[]): Promise<string> {
   const { data = {} } = (await get<SecretObject>('secret', SECRET, APPLICATION_NAMESPACE)) ?? {};
   const own = ['CONF', 'AUTH_SECRET_FILE', 'TLS_PATH', 'TLS_MODE', 'TLS_SERVER_NAMES'];
-  const env = [
-    'env',
-    ...own.flatMap((name) => ['-u', `ATOMIC_${name}`]),
-    `ATOMIC_URL=${atob(data['grpc-uri'] ?? '')}`,
-    'ATOMIC_TLS_CA_FILE=/etc/atomicraft/tls/ca.crt',
+  const script = [
+    `unset ${own.map((name) => `ATOMIC_${name}`).join(' ')}`,
+    `export ATOMIC_URL='${atob(data['grpc-uri'] ?? '')}' ATOMIC_TLS_CA_FILE=/etc/atomicraft/tls/ca.crt`,
+    `atomic ${args.join(' ')} --timeout-ms=60000`,
   ];
-  const command = ['atomic', ...args, '--timeout-ms=60000'];
-  return cluster.kubectl('exec', 'counters-0', '--', ...env, ...command);
+  return cluster.kubectl('exec', 'counters-0', '--', 'sh', '-c', script.join('\n'));
 }
 
 beforeAll(async () => {

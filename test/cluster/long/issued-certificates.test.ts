@@ -146,7 +146,7 @@ scenario(
     expect(replaced.issuer).toBe(subject);
     await callers.see('the new certificate', (one) => one.serialNumber === replaced.serialNumber);
 
-    // The members' certificate stays valid until everybody trusts the next CA.
+    // The members' certificate stays valid until members and users trust the next CA.
     await cluster.kubectl('delete', 'secret', AUTHORITY);
     await callers.see('another CA', ({ issuer }) => issuer !== subject);
 

@@ -75,8 +75,8 @@ export class TlsCallers implements AsyncDisposable {
   async continue(): Promise<void> {
     const from = this.#calls.length;
     await this.until('every caller counts', () => {
-      const answered = this.#calls.slice(from).filter(({ value }) => value !== undefined);
-      return new Set(answered.map(({ caller }) => caller)).size === this.#callers.size;
+      const succeeded = this.#calls.slice(from).filter(({ value }) => value !== undefined);
+      return new Set(succeeded.map(({ caller }) => caller)).size === this.#callers.size;
     });
   }
 

@@ -98,7 +98,8 @@ describe('an operator with many clusters', () => {
     // The first reconciliation creates fourteen objects in addition to the pods, and reads the
     // Jobs and the shared secret for their labels.
     expect(first).toBeLessThanOrEqual(25);
-    expect(Math.max(...others)).toBeLessThanOrEqual(7);
+    // A new claim becomes an owner of the three Secrets of the users.
+    expect(Math.max(...others)).toBeLessThanOrEqual(12);
   });
 
   it('reconciles a changed cluster while the others are idle', async () => {

@@ -136,7 +136,7 @@ describe.each(OPERATION_TYPES)('the operation %s', (type) => {
     const client = {
       rows: new RowWriter(),
       protocol: 2,
-      server: { wallTimeMs: () => 0 },
+      server: { wallTimeMs: () => 0, hasSecondFormat: () => true },
     } as Client;
     findCommand(request.word(0), request).decode(request, client);
     expect(decodeRows(joinRows([client.rows]))).toContainEqual(expect.objectContaining({ type }));

@@ -51,7 +51,11 @@ describe('a group with a leader', () => {
     ['a change is not committed', { group: group([0, 1, 2], { stable: false }) }, /Scaling/],
     ['the fence precedes a new template', { fence: undefined, templateHash: 'new' }, /Rolling/],
     ['a pod awaits deletion', { ...withPod(1, { revision: 'old' }), spec: onDelete }, /OnDelete/],
-    ['TLS cannot start', { spec: spec({ tls: { secretName: 's' } }), certificate }, /TLSNotReady/],
+    [
+      'TLS cannot start',
+      { spec: spec({ tls: { secretName: 's' } }), certificate, transport: 'plaintext' },
+      /TLSNotReady/,
+    ],
     ['it is read-only', { group: group([0, 1, 2], { readOnly: true }) }, /ReadOnly/],
     ['a disk is full', withPod(2, { diskFull: true }), /DiskFull.*c-2.*spec.storage.size/],
   ])('is neither Ready nor converged while %s', (_, difference, ready) => {
