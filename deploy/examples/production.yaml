@@ -37,6 +37,8 @@ spec:
       s3:
         url: s3://backups/counters
         region: eu-central-1
+        # For a service other than Amazon S3:
+        # endpoint: https://s3.example.com
         secretName: s3-credentials
   # After the loss of the namespace, this manifest restores the newest backup.
   bootstrap:
