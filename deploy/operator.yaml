@@ -117,7 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 9
+          title: Schema revision 10
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -1236,16 +1236,16 @@ spec:
                     certificateLifetime:
                       description: "Lifetime of the issued certificate, which is renewed after half of it. Default: 2160h."
                       x-kubernetes-validations:
-                        - rule: duration(self) >= duration("5m") && duration(self) <= duration("175200h")
-                          message: must be between 5m and 175200h
+                        - rule: self.matches("^[0-9]{1,6}[smh]$") && duration(self) >= duration("5m") && duration(self) <= duration("175200h")
+                          message: must be between 5m and 175200h, in s, m or h; 90 days are 2160h
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     caLifetime:
                       description: "Lifetime of the issued CA. Its successor is trusted after a third of it, and signs after two thirds. Default: 87600h."
                       x-kubernetes-validations:
-                        - rule: duration(self) >= duration("10m") && duration(self) <= duration("175200h")
-                          message: must be between 10m and 175200h
+                        - rule: self.matches("^[0-9]{1,6}[smh]$") && duration(self) >= duration("10m") && duration(self) <= duration("175200h")
+                          message: must be between 10m and 175200h, in s, m or h; 90 days are 2160h
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
@@ -2647,7 +2647,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 9
+          title: Schema revision 10
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -3098,7 +3098,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 9
+          title: Schema revision 10
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 9,
-  hash: '6f72caf2c2f1a95463cc62ce45c238f883b44f75c605a6429fe8a96166b090d2',
+  revision: 10,
+  hash: '91ce975c3db40fe47f5f65be20b643df93ee0fbf9b4916cc52bcc3b6bf028a72',
 };

@@ -214,9 +214,10 @@ function lifetimesOf({ certificateLifetime, caLifetime }: TlsSpec) {
   };
 }
 
-function successionText({ successor, successionMs }: Authorities): string | undefined {
+function successionText({ signer, successor, successionMs }: Authorities): string | undefined {
   if (successor === undefined) return undefined;
+  const cause = signer ? '' : "the operator does not have the key of this certificate's CA, so ";
   return successionMs === undefined
-    ? "a new CA is not yet in every member's pod and every user's Secret"
-    : `a new CA signs from ${new Date(successionMs).toISOString()}; applications must have read ca.crt again by then`;
+    ? `${cause}a new CA is being added, which is not yet in every member's pod and every user's Secret`
+    : `${cause}a new CA signs from ${new Date(successionMs).toISOString()}; applications must have read ca.crt again by then`;
 }

@@ -85,13 +85,19 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
     });
   });
   secured.on('error', (error) => {
-    const isPlain = systemErrorCode(error) === 'ERR_SSL_WRONG_VERSION_NUMBER';
-    reject(isPlain ? new Error('the server does not use TLS') : error);
+    reject(explained(error, usesSystemCas));
   });
   secured.once('close', () => {
     reject(new Error('the server disconnected during the TLS handshake'));
   });
   return promise;
+}
+
+function explained(error: Error, usesSystemCas: boolean): Error {
+  const code = systemErrorCode(error);
+  if (code === 'ERR_SSL_WRONG_VERSION_NUMBER') return new Error('the server does not use TLS');
+  if (!usesSystemCas || !/SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code)) return error;
+  return new Error(`${error.message}; give the cluster's CA, for example with ?ca=FILE in the URL`);
 }
 
 function check(names: NameRule, host: string, certificate: PeerCertificate): Error | undefined {

@@ -314,7 +314,7 @@ describe('tls', () => {
     [{ certificateLifetime: '299s' }, 'must be between 5m and 175200h'],
     [{ certificateLifetime: '175201h' }, 'must be between 5m and 175200h'],
     [{ caLifetime: '9m' }, 'must be between 10m and 175200h'],
-    [{ caLifetime: '90d' }, 'spec.tls.caLifetime'],
+    [{ caLifetime: '90d' }, '90 days are 2160h'],
     [{ caLifetime: `${'9'.repeat(15)}h` }, 'spec.tls.caLifetime'],
   ])('is rejected as %j', async (tls, message) => {
     await expect(admit({ tls })).rejects.toThrow(message);

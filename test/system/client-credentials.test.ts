@@ -129,8 +129,8 @@ describe('the client', () => {
   it('does not trust the servers without their CA', async () => {
     const url = urlOf('shop').replace(/ca=[^&]*&/, '');
     await using client = connect(url, { timeoutMs: 500 });
-    await cluster.until('the error names the certificate', async () =>
-      (await errorOf(client.get('a'))).message.includes('certificate'),
+    await cluster.until('the error names the remedy', async () =>
+      (await errorOf(client.get('a'))).message.includes("give the cluster's CA"),
     );
   });
 

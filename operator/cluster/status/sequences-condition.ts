@@ -1,3 +1,4 @@
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { ReasonOf } from '../../api/condition-reasons.ts';
 import { ruleName, type RuleStatus, type SequencesStatus } from '../../api/sequences.ts';
 import type { Observed } from '../../observation/observed.ts';
@@ -6,7 +7,7 @@ import { type ConditionState, condition } from './condition-state.ts';
 /** The states that need attention, most urgent first. */
 const PROBLEMS = [
   ['Exhausted', 'no numbers left'],
-  ['Closed', 'closed until the next grant by a Job, which needs the rule in the spec'],
+  ['Closed', 'closed until the next grant by a Job, which takes ranges for the rules in the spec'],
   ['Low', 'less than a quarter of a step left'],
   ['Pending', 'unprotected until the first grant by a Job, which needs the rule on all members'],
 ] as const;
@@ -31,7 +32,9 @@ export function sequencesReady(observed: Observed): ConditionState {
   const jobReason = failure && (JOB_REASONS.find((one) => one === failure.reason) ?? 'Failed');
   const reason = jobReason ?? problem;
   if (reason !== undefined) return no(reason, problemText(observed, sequences));
-  const warnings = (sequences.warnings ?? []).map((warning) => `warning: ${warning}`);
+  const warnings = [...unusedRules(observed), ...(sequences.warnings ?? [])].map(
+    (warning) => `warning: ${warning}`,
+  );
   return yes(
     'Protected',
     [`${namesOf(rules)}: protected by ${destination}`, ...warnings].join('; '),
@@ -47,6 +50,15 @@ export function closedSequences(observed: Observed): string | undefined {
   const isAwaited = (rule: RuleStatus): boolean =>
     rule.state === 'Closed' && (sequences?.failure === undefined || !rule.protected);
   return sequences?.rules.some(isAwaited) === true ? problemText(observed, sequences) : undefined;
+}
+
+/** A mistyped keyspace leaves the application's keys unprotected. */
+function unusedRules({ spec: { sequences = [], users, allowAnonymous } }: Observed): string[] {
+  const used = users.map(({ name, keyspace = name }) => keyspace);
+  if (allowAnonymous) used.push(DEFAULT_KEYSPACE);
+  return sequences
+    .filter(({ keyspace }) => !used.includes(keyspace))
+    .map((rule) => `no user has the keyspace of ${ruleName(rule)}, so it protects no application`);
 }
 
 function problemText({ spec }: Observed, { rules, failure, destination }: SequencesStatus): string {

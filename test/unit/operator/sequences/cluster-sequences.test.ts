@@ -33,7 +33,10 @@ function condition(type: ConditionType = 'SequencesReady'): string {
 }
 
 function configure(spec: object = {}, destination = BUCKET): void {
-  rig.configure({ suspend: true, destination }, { sequences: [ORDERS], ...spec });
+  rig.configure(
+    { suspend: true, destination },
+    { sequences: [ORDERS], users: [{ name: 'shop' }], ...spec },
+  );
 }
 
 async function list(more: Partial<SequenceStatus> = {}): Promise<void> {
@@ -70,6 +73,12 @@ describe('a new cluster with rules', () => {
     expect(rig.jobs.only.spec.template.spec.containers[0]?.args).toContain('take_ranges');
     expect(status()?.sequences?.rules).toHaveLength(33);
     expect(status()?.sequences?.rules.at(-1)).toMatchObject({ prefix: 'orders', state: 'Open' });
+  });
+
+  it('warns about a rule whose keyspace no user has', async () => {
+    await create({ users: [{ name: 'shpo' }] });
+    await grant();
+    expect(condition()).toContain('warning: no user has the keyspace of shop/orders');
   });
 
   it('is ready once a Job has taken its first range', async () => {
