@@ -57,12 +57,6 @@ function addKeyspace(state: AtomicState, header: KeyspaceHeader): KeyspaceSink {
   const words = Math.min(header.counterBytes / WORD_BYTES, WORDS_HINT_MAX);
   const recordWords = capacity === 0 ? 0 : Math.min(words / capacity, RECORD_WORDS_HINT_MAX);
   const table = new KeyTable(new KeyedHashing(state.seed), capacity, recordWords);
-  const { counters, requests, sessions } = state.keyspaces.add(header.name, table);
-  return {
-    counters: table,
-    reservations: counters.reservationTable,
-    settlements: counters.settlementTable,
-    requests: requests.table,
-    sessions,
-  };
+  const { tables, sessions } = state.keyspaces.add(header.name, table);
+  return { ...tables, sessions };
 }

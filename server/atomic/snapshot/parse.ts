@@ -3,6 +3,7 @@ import { readWord } from '../../../proto/counters/words.ts';
 import { KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 import { WORD_BYTES, recordEnd } from '../state/record.ts';
 import type { SessionImage } from '../state/session.ts';
+import { TABLE_NAMES, type PerTable } from '../state/tables.ts';
 import {
   decodeBlock,
   decodeHeader,
@@ -10,13 +11,10 @@ import {
   decodeSession,
   END_BLOCK,
   HEADER_BLOCK,
-  KEYS_BLOCK,
   KEYSPACE_BLOCK,
   RECORDS_BLOCK_BYTES,
-  REQUESTS_BLOCK,
-  RESERVATIONS_BLOCK,
   SESSION_BLOCK,
-  SETTLEMENTS_BLOCK,
+  TABLE_BLOCKS,
   SnapshotFormatError,
   type KeyspaceHeader,
   type SnapshotHeader,
@@ -31,13 +29,7 @@ export type RecordSink = { readonly size: number; set(words: Int32Array, at: num
 export type SessionSink = { restore(session: SessionImage): void };
 
 /** Receives the content of one keyspace. */
-export type KeyspaceSink = {
-  readonly counters: RecordSink;
-  readonly reservations: RecordSink;
-  readonly settlements: RecordSink;
-  readonly requests: RecordSink;
-  readonly sessions: SessionSink;
-};
+export type KeyspaceSink = PerTable<RecordSink> & { readonly sessions: SessionSink };
 
 /** Receives the content of a snapshot file. */
 export type SnapshotSink = {
@@ -161,11 +153,9 @@ class BlockParser<Sink extends SnapshotSink> {
 }
 
 function restoreBlock(sink: KeyspaceSink, type: number, payload: Uint8Array): void {
-  if (type === SESSION_BLOCK) sink.sessions.restore(decodeSession(payload));
-  else if (type === KEYS_BLOCK) storeRecords(sink.counters, payload);
-  else if (type === RESERVATIONS_BLOCK) storeRecords(sink.reservations, payload);
-  else if (type === SETTLEMENTS_BLOCK) storeRecords(sink.settlements, payload);
-  else if (type === REQUESTS_BLOCK) storeRecords(sink.requests, payload);
+  const table = TABLE_NAMES.find((name) => TABLE_BLOCKS[name] === type);
+  if (table !== undefined) storeRecords(sink[table], payload);
+  else if (type === SESSION_BLOCK) sink.sessions.restore(decodeSession(payload));
   else throw new SnapshotFormatError(`a block has the unknown type ${type}`);
 }
 

@@ -2,6 +2,7 @@ import { TableDigest, combinedHash, type KeyspaceDigests } from '../state/digest
 import { KeyedHashing, type Hashing } from '../state/hashing.ts';
 import { KEY_AT, compareKeys, valueAt } from '../state/record.ts';
 import { SessionDigest, type SessionImage } from '../state/session.ts';
+import { perTable } from '../state/tables.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 import { SnapshotFormatError } from './format.ts';
 import {
@@ -27,20 +28,11 @@ export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): 
   await parseSnapshot(chunks, budget, (header) => ({
     addKeyspace: ({ name }): KeyspaceSink => {
       const hashing = new KeyedHashing(header.seed);
-      const counters = new RecordValidator(hashing);
-      const reservations = new RecordValidator(hashing);
-      const settlements = new RecordValidator(hashing);
-      const requests = new RecordValidator(hashing);
+      const tables = perTable(() => new RecordValidator(hashing));
       const sessions = new SessionValidator();
-      keyspaces.push({
-        name,
-        counters: counters.digest,
-        reservations: reservations.digest,
-        settlements: settlements.digest,
-        requests: requests.digest,
-        sessions: sessions.digest,
-      });
-      return { counters, reservations, settlements, requests, sessions };
+      const digests = perTable((table) => tables[table].digest);
+      keyspaces.push({ name, sessions: sessions.digest, ...digests });
+      return { ...tables, sessions };
     },
     hash: () => combinedHash(keyspaces, header),
   }));

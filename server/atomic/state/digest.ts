@@ -7,6 +7,7 @@ import type { SessionDigest } from './session.ts';
 import type { Settings } from './settings.ts';
 import { StateHash } from './state-hash.ts';
 import { encodeSequences, type SequencesImage } from './sequence-encoding.ts';
+import type { PerTable } from './tables.ts';
 
 const TABLE_HASH_SEED = 1;
 const COMBINED_HASH_SEED = 4;
@@ -48,12 +49,8 @@ export class TableDigest {
   }
 }
 
-export type KeyspaceDigests = {
+export type KeyspaceDigests = PerTable<TableDigest> & {
   readonly name: string;
-  readonly counters: TableDigest;
-  readonly reservations: TableDigest;
-  readonly settlements: TableDigest;
-  readonly requests: TableDigest;
   readonly sessions: SessionDigest;
 };
 

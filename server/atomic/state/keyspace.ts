@@ -12,6 +12,7 @@ import { Requests } from './requests.ts';
 import { dueReservations } from './reservations.ts';
 import { Sessions } from './sessions.ts';
 import type { Sequence } from './sequence.ts';
+import { perTable, type PerTable } from './tables.ts';
 
 /** Working on this many words of a reservation takes about as long as a plain operation. */
 const WORDS_PER_OPERATION = 16;
@@ -89,6 +90,11 @@ export class Keyspace {
     return this.requests.table.logicalBytes;
   }
 
+  get tables(): PerTable<KeyTable> {
+    const { table, reservationTable: reservations, settlementTable: settlements } = this.counters;
+    return { counters: table, reservations, settlements, requests: this.requests.table };
+  }
+
   get isEmpty(): boolean {
     const { sessions, counters } = this;
     if (counters.settlementTable.size > 0) return false;
@@ -99,10 +105,7 @@ export class Keyspace {
 
   usage(): Usage {
     const { keyBytes, requestBytes, sessions } = this;
-    const keys = this.counters.table;
-    const reservations = this.counters.reservationTable;
-    const settlements = this.counters.settlementTable;
-    const requests = this.requests.table;
+    const { counters: keys, reservations, settlements, requests } = this.tables;
     return {
       keys: keys.size,
       expiringKeys: keys.expiring,
@@ -112,11 +115,7 @@ export class Keyspace {
       settlements: settlements.size,
       requestIds: requests.size,
       requestBytes,
-      allocatedBytes:
-        keys.allocatedBytes +
-        reservations.allocatedBytes +
-        settlements.allocatedBytes +
-        requests.allocatedBytes,
+      allocatedBytes: Object.values(this.tables).reduce((sum, one) => sum + one.allocatedBytes, 0),
       sessions: sessions.digest.clients.sessions,
       sessionBytes: sessions.bytesOf(false) + sessions.bytesOf(true),
       usedBytes: keyBytes + requestBytes + sessions.bytesOf(false),
@@ -124,14 +123,8 @@ export class Keyspace {
   }
 
   digests(): KeyspaceDigests {
-    return {
-      name: this.name,
-      counters: this.counters.table.digest,
-      reservations: this.counters.reservationTable.digest,
-      settlements: this.counters.settlementTable.digest,
-      requests: this.requests.table.digest,
-      sessions: this.sessions.digest,
-    };
+    const { name, tables, sessions } = this;
+    return { name, sessions: sessions.digest, ...perTable((table) => tables[table].digest) };
   }
 
   /**

@@ -5,6 +5,7 @@ import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { POSITIONS } from './key-table.ts';
 import { recordEnd } from './record.ts';
 import { SessionDigest } from './session.ts';
+import { perTable, type PerTable } from './tables.ts';
 
 /** The state in memory has changed without a log entry. */
 export class CorruptStateError extends Error {
@@ -23,13 +24,7 @@ export type ExpectedState = {
 };
 
 /** What the tables of a keyspace must add up to. Later writes do not affect it. */
-export type ExpectedKeyspace = {
-  readonly name: string;
-  readonly counters: ExpectedTable;
-  readonly reservations: ExpectedTable;
-  readonly settlements: ExpectedTable;
-  readonly requests: ExpectedTable;
-};
+export type ExpectedKeyspace = PerTable<ExpectedTable> & { readonly name: string };
 
 export function expectedState(state: AtomicState): ExpectedState {
   return {
@@ -40,13 +35,7 @@ export function expectedState(state: AtomicState): ExpectedState {
 }
 
 export function expectedKeyspace(digests: KeyspaceDigests): ExpectedKeyspace {
-  return {
-    name: digests.name,
-    counters: copyOf(digests.counters),
-    reservations: copyOf(digests.reservations),
-    settlements: copyOf(digests.settlements),
-    requests: copyOf(digests.requests),
-  };
+  return { name: digests.name, ...perTable((table) => copyOf(digests[table])) };
 }
 
 function copyOf({ hashing, words, expiring, sizes, indexSum }: TableDigest): ExpectedTable {
@@ -66,21 +55,12 @@ export class StateVerifier {
     this.#expected = expected;
   }
 
-  addKeyspace({
-    name,
-    counters,
-    reservations,
-    settlements,
-    requests,
-  }: ExpectedKeyspace): KeyspaceVerifier {
-    const verifier = {
-      name,
-      sessions: new SessionDigest(),
-      counters: new TableVerifier(`counters of the keyspace ${name}`, counters),
-      reservations: new TableVerifier(`reservations of the keyspace ${name}`, reservations),
-      settlements: new TableVerifier(`settlements of the keyspace ${name}`, settlements),
-      requests: new TableVerifier(`request IDs of the keyspace ${name}`, requests),
-    };
+  addKeyspace(expected: ExpectedKeyspace): KeyspaceVerifier {
+    const { name } = expected;
+    const tables = perTable(
+      (table) => new TableVerifier(`${table} of the keyspace ${name}`, expected[table]),
+    );
+    const verifier = { name, sessions: new SessionDigest(), ...tables };
     this.#keyspaces.push(verifier);
     return verifier;
   }
@@ -90,29 +70,19 @@ export class StateVerifier {
     if (!hasIntactScalars) {
       throw new CorruptStateError('the group time or a setting differs from its copy');
     }
-    const digests = this.#keyspaces.map(
-      ({ name, sessions, counters, reservations, settlements, requests }) => ({
-        name,
-        sessions,
-        counters: counters.finish(),
-        reservations: reservations.finish(),
-        settlements: settlements.finish(),
-        requests: requests.finish(),
-      }),
-    );
+    const digests = this.#keyspaces.map((one) => ({
+      ...one,
+      ...perTable((table) => one[table].finish()),
+    }));
     const actual = combinedHash(digests, scalars);
     if (actual === hash) return;
     throw new CorruptStateError(`its hash is ${actual.toString(16)}, not ${hash.toString(16)}`);
   }
 }
 
-type KeyspaceVerifier = {
+type KeyspaceVerifier = PerTable<TableVerifier> & {
   readonly name: string;
   readonly sessions: SessionDigest;
-  readonly counters: TableVerifier;
-  readonly reservations: TableVerifier;
-  readonly settlements: TableVerifier;
-  readonly requests: TableVerifier;
 };
 
 /** Also checks the index and the totals of a table, which could hide or duplicate a key. */

@@ -4,7 +4,7 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { validateSnapshotStreams } from '../../../../server/atomic/snapshot/files.ts';
 import {
-  KEYS_BLOCK,
+  TABLE_BLOCKS,
   SESSION_BLOCK,
   SnapshotFormatError,
   decodeBlock,
@@ -96,7 +96,7 @@ describe('snapshot validation', () => {
   });
 
   it.each([
-    ['keys', KEYS_BLOCK],
+    ['keys', TABLE_BLOCKS.counters],
     ['sessions', SESSION_BLOCK],
   ])('rejects duplicated %s', async (_, duplicated) => {
     await using folder = await SnapshotFolder.create();
