@@ -33,6 +33,9 @@ const LAYOUT_BY_CODE = Array.from({ length: 256 }, (_, code) =>
   LAYOUTS.find((layout) => layout.code === code),
 );
 
+/** If each reader looked this up, V8 would discard the optimized code of its callers again and again. */
+const INITIAL_LAYOUT = layoutOf('get');
+
 /** For each set of field bits, the size of that many values. */
 const VALUE_BYTES = Uint8Array.from(
   { length: 2 ** FIELDS_MAX },
@@ -50,7 +53,7 @@ export class RowError extends Error {
  */
 export class RowReader {
   readonly bytes: Uint8Array;
-  layout = layoutOf('get');
+  layout = INITIAL_LAYOUT;
   flags = 0;
   fieldBits = 0;
   /** Offset and length of the name's UTF-8 bytes, or of the ID's 8 bytes. */
