@@ -117,7 +117,8 @@ describe('Helm', () => {
         ['patch', 'atomicclusterrecoveries.atomicraft.dev', 'no'],
         ['approve', 'atomicclusterrecoveries.atomicraft.dev', 'no'],
         ['create', 'atomicbackups.atomicraft.dev', 'yes'],
-        ['patch', 'atomicbackups.atomicraft.dev', 'no'],
+        // Needed for spec.commonMetadata. The CRD keeps the spec immutable.
+        ['patch', 'atomicbackups.atomicraft.dev', 'yes'],
         ['create', 'jobs.batch', 'yes'],
         ['get', 'jobs.batch', 'yes'],
         ['get', 'pods/log', 'no'],
