@@ -84,7 +84,7 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
       else secured.destroy(new Error('the server does not trust our certificate'));
     });
   });
-  secured.on('error', (error) => {
+  secured.on('error', (error: Error) => {
     reject(explained(error, usesSystemCas));
   });
   secured.once('close', () => {
