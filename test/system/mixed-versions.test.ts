@@ -290,8 +290,9 @@ describe('a group that is upgraded under load', () => {
     const isUpgraded = MEMBERS.every((member) => group.versionOf(member) === 'new');
     for (const target of targets) {
       await (isUpgraded ? expectTextsServed(target) : expectTextsRejected(target));
-      await runCorrectionCases(target, isUpgraded);
-      if (group.versionOf(target.member.server.number) === 'new') await expectHoldersListed(target);
+      const isNew = group.versionOf(target.member.server.number) === 'new';
+      await runCorrectionCases(target, isUpgraded, isNew);
+      if (isNew) await expectHoldersListed(target);
       await runSnapshotCases(target);
     }
 

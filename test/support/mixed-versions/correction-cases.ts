@@ -19,18 +19,27 @@ const CASES: readonly (readonly [command: string, before: RegExp, after?: RegExp
   [`CL.THROTTLE refunded 9 10 ${PERIOD_S} 0`, /^\*5 :0 :10 :2 /, /^\*5 :0 :10 :7 /],
   [`CL.THROTTLE owed 9 10 ${PERIOD_S} 12 DEBT`, ERROR, /^\*5 :0 :10 :0 /],
   ['EXISTS owed', /^:0/, /^:1/],
+  [`CL.THROTTLE changed 4 5 ${PERIOD_S} 5`, /^\*5 :0 :5 :0 /],
+  [`CL.THROTTLE changed 999 1000 ${PERIOD_S}`, /^\*5 :1 :1000 :0 /, /^\*5 :0 :1000 :994 /],
+];
+
+/** A member of 0.2.0 rejects the refund as a bad argument, and applies the other command. */
+const CASES_OF_NEW_MEMBERS: typeof CASES = [
   ['MULTI', /^\+OK/],
   ['INCR with-refund', /^\+QUEUED/],
   [`CL.THROTTLE refunded 9 10 ${PERIOD_S} -1`, /^\+QUEUED/],
   ['EXEC', /^-EXECABORT /, /^\*2 :1 \*5 :0 :10 :8 /],
   ['EXISTS with-refund', /^:0/, /^:1/],
-  [`CL.THROTTLE changed 4 5 ${PERIOD_S} 5`, /^\*5 :0 :5 :0 /],
-  [`CL.THROTTLE changed 999 1000 ${PERIOD_S}`, /^\*5 :1 :1000 :0 /, /^\*5 :0 :1000 :994 /],
 ];
 
-export async function runCorrectionCases(target: Target, isUpgraded: boolean): Promise<void> {
+export async function runCorrectionCases(
+  target: Target,
+  isUpgraded: boolean,
+  isMemberNew: boolean,
+): Promise<void> {
   using redis = await logIn(target.member.server, target.keyspace);
-  for (const [command, before, after = before] of CASES) {
+  const cases = isMemberNew ? [...CASES, ...CASES_OF_NEW_MEMBERS] : CASES;
+  for (const [command, before, after = before] of cases) {
     const reply = (await redis.call(...command.split(' '))).replaceAll('\r\n', ' ');
     expect([command, reply]).toEqual([command, expect.stringMatching(isUpgraded ? after : before)]);
   }
