@@ -288,7 +288,7 @@ export class Sender implements CounterService {
     batch.entry ??= this.#batches.add(batch);
     this.#operations[batch.state] += size;
     this.#earliestDeadline = Math.min(this.#earliestDeadline, caller.deadline);
-    this.#cancelTick ??= this.#options.clock.after(TICK_MS, this.#tick);
+    this.#cancelTick ??= this.#scheduleTick();
     return batch.add(caller, size);
   }
 
@@ -488,8 +488,15 @@ export class Sender implements CounterService {
     route.tick();
     this.#held = this.#held.filter(({ state }) => state === 'held');
     this.#sendHeld();
-    this.#cancelTick = this.isIdle ? undefined : clock.after(TICK_MS, this.#tick);
+    this.#cancelTick = this.isIdle ? undefined : this.#scheduleTick();
   };
+
+  /** The senders of all keyspaces tick at the same times, so that one timer serves them. */
+  #scheduleTick(): () => void {
+    const { clock } = this.#options;
+    const now = clock.now();
+    return clock.after((Math.round(now / TICK_MS) + 1) * TICK_MS - now, this.#tick);
+  }
 
   /** Fails the calls whose deadline is at most `limit`. */
   #expire(batch: Batch, limit: number): void {

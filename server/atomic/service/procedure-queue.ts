@@ -60,10 +60,12 @@ export class ProcedureQueue<Batch extends Queued> {
     for (let left = bytes; left > 0 && count < line.length; count++) {
       left -= line[count]?.load.bytes ?? 0;
     }
+    // The map's replaced tables still refer to the line, so it must not keep these; see `LinkedList`.
+    const taken = line.splice(0, count);
     // Among keyspaces with equal time, this one is then the last.
     this.#lines.delete(keyspace);
-    if (count < line.length) this.#lines.set(keyspace, line.splice(count));
-    return line;
+    if (line.length > 0) this.#lines.set(keyspace, line);
+    return taken;
   }
 
   /** Records a keyspace's evaluation that ends now. A blocked one has had to wait for expired reservations. */
