@@ -28,7 +28,8 @@ export class RecentOutputs {
         entry.writeId.sequence >= writeId.lowestPending,
     );
     entries.push({ writeId, outputs: new Uint8Array(outputs) });
-    this.#replace(keyspace, entries.slice(-KEYSPACE_BATCHES_MAX));
+    if (entries.length > KEYSPACE_BATCHES_MAX) entries.shift();
+    this.#replace(keyspace, entries);
     while (this.#bytes > BYTES_MAX) this.#evictFromLargest();
   }
 

@@ -1,8 +1,8 @@
 import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
 import {
   DEFERRED,
+  PART_OVERHEAD_BYTES,
   packParts,
-  packedBytes,
   unpackParts,
   type Payload,
 } from '../../../proto/counters/procedures.ts';
@@ -187,7 +187,8 @@ export class Evaluations {
   ): Part {
     // A deleted keyspace keeps no versions for WATCH, and only the log tells a sender to register again.
     const isDeleted = this.#deps.stateMachine.state.keyspaces.get(keyspace) === undefined;
-    const procedures = candidates.flatMap(({ request }) => request.procedures);
+    const procedures: Payload[] = [];
+    for (const { request } of candidates) procedures.push(...request.procedures);
     const evaluated = this.#deps.evaluator(procedures, draft, keyspace, limits);
     // A member of the first format would not understand an abridged output.
     const mayAbridge =
@@ -210,7 +211,8 @@ export class Evaluations {
       from = to;
     }
     this.#waiting.putBack(candidates.slice(batches.length));
-    const bytes = from + packedBytes(evaluated.map(({ output }) => output));
+    let bytes = from;
+    for (const { output } of evaluated) bytes += PART_OVERHEAD_BYTES + output.length;
     return {
       draft,
       batches,
@@ -291,8 +293,7 @@ export class Evaluations {
         this.#evaluateAgain(batches.slice(isSettled ? at + 1 : at));
         return;
       }
-      if (rows !== undefined)
-        counts.record(pending.keyspace, rows, new Uint8Array(rows.count).fill(DONE));
+      if (rows !== undefined) counts.record(pending.keyspace, rows);
       pending.succeed(outputs, position);
     }
   }

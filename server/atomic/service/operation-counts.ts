@@ -69,10 +69,11 @@ export class OperationCounts {
     this.#exists = exists;
   }
 
-  record(keyspace: string, { bytes }: Rows, statuses: Uint8Array): void {
+  /** Without `statuses`, every row counts as done. */
+  record(keyspace: string, { bytes }: Rows, statuses?: Uint8Array): void {
     const { cells } = this.#countsOf(keyspace);
     for (let row = new RowReader(bytes), at = 0; row.next(); at++) {
-      const cell = cellOf(row.layout.code, statuses[at] ?? 0);
+      const cell = cellOf(row.layout.code, statuses === undefined ? DONE : (statuses[at] ?? 0));
       cells[cell] = (cells[cell] ?? 0) + 1;
     }
   }

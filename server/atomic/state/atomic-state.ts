@@ -7,7 +7,7 @@ import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { KeyTable } from './key-table.ts';
 import type { Keyspace, Usage } from './keyspace.ts';
 import { Keyspaces } from './keyspaces.ts';
-import { Results } from './results.ts';
+import { ScratchResults, type Results } from './results.ts';
 import type { Registration } from './sessions.ts';
 import type { Settings } from './settings.ts';
 import type { Steps } from './steps.ts';
@@ -39,7 +39,7 @@ export class AtomicState {
   #seedCopy = { ...NO_SEED };
   #settingsCopy: Settings | undefined;
   /** Receives the results that no caller waits for on this member. */
-  #unusedResults = new Results(0);
+  readonly #unusedResults = new ScratchResults();
 
   /** @param capacity - number of counters to preallocate memory for. This is not a limit. */
   constructor(capacity = 0) {
@@ -133,7 +133,7 @@ export class AtomicState {
     let at = 0;
     for (const batch of batches) {
       const { count } = batch.rows;
-      const target = results ?? this.#scratchResults(count);
+      const target = results ?? this.#unusedResults.take(count);
       yield;
       yield* executeBatch(this.keyspaces, { batch, index, results: target, at });
       if (results !== undefined) at += count;
@@ -175,11 +175,6 @@ export class AtomicState {
   setSeed(seed: Seed): void {
     this.seed = seed;
     this.#seedCopy = { ...seed };
-  }
-
-  #scratchResults(count: number): Results {
-    if (this.#unusedResults.statuses.length < count) this.#unusedResults = new Results(count);
-    return this.#unusedResults;
   }
 }
 

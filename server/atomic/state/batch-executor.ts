@@ -9,8 +9,10 @@ import type { EvaluatedWrites } from './command.ts';
 import { fingerprintOf, type LoggedBatch } from './fingerprint.ts';
 import type { Keyspace } from './keyspace.ts';
 import type { Keyspaces } from './keyspaces.ts';
-import { Results } from './results.ts';
+import { ScratchResults, type Results } from './results.ts';
 import type { Steps } from './steps.ts';
+
+const WRITTEN = new ScratchResults();
 
 /** A batch, the index of its log entry, and the position of its first result in `results`. */
 export type Execution = {
@@ -51,8 +53,8 @@ export function* executeBatch(keyspaces: Keyspaces, execution: Execution): Steps
 
 /**
  * Executes the writes of a batch of procedures, all or nothing, and stores one result for the batch.
- * Returns the results of the writes, or undefined if the batch is a duplicate (DONE), its session
- * rejects it, or its keys no longer fit in the quota (CANCELLED).
+ * Returns the results of the writes, which are valid until the next call. Returns undefined if the batch
+ * is a duplicate (DONE), its session rejects it, or its keys no longer fit in the quota (CANCELLED).
  */
 export function executeEvaluated(
   keyspaces: Keyspaces,
@@ -66,7 +68,7 @@ export function executeEvaluated(
   const session = sessions.admit(writeId, numbered, index);
   if (session === undefined) return undefined;
   keyspaces.refreshQuota(keyspace);
-  const written = new Results(rows.count);
+  const written = WRITTEN.take(rows.count);
   const isDone = counters.executeAtomically(rows, written, 0, 'atRejection');
   results.set(at, isDone ? DONE : CANCELLED, 0, 0);
   if (!isDone) return undefined;

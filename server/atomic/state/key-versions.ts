@@ -5,25 +5,24 @@
  */
 export class KeyVersions {
   /** By signed position, which V8 stores without allocating. Oldest first. */
-  readonly #versions = new Map<number, number>();
+  #versions: Map<number, number> | undefined;
 
   /** Returns the same version as before, or `unused` if the key has been written since. */
   versionAt(position: number, unused: number, keysMax: number): number {
-    const version = this.#versions.get(position | 0);
+    const versions = (this.#versions ??= new Map<number, number>());
+    const version = versions.get(position | 0);
     if (version !== undefined) return version;
     // Evicting one at a time would scan the deleted slots at the start of the map again and again.
-    if (this.#versions.size >= keysMax) this.#keepNewest(keysMax / 2);
-    this.#versions.set(position | 0, unused);
+    if (versions.size >= keysMax) keepNewest(versions, keysMax / 2);
+    versions.set(position | 0, unused);
     return unused;
   }
 
   recordWrite(table: { readonly position: number }): void {
-    if (this.#versions.size > 0) this.#versions.delete(table.position | 0);
+    this.#versions?.delete(table.position | 0);
   }
+}
 
-  #keepNewest(keys: number): void {
-    for (const position of [...this.#versions.keys()].slice(0, -keys)) {
-      this.#versions.delete(position);
-    }
-  }
+function keepNewest(versions: Map<number, number>, keys: number): void {
+  for (const position of [...versions.keys()].slice(0, -keys)) versions.delete(position);
 }

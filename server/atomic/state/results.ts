@@ -51,3 +51,21 @@ export class Results {
     };
   }
 }
+
+/** Results that are valid only until the next `take`. Allocating them costs more than an operation. */
+export class ScratchResults {
+  #results: Results;
+
+  /** @param texts - see `Results.texts`. */
+  constructor(texts?: string[]) {
+    this.#results = new Results(0, texts);
+  }
+
+  /** Returns results with room for at least this many operations. */
+  take(operations: number): Results {
+    const { statuses, texts } = this.#results;
+    if (texts !== undefined && texts.length > 0) texts.length = 0;
+    if (statuses.length < operations) this.#results = new Results(operations, texts);
+    return this.#results;
+  }
+}
