@@ -8,6 +8,7 @@ import { inNamespace } from './network.ts';
 import { IMAGES_FOLDER, PKI_FOLDER, RUN_FOLDER } from './paths.ts';
 
 const CGROUPS = '/sys/fs/cgroup';
+const CPU_WEIGHT_FACTOR = 3;
 
 /** Returns the daemon name of a node. */
 export function nodeDaemon({ name }: NodeAddress): string {
@@ -80,7 +81,15 @@ function createControlGroups({ name }: NodeAddress): readonly string[] {
       }
     }
   }
+  raiseCpuWeight();
   return controlGroupsOf(`k8s/${name}/system`);
+}
+
+/** By default, all nodes and pods together would get as much of a busy machine as one other process. */
+function raiseCpuWeight(): void {
+  const [file, standard] = isCgroupV2() ? ['k8s/cpu.weight', 100] : ['cpu/k8s/cpu.shares', 1_024];
+  const path = join(CGROUPS, file);
+  if (existsSync(path)) writeFileSync(path, String(CPU_WEIGHT_FACTOR * standard));
 }
 
 function isCgroupV2(): boolean {
