@@ -3,6 +3,7 @@ import { recordEnd } from './record.ts';
 /** No record starts at 0, which is `NO_RECORD`. */
 const FIRST_AT = 1;
 const KEPT_WORDS_MAX = 4_096;
+const GROWTH = 4;
 const NO_WORDS = new Int32Array(0);
 
 /** Copies of records in one array, because an array for each costs more than its operation. */
@@ -17,7 +18,7 @@ export class RecordStack {
     const length = recordEnd(source, at) - at;
     this.#end += length;
     if (this.#end > this.words.length) {
-      const larger = new Int32Array(2 * this.#end - length);
+      const larger = new Int32Array(GROWTH * start + length);
       larger.set(this.words);
       this.words = larger;
     }

@@ -62,6 +62,18 @@ describe('BatchPacer', () => {
     expect(queue.batches).toEqual([10, 30]);
   });
 
+  it('waits for the callers of all batches that have finished together', async () => {
+    const queue = new Queue();
+    await queue.add(10);
+    await queue.add(20);
+    await queue.clock.advance(10, 10);
+    await queue.finishAll();
+    await queue.add(29);
+    expect(queue.batches).toEqual([10, 20]);
+    await queue.add(1);
+    expect(queue.batches).toEqual([10, 20, 30]);
+  });
+
   it('sends a full batch while others are in flight', async () => {
     const queue = new Queue();
     await queue.add(10);
