@@ -148,8 +148,11 @@ export class KeyChunk {
   remove(slot: number): void {
     const at = this.recordAt(slot);
     if (at === NO_RECORD) fail(`cannot remove slot ${slot} of ${this.slotCount}: it has no record`);
-    this.liveWords -= recordEnd(this.words, at) - at;
+    const end = recordEnd(this.words, at);
+    this.liveWords -= end - at;
     this.count--;
+    // A short-lived key, such as a lock, is usually the newest. Its space then needs no rebuild.
+    if (end === this.#end) this.#end = at;
     // Move back every following record whose probe sequence passes through the hole.
     const mask = this.slotCount - 1;
     let hole = slot;

@@ -142,6 +142,19 @@ describe('KeyTable', () => {
     }
   });
 
+  it('reuses the space of a key that is stored and removed again and again', () => {
+    const table = new KeyTable(KEYED, 100);
+    for (let key = 0n; key < 100n; key++) table.set(recordOf(key));
+    const lock = recordOf('lock');
+    const arena = table.found;
+    for (let round = 0; round < 1_000; round++) {
+      table.set(lock);
+      table.find(lock);
+      table.remove();
+    }
+    expect(table.found).toBe(arena);
+  });
+
   it('sorts IDs by hash and then as unsigned numbers', () => {
     const hashing: Hashing = {
       ofKey: (words, at) => (int64At(words, at + KEY_AT) % 2n === 0n ? 7 : KEYED.ofKey(words, at)),
