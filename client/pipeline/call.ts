@@ -1,6 +1,6 @@
 import { REJECTIONS } from '../../proto/counters/failure.ts';
 import type { Operation, RowOperation } from '../../proto/counters/operation.ts';
-import { mismatchOf } from '../../proto/counters/reservations.ts';
+import { mismatchOf, rejectedHoldOf } from '../../proto/counters/reservations.ts';
 import {
   MEMORY_FULL,
   RANGE_EXHAUSTED,
@@ -34,7 +34,10 @@ export function errorOfResults(
     const operation = operations[index];
     const where = transaction === true ? `operations[${index}]: ` : '';
     if (status === MISMATCH) return mismatchError(operation, resultAt(results, at + index), where);
-    if (operation?.type === 'reserve') return rejectionError(status, 'holds: ');
+    if (operation?.type === 'reserve') {
+      const parts = operations.slice(index).map((_, part) => resultAt(results, at + index + part));
+      return rejectionError(status, `${rejectedHoldOf(parts, DIALECT)}: `);
+    }
     return operationError(status, JSON.stringify(String(operation?.key)), where);
   }
   return undefined;

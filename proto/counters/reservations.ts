@@ -83,6 +83,15 @@ export function reserveResult([head, ...holds]: readonly Result[]): ReserveResul
   };
 }
 
+/** Returns the argument to which the rejection of `reserveOperations` applies, such as `holds[1]`. */
+export function rejectedHoldOf(
+  [head, ...holds]: readonly Result[],
+  { nameOf }: Pick<Dialect, 'nameOf'>,
+): string {
+  const index = holds.findIndex(({ status }) => status === head?.status);
+  return index === -1 ? nameOf('holds') : `${nameOf('holds')}[${index}]`;
+}
+
 /**
  * Returns the cause and the remedy if the arguments of a row do not match its reservation or its key.
  * Such a call has changed nothing.

@@ -92,6 +92,7 @@ describe.each(['leader', 'follower'])('at the %s', (role) => {
       ]),
     );
     expect(await client.get(`beside/${role}`)).toBe(BigInt(calls.length));
+    await expect(client.reserve(holds, { ttlMs: HOUR_MS })).rejects.toThrow(/^holds\[1\]: /);
     expect(await client.expire(key, HOUR_MS)).toMatchObject({ exists: true });
     expect((await client.listPage({ prefix: key })).counters).toEqual([
       { name: key, value: 0n, ttlMs: expect.any(Number), isText: true },
@@ -134,6 +135,7 @@ describe.each(['leader', 'follower'])('at the %s', (role) => {
       ),
     ]);
     expect(responses).toEqual(responses.map(() => REJECTED));
+    expect(responses.at(-1)).toMatchObject({ details: expect.stringMatching(/^holds\[1\]: /) });
     const expire = api.ExpireRequest.create({ name, ttl: HOUR });
     expect(await unary(member(), UNARY.expire, expire)).toMatchObject({ exists: true });
     expect(

@@ -10,7 +10,11 @@ import {
   type Result,
   type ResultColumns,
 } from '../../../../proto/counters/results.ts';
-import { mismatchOf, reserveResult } from '../../../../proto/counters/reservations.ts';
+import {
+  mismatchOf,
+  rejectedHoldOf,
+  reserveResult,
+} from '../../../../proto/counters/reservations.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { CounterService } from '../../../../proto/counters/service.ts';
@@ -145,7 +149,10 @@ function onReservation<Request extends { readonly requestId: string }>(
       const mismatch = operations[0] && mismatchOf(operations[0], first, DIALECT);
       if (mismatch !== undefined) return invalid(mismatch);
       const results = operations.map((_, index) => resultAt(columns, index));
-      return REJECTIONS.get(first.status) ?? toResponse(results);
+      const rejection = REJECTIONS.get(first.status);
+      if (rejection === undefined) return toResponse(results);
+      if (operations[0]?.type !== 'reserve') return rejection;
+      return { ...rejection, message: `${rejectedHoldOf(results, DIALECT)}: ${rejection.message}` };
     });
     service.write({ batch, deadline, seen, succeeded, failed });
   };
