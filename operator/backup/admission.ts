@@ -59,7 +59,7 @@ export function obstacleOf({ metadata, spec, status }: ValidCluster): string | u
   if (metadata.deletionTimestamp !== undefined) return 'is being deleted';
   if (spec.paused) return 'is paused: set spec.paused to false';
   if (spec.hibernate) return 'is hibernated: set spec.hibernate to false';
-  return status.clusterID === undefined ? 'has not been created yet' : undefined;
+  return status.clusterID === undefined ? 'has not started yet' : undefined;
 }
 
 /**

@@ -29,8 +29,9 @@ export function usersReady(observed: Observed): ConditionState {
     return no('Propagating', waiting[0] ?? 'the operator is replacing a password');
   }
   const anonymous = spec.allowAnonymous ? 'may use the keyspace default' : 'are rejected';
+  const members = observed.pods.length === 0 ? 'the members will start with' : 'every member has';
   return yes(
     'Applied',
-    `every member has the users revision ${view.revision}; anonymous callers ${anonymous}`,
+    `${members} the users revision ${view.revision}; anonymous callers ${anonymous}`,
   );
 }

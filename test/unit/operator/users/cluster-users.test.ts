@@ -130,6 +130,7 @@ describe('spec.users', () => {
     kubernetes.applyClusters(1, { hibernate: true, users: [SHOP] });
     await rig.clock.advance(20_000);
     expect(kubernetes.condition('Hibernated')?.status).toBe('True');
+    expect(kubernetes.condition('UsersReady')?.message).toContain('the members will start with');
     const password = rig.password('shop');
     await rig.apply({ users: [SHOP] });
     expectToWork('shop', password);
