@@ -23,11 +23,19 @@ const CASES: readonly (readonly [command: string, before: RegExp, after?: RegExp
   [`CL.THROTTLE changed 999 1000 ${PERIOD_S}`, /^\*5 :1 :1000 :0 /, /^\*5 :0 :1000 :994 /],
 ];
 
-/** A member of 0.2.0 rejects the refund as a bad argument, and applies the other command. */
-const CASES_OF_NEW_MEMBERS: typeof CASES = [
+const QUEUED_REFUND: typeof CASES = [
   ['MULTI', /^\+OK/],
   ['INCR with-refund', /^\+QUEUED/],
   [`CL.THROTTLE refunded 9 10 ${PERIOD_S} -1`, /^\+QUEUED/],
+];
+
+/** A member of 0.2.0 rejects the refund as a bad argument, and applies the other command. */
+const CASES_OF_OLD_MEMBERS: typeof CASES = [
+  ['EXEC', /^\*2 :1 -ERR /],
+  ['EXISTS with-refund', /^:1/],
+];
+
+const CASES_OF_NEW_MEMBERS: typeof CASES = [
   ['EXEC', /^-EXECABORT /, /^\*2 :1 \*5 :0 :10 :8 /],
   ['EXISTS with-refund', /^:0/, /^:1/],
 ];
@@ -38,8 +46,8 @@ export async function runCorrectionCases(
   isMemberNew: boolean,
 ): Promise<void> {
   using redis = await logIn(target.member.server, target.keyspace);
-  const cases = isMemberNew ? [...CASES, ...CASES_OF_NEW_MEMBERS] : CASES;
-  for (const [command, before, after = before] of cases) {
+  const ending = isMemberNew ? CASES_OF_NEW_MEMBERS : CASES_OF_OLD_MEMBERS;
+  for (const [command, before, after = before] of [...CASES, ...QUEUED_REFUND, ...ending]) {
     const reply = (await redis.call(...command.split(' '))).replaceAll('\r\n', ' ');
     expect([command, reply]).toEqual([command, expect.stringMatching(isUpgraded ? after : before)]);
   }
