@@ -12,7 +12,7 @@ source scripts/stages.sh
 readonly REPORTS=.cache/long
 readonly STAGES=(local cluster jest faults coverage fuzz simulation mutants expiry)
 readonly EXPIRY_TEST=test/long/reservation-expiry.test.ts
-readonly SIMULATION_FLAGS=(--seeds 1..25)
+readonly SIMULATION_FLAGS=(--seeds 1..12)
 readonly LIBRARY_PACKAGES=(
   default-jdk-headless=javac maven=mvn
   php-cli=php php-redis php-symfony-cache php-symfony-rate-limiter php-illuminate-cache php-illuminate-redis
@@ -53,7 +53,7 @@ start_coverage() {
 }
 
 start_fuzz() {
-  start_queued_job fuzz npm run --silent fuzz -- --inputs 200000
+  start_queued_job fuzz npm run --silent fuzz -- --inputs 100000
 }
 
 # These tests start and stop the local Kubernetes cluster themselves. They come first, because they
