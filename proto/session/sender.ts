@@ -14,6 +14,7 @@ import type {
   RegisterCall,
   WriteCall,
 } from '../counters/service.ts';
+import { nextTickAt } from '../model/next-tick.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
 import { LinkedList } from '../model/linked-list.ts';
 import { Batch, type BatchState, type Caller, type PendingCall, type Request } from './batch.ts';
@@ -495,7 +496,7 @@ export class Sender implements CounterService {
   #scheduleTick(): () => void {
     const { clock } = this.#options;
     const now = clock.now();
-    return clock.after((Math.round(now / TICK_MS) + 1) * TICK_MS - now, this.#tick);
+    return clock.after(nextTickAt(now, TICK_MS) - now, this.#tick);
   }
 
   /** Fails the calls whose deadline is at most `limit`. */

@@ -1,7 +1,7 @@
 import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
 import {
   DEFERRED,
-  PART_OVERHEAD_BYTES,
+  packedBytes,
   packParts,
   unpackParts,
   type Payload,
@@ -211,8 +211,7 @@ export class Evaluations {
       from = to;
     }
     this.#waiting.putBack(candidates.slice(batches.length));
-    let bytes = from;
-    for (const { output } of evaluated) bytes += PART_OVERHEAD_BYTES + output.length;
+    const bytes = from + packedBytes(evaluated.map(({ output }) => output));
     return {
       draft,
       batches,

@@ -4,7 +4,10 @@
  * reports a write that has not happened, but no write is ever missed.
  */
 export class KeyVersions {
-  /** By signed position, which V8 stores without allocating. Oldest first. */
+  /**
+   * By signed position, which V8 stores without allocating. Oldest first. It is created on first
+   * use, because every draft has its own instance, and few of them serve a WATCH.
+   */
   #versions: Map<number, number> | undefined;
 
   /** Returns the same version as before, or `unused` if the key has been written since. */

@@ -1,6 +1,7 @@
 import type { Effect } from '../core/effect.ts';
 import type { Event } from '../core/event.ts';
 import type { MonotonicMs } from '../../../proto/model/ids.ts';
+import { nextTickAt } from '../../../proto/model/next-tick.ts';
 import type { Message } from '../core/message.ts';
 import { heartbeatIntervalMs, type RaftState } from '../core/state.ts';
 import type { step } from '../core/step.ts';
@@ -115,7 +116,7 @@ export class Driver {
     const interval = Math.max(1, heartbeatIntervalMs(state) / TICKS_PER_HEARTBEAT);
     const now = clock.now();
     // Align ticks across the groups of this process, so that their messages are batched.
-    const planned = (Math.round(now / interval) + 1) * interval;
+    const planned = nextTickAt(now, interval);
     this.#cancelTick = clock.after(planned - now, () => {
       const lateByMs = clock.now() - planned;
       if (lateByMs <= heartbeatIntervalMs(state)) {
