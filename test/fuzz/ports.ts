@@ -7,7 +7,7 @@ import { validFields } from './valid-fields.ts';
 
 /** Number of inputs in flight at once. */
 const BATCH = 64;
-/** The server is the leader in every second round. The first round sets the memory baseline. */
+/** The server is the leader in every second round. One round in each role warms it up. */
 const ROUNDS = 5;
 /** Allowed memory growth, which covers JIT-compiled code and counters created by random calls. */
 const GROWTH_MIB_MAX = 8;
@@ -28,11 +28,13 @@ export type PortsOptions = {
  */
 export async function fuzzPorts(options: PortsOptions): Promise<readonly Footprint[]> {
   const { inputs, seed, firstPort, onSent } = options;
+  // This blocks the event loop, and with it the proxy, for long enough to cut the server off.
+  const methods = describedMethods();
   const { target, recordings } = await TargetServer.start(firstPort);
   await using server = target;
   const arbitrary = fc.oneof(
     attacks(server.ports, recordings),
-    awkwardAttacks(server.ports, describedMethods(), validFields(await server.replica())),
+    awkwardAttacks(server.ports, methods, validFields(await server.replica())),
   );
   const held: Footprint[] = [];
   for (let round = 0; round < ROUNDS; round++) {
@@ -47,7 +49,7 @@ export async function fuzzPorts(options: PortsOptions): Promise<readonly Footpri
     attacker[Symbol.dispose]();
     held.push(await server.atRest());
   }
-  const growth = (held.at(-1)?.heldMiB ?? 0) - (held[0]?.heldMiB ?? 0);
+  const growth = (held.at(-1)?.heldMiB ?? 0) - (held[1]?.heldMiB ?? 0);
   if (growth > GROWTH_MIB_MAX) {
     throw new Error(`seed ${String(seed)}: the server leaked ${growth.toFixed(1)} MiB`);
   }
