@@ -10,8 +10,8 @@ cd "$(dirname "$0")/.." || exit
 source scripts/stages.sh
 
 readonly REPORTS=.cache/long
-readonly STAGES=(local cluster jest faults coverage fuzz simulation mutants expiry)
-readonly EXPIRY_TEST=test/long/reservation-expiry.test.ts
+readonly STAGES=(local cluster jest faults coverage fuzz simulation mutants quiet)
+readonly QUIET_TESTS=(test/long/reservation-expiry.test.ts test/long/envoy-redis.test.ts)
 readonly SIMULATION_FLAGS=(--seeds 1..12)
 readonly LIBRARY_PACKAGES=(
   default-jdk-headless=javac maven=mvn
@@ -37,9 +37,9 @@ install_envoy() {
 # start_jest FLAG...
 start_jest() {
   if is_started jest; then return 0; fi
-  install_test_tools && install_language_tools && install_envoy &&
+  install_test_tools && install_language_tools &&
     scripts/install-packages.sh "${LIBRARY_PACKAGES[@]}" &&
-    start_tests jest long npm test --silent -- test/long/ "$@" --testPathIgnorePatterns "$EXPIRY_TEST"
+    start_tests jest long npm test --silent -- test/long/ "$@" --testPathIgnorePatterns "${QUIET_TESTS[@]}"
 }
 
 start_faults() {
@@ -100,9 +100,11 @@ stage_mutants() {
   start_mutants && finish_jobs mutants
 }
 
-# This test permits no election at the default timeout, so no other test may compete for the CPU.
-stage_expiry() {
-  run_tests long npm test --silent -- "$EXPIRY_TEST"
+# One test permits no election at the default timeout, and the other needs a failover to end within
+# the deadline of a command. No other test may compete with them for the CPU.
+stage_quiet() {
+  install_language_tools && install_envoy &&
+    run_tests long npm test --silent -- --maxWorkers=1 "${QUIET_TESTS[@]}"
 }
 
 run_stages "$@"
