@@ -161,6 +161,8 @@ describe('a crash before or after each disk modification', () => {
         throw new Error('more steps were acknowledged than exist');
       const user = await DiskUser.start(disk);
       expectBetween(user.state(), lastAcknowledged, states[acknowledged + 1] ?? lastAcknowledged);
+      // A member acts on what it finds, although a killed process may not have synced that.
+      expect((await DiskUser.start(disk.durableCopy())).state()).toEqual(user.state());
       await expectWritable(user, disk);
     }
     expect([...interrupted]).toEqual(expect.arrayContaining(operations.split(' ')));

@@ -43,18 +43,6 @@ export const DISKS: readonly Mutant[] = [
     settings: { ...POWER_CUTS, segmentBytesMax: 1_024 },
   },
   {
-    name: 'assumes that directory entries found at startup are durable',
-    bug: { disk: skippingStartupSyncs },
-    settings: {
-      servers: 3,
-      syncMs: 50,
-      segmentBytesMax: 1_024,
-      snapshotLogBytes: 400,
-      faultKinds: new Set(['kill', 'powerLoss']),
-      faultIntervalMs: 300,
-    },
-  },
-  {
     name: 'leaves its log open when it stops',
     bug: { storage: async (open) => ({ ...(await open()), close: () => Promise.resolve() }) },
   },
@@ -208,20 +196,4 @@ async function cutFrom(disk: FileSystem, segment: string): Promise<void> {
     if (SEGMENT.test(path) && first(path) >= first(segment)) await disk.remove(path);
   }
   await disk.remove(`${LOG}/durable`);
-}
-
-/** Skips directory syncs until the process first opens a file or creates a directory. */
-function skippingStartupSyncs(disk: FileSystem): FileSystem {
-  let isStarting = true;
-  return replaced(disk, {
-    open: (path, mode) => {
-      isStarting = false;
-      return disk.open(path, mode);
-    },
-    makeDirectory: (path) => {
-      isStarting = false;
-      return disk.makeDirectory(path);
-    },
-    syncDirectory: (path) => (isStarting ? Promise.resolve() : disk.syncDirectory(path)),
-  });
 }
