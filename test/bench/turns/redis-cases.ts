@@ -115,7 +115,11 @@ const TEXT_CASES = [
   redis('set new texts', (n) => [['SET', longKey(n + 1), LONGEST_TEXT, 'GET']], ROOMY),
   redis('set ifeq', () => [['SET', 'text', LONGEST_TEXT, 'IFEQ', LONGEST_TEXT]], HAS_TEXT),
   redis('pexpire of a text', () => [['PEXPIRE', 'text', HOUR]], HAS_TEXT),
-  redis('getrange', () => [['GETRANGE', 'text', '1', '-1']], { ...HAS_TEXT, ...ALSO_CONNECTIONS }),
+  redis('getrange', () => [['GETRANGE', 'text', '1', '-1']], {
+    ...HAS_TEXT,
+    ...ALSO_CONNECTIONS,
+    reply: /^\$|the reply has more/,
+  }),
   redis('mget one text', (_, width) => [['MGET', ...fill(width, 'text')]], {
     ...HAS_TEXT,
     reply: /^\*|the reply has more/,
