@@ -190,7 +190,7 @@ describe('the client', () => {
       [/^ttl: .* use ttlMs/, () => client.reserve(one('a'), untyped({ ttl: 1 }))],
       [/^renew: /, () => client.reserve(one('a'), { ...LONG, renew: untyped(1) })],
       [/^id: /, () => client.reserve(one('a'), { ...LONG, id: '' })],
-      [/^holds(\[0\])?: /, () => client.reserve(untyped({}), LONG)],
+      [/^holds: /, () => client.reserve(untyped({}), LONG)],
       [/^holds\[0].max: /, () => client.reserve([untyped({ key: 'a', amount: 1 })], LONG)],
       [/^amounts\[0]: /, () => client.settle('a', untyped(undefined))],
       [/^id: /, () => client.extend(untyped(undefined), 1)],
@@ -271,7 +271,7 @@ it('a full memory budget rejects reserve, but not settle', async () => {
   for (const id of [undefined, 'full']) {
     await expect(client.reserve(one('x'.repeat(500)), { ...LONG, id })).rejects.toMatchObject({
       code: 'memoryFull',
-      message: expect.stringMatching(/^holds(\[0\])?: /),
+      message: expect.stringMatching(/^holds\[0]: /),
     });
   }
   expect(await hold.settle(9)).toBe(true);

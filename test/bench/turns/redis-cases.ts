@@ -118,7 +118,7 @@ const TEXT_CASES = [
   redis('getrange', () => [['GETRANGE', 'text', '1', '-1']], {
     ...HAS_TEXT,
     ...ALSO_CONNECTIONS,
-    reply: /^\$|the reply has more/,
+    reply: /^\$|^-EXECABORT .*the reply has more/,
   }),
   redis('mget one text', (_, width) => [['MGET', ...fill(width, 'text')]], {
     ...HAS_TEXT,
