@@ -6,7 +6,7 @@
 export class KeyVersions {
   /**
    * By signed position, which V8 stores without allocating. Oldest first. It is created on first
-   * use, because every draft has its own instance, and few of them serve a WATCH.
+   * use, because every draft has its own instance, and never asks it for a version.
    */
   #versions: Map<number, number> | undefined;
 
