@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { SHORT_BYTES_MAX, copyBytes, copyLatin1 } from './copy.ts';
 import { ASCII_MAX, canonicalKey, type Key, type RowOperation } from './operation.ts';
-import type { Field, Layout } from './operations/layout.ts';
+import { findField, type Field, type Layout } from './operations/layout.ts';
 import { layoutOf } from './operations/table.ts';
 import {
   ABSOLUTE,
@@ -17,7 +17,7 @@ import {
   TEXT_LENGTH_BYTES,
   type Rows,
 } from './rows.ts';
-import { readUint16, writeSigned, writeUint16 } from './words.ts';
+import { readUint16, writeInt64, writeSigned, writeUint16 } from './words.ts';
 
 /** The size of a row without its key. */
 const FIXED_BYTES_MAX = ROW_HEADER_BYTES + NAME_LENGTH_BYTES + FIELDS_MAX * FIELD_BYTES;
@@ -25,6 +25,10 @@ const INITIAL_BYTES = 192;
 /** A writer keeps a buffer of up to this size for its next rows. */
 const KEPT_BYTES_MAX = 2_048;
 const NO_BYTES = Buffer.alloc(0);
+/** The values of the operation that `write` encodes, by the index of their field. */
+const FIELD_VALUES = Array.from<FieldValue>({ length: FIELDS_MAX });
+
+type FieldValue = bigint | number | boolean | string | undefined;
 
 /**
  * Encodes rows. A row is begun with its key, and then receives its fields in the order of their
@@ -41,7 +45,7 @@ export class RowWriter {
   /** That of the rows that are begun from now on. */
   database = 0;
   /** The offset of each row, and that of the current one. */
-  #starts = [0];
+  #starts: number[] = [];
   #start = 0;
   /** The number of rows before the first write. */
   #leadingReads = 0;
@@ -73,7 +77,7 @@ export class RowWriter {
   }
 
   /** Gives the current row a field, unless the value is undefined or false. */
-  set({ bit, name }: Field, value: bigint | number | boolean | string | undefined): this {
+  set({ bit, name }: Field, value: FieldValue): this {
     if (value === undefined || value === false) return this;
     const bits = this.buffer[this.#start + FIELD_BITS_AT] ?? 0;
     if (bits >= bit) throw new RangeError(`the field ${name} is set out of order`);
@@ -94,9 +98,18 @@ export class RowWriter {
   write(operation: RowOperation): void {
     const layout = layoutOf(operation.type);
     // The type of an operation is derived from the fields of its layout.
-    const values = operation as unknown as Record<string, Parameters<RowWriter['set']>[1]>;
+    const values = operation as unknown as Record<string, FieldValue>;
+    let bits = 0;
+    // V8 reads the properties that a loop enumerates much faster than those that it must look up.
+    for (const name in values) {
+      const field = name === 'type' || name === 'key' ? undefined : findField(layout.fields, name);
+      if (field === undefined) continue;
+      FIELD_VALUES[field.index] = values[name];
+      bits |= field.bit;
+    }
     this.begin(layout, operation.key).modify(operation.modifiers ?? 0);
-    for (const field of layout.fields) this.set(field, values[field.name]);
+    for (const field of layout.fields)
+      if ((bits & field.bit) !== 0) this.set(field, FIELD_VALUES[field.index]);
   }
 
   /** Links all rows but the first `count`, so that none applies after `isRejection` or HOLDS_TEXT. */
@@ -115,7 +128,7 @@ export class RowWriter {
     this.hasAbsoluteTimes = this.hasReads = false;
     if (this.buffer.length <= KEPT_BYTES_MAX) return;
     this.buffer = NO_BYTES;
-    this.#starts = [0];
+    this.#starts = [];
   }
 
   /** Returns the offset at which the caller must write the name. */
@@ -132,7 +145,9 @@ export class RowWriter {
     this.#makeRoom(FIXED_BYTES_MAX + keyBytes);
     this.hasReads ||= isRead;
     if (isRead && !this.hasWrites) this.#leadingReads++;
-    this.#starts[this.count++] = start;
+    if (this.count < this.#starts.length) this.#starts[this.count] = start;
+    else this.#starts.push(start);
+    this.count++;
     this.buffer[start] = code;
     writeUint16(this.buffer, start + FLAGS_AT, flags | (this.database << DATABASE_SHIFT));
     this.buffer[start + FIELD_BITS_AT] = 0;
@@ -157,9 +172,8 @@ export class RowWriter {
   }
 
   #writeValue(value: bigint | number): void {
-    const number = Number(value);
-    if (Number.isSafeInteger(number)) writeSigned(this.buffer, this.end, number);
-    else if (typeof value === 'bigint') this.buffer.writeBigInt64LE(value, this.end);
+    if (typeof value === 'bigint') writeInt64(this.buffer, this.end, value);
+    else if (Number.isSafeInteger(value)) writeSigned(this.buffer, this.end, value);
     else throw new RangeError(`${value} is not a safe integer`);
     this.end += FIELD_BYTES;
   }

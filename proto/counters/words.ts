@@ -1,10 +1,13 @@
 // Little-endian integers in byte arrays. These functions avoid DataView, because creating one takes
-// longer than applying a small entry.
+// longer than applying a small entry. Do not read beyond the end of an array on a common path: after
+// one such read, V8 compiles these functions to code that takes twice as long for all callers.
 
 export const INT64_MIN = -(2n ** 63n);
 export const INT64_MAX = 2n ** 63n - 1n;
 
 const TWO_32 = 2 ** 32;
+/** Splits a bigint faster than `Number` converts it. */
+const INT64 = new DataView(new ArrayBuffer(8));
 
 export function readUint16(bytes: Uint8Array, at: number): number {
   return (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
@@ -17,7 +20,8 @@ export function writeUint16(bytes: Uint8Array, at: number, value: number): void 
 
 /** Reads a signed 32-bit integer. */
 export function readWord(bytes: Uint8Array, at: number): number {
-  return readUint16(bytes, at) | (readUint16(bytes, at + 2) << 16);
+  const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
+  return low | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
 }
 
 /** Writes the lower 32 bits of `word`. */
@@ -32,6 +36,12 @@ export function readInt64(bytes: Uint8Array, at: number): bigint {
   const low = readWord(bytes, at);
   const high = readWord(bytes, at + 4);
   return high === low >> 31 ? BigInt(low) : (BigInt(high) << 32n) | BigInt(low >>> 0);
+}
+
+export function writeInt64(bytes: Uint8Array, at: number, value: bigint): void {
+  INT64.setBigInt64(0, value, true);
+  writeWord(bytes, at, INT64.getInt32(0, true));
+  writeWord(bytes, at + 4, INT64.getInt32(4, true));
 }
 
 /** Reads an unsigned 64-bit integer. The result is exact only below 2^53. */

@@ -138,9 +138,10 @@ export class CounterCursor {
     const words = this.#table.found;
     this.#storedAt = at;
     this.holds = 0;
-    this.exists = at !== NO_RECORD && !isExpired(expiryOf(words, at), this.#environment.timeMs);
+    const expiresAt = at === NO_RECORD ? PAST : expiryOf(words, at);
+    this.exists = !isExpired(expiresAt, this.#environment.timeMs);
     this.isText = this.exists && isText(words, at);
-    this.expiresAt = this.exists ? expiryOf(words, at) : NEVER;
+    this.expiresAt = this.exists ? expiresAt : NEVER;
     if (!this.exists || this.isText) {
       this.low = 0;
       this.high = 0;

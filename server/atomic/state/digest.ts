@@ -2,7 +2,7 @@
 // they describe what the data should be. A digest computed from the data shows what it is.
 import { DATABASES } from '../../../proto/counters/rows.ts';
 import type { Hashing, Seed } from './hashing.ts';
-import { databaseOf, expiryOf, NEVER, recordEnd } from './record.ts';
+import { databaseOf, expires, recordEnd } from './record.ts';
 import type { SessionDigest } from './session.ts';
 import type { Settings } from './settings.ts';
 import { StateHash } from './state-hash.ts';
@@ -43,7 +43,17 @@ export class TableDigest {
     this.words += sign * (end - at);
     const database = databaseOf(words, at);
     this.sizes[database] = (this.sizes[database] ?? 0) + sign;
-    if (expiryOf(words, at) === NEVER) return;
+    if (expires(words, at)) this.#countExpiring(database, sign);
+  }
+
+  /** As `count` for removing a record and adding one with the same key and length. */
+  replace(old: Int32Array, oldAt: number, words: Int32Array, at: number): void {
+    this.hash.replaceWords(old, oldAt, words, at, recordEnd(words, at) - at);
+    const change = Number(expires(words, at)) - Number(expires(old, oldAt));
+    if (change !== 0) this.#countExpiring(databaseOf(words, at), change);
+  }
+
+  #countExpiring(database: number, sign: number): void {
     this.expiring += sign;
     this.expiringSizes[database] = (this.expiringSizes[database] ?? 0) + sign;
   }

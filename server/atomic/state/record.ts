@@ -74,6 +74,10 @@ export function expiryOf(words: Int32Array, at: number): number {
   return numberAt(words, at + 1);
 }
 
+export function expires(words: Int32Array, at: number): boolean {
+  return ((words[at + 1] ?? 0) | (words[at + 2] ?? 0)) !== NEVER;
+}
+
 export function setExpiry(words: Int32Array, at: number, expiresAt: number): void {
   setNumber(words, at + 1, expiresAt);
 }
@@ -144,7 +148,10 @@ function pack(words: Int32Array, to: number, bytes: Uint8Array, from: number, en
   let word = to;
   let at = from;
   for (; at + WORD_BYTES <= end; at += WORD_BYTES) words[word++] = readWord(bytes, at);
-  if (at < end) words[word] = readWord(bytes, at) & ((1 << (8 * (end - at))) - 1);
+  if (at === end) return;
+  let rest = 0;
+  for (let last = end - 1; last >= at; last--) rest = (rest << 8) | (bytes[last] ?? 0);
+  words[word] = rest;
 }
 
 /** Returns a buffer that starts with the `length` bytes in the words from `at`. */

@@ -40,6 +40,33 @@ export class StateHash {
     this.high = (this.high + Math.imul(sign, finish(high))) | 0;
   }
 
+  /** As `countWords` for removing one item and adding another of `length` words. Their common start is hashed once. */
+  // eslint-disable-next-line max-params -- As for `copyBytes`.
+  replaceWords(
+    old: Int32Array,
+    oldAt: number,
+    words: Int32Array,
+    at: number,
+    length: number,
+  ): void {
+    let low = this.#seed;
+    let high = this.#seed ^ GOLDEN;
+    let oldLow = low;
+    let oldHigh = high;
+    let isCommon = true;
+    for (let offset = 0; offset < length; offset++) {
+      const word = words[at + offset] ?? 0;
+      const oldWord = old[oldAt + offset] ?? 0;
+      isCommon &&= word === oldWord;
+      low = absorb(low, word);
+      high = absorb(high, rotated(word, 16));
+      oldLow = isCommon ? low : absorb(oldLow, oldWord);
+      oldHigh = isCommon ? high : absorb(oldHigh, rotated(oldWord, 16));
+    }
+    this.low = (this.low + finish(low) - finish(oldLow)) | 0;
+    this.high = (this.high + finish(high) - finish(oldHigh)) | 0;
+  }
+
   /** Returns the hash as an unsigned 64-bit number. */
   value(): bigint {
     return (BigInt(this.high >>> 0) << 32n) | BigInt(this.low >>> 0);

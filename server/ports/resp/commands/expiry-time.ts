@@ -35,12 +35,14 @@ export function isTimeUnit(option: string): option is TimeUnit {
 export function expiryOf(request: Request, time: ExpiryTime, context: CommandContext): RowExpiry {
   const { ms, isAbsolute } = UNITS[time.unit];
   const given = integerAt(request, time.at);
-  const nowMs = context.server.wallTimeMs();
-  if (overflows(given, ms, isAbsolute ? 0 : nowMs)) throw invalidTime(request);
   const givenMs = Number(given) * ms;
-  if (givenMs - (isAbsolute ? nowMs : 0) > TTL_MS_MAX) {
-    const { message } = invalidTime(request);
-    throw new LimitError(`${message}; use at most 100 years from now, or no expiry`);
+  if (Math.abs(givenMs) > TTL_MS_MAX) {
+    const nowMs = context.server.wallTimeMs();
+    if (overflows(given, ms, isAbsolute ? 0 : nowMs)) throw invalidTime(request);
+    if (givenMs - (isAbsolute ? nowMs : 0) > TTL_MS_MAX) {
+      const { message } = invalidTime(request);
+      throw new LimitError(`${message}; use at most 100 years from now, or no expiry`);
+    }
   }
   if (givenMs <= 0) return { ttlMs: 0, modifiers: 0 };
   return { ttlMs: givenMs, modifiers: isAbsolute ? ABSOLUTE : 0 };
