@@ -12,8 +12,11 @@ const STEP_MS_MIN = 0.001;
 export class TurnQueues {
   readonly #light: TurnQueue;
   readonly #heavy: TurnQueue;
+  readonly #clock: Clock;
+  #collected: { keyspace: string; bytes: number; step: () => void }[] = [];
 
   constructor(clock: Clock) {
+    this.#clock = clock;
     this.#light = new TurnQueue(clock);
     this.#heavy = new TurnQueue(clock);
   }
@@ -27,6 +30,21 @@ export class TurnQueues {
   run(keyspace: string, bytes: number, step: () => void): void {
     (bytes <= LIGHT_BYTES_MAX ? this.#light : this.#heavy).run(keyspace, step);
   }
+
+  /**
+   * As `run`, after the event loop has handled pending I/O. Similar steps are faster in a row than
+   * between other work, because their code stays in the processor's caches.
+   */
+  runAfterInput(keyspace: string, bytes: number, step: () => void): void {
+    const count = this.#collected.push({ keyspace, bytes, step });
+    if (count === 1) this.#clock.afterPendingInput(this.#runCollected);
+  }
+
+  readonly #runCollected = (): void => {
+    const collected = this.#collected;
+    this.#collected = [];
+    for (const { keyspace, bytes, step } of collected) this.run(keyspace, bytes, step);
+  };
 }
 
 /**

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { Duplex } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import type { ResultColumns } from '../../../../proto/counters/results.ts';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import type { Rows } from '../../../../proto/counters/rows.ts';
@@ -345,9 +346,11 @@ describe('many busy connections', () => {
     const { server, client } = connected();
     const other = new Client(server);
     await settled();
-    server.context.turns.run('shop', Infinity, () => void server.clock.advance(30, 30));
+    const { turns } = server.context;
+    turns.runAfterInput('shop', Infinity, () => void server.clock.advance(30, 30));
     other.socket.emit('data', Buffer.from('PING\r\n'.repeat(500)));
     client.socket.emit('data', Buffer.from('PING\r\n'));
+    await setImmediate();
     expect([client.lines(), other.lines()]).toEqual([['+PONG'], []]);
     await settled();
     expect(other.lines()).toHaveLength(500);
