@@ -72,6 +72,12 @@ export class FsmCaller<Context> {
 
   /** Queues the entries up to `index` for applying. Consecutive commits are merged. */
   commit(index: LogIndex): void {
+    this.commitLater(index);
+    this.#run();
+  }
+
+  /** As `commit`, but an idle caller starts only at `resume` or with the next event. */
+  commitLater(index: LogIndex): void {
     if (this.#lastCommit !== undefined) {
       this.#lastCommit.to = index;
       return;
@@ -81,8 +87,11 @@ export class FsmCaller<Context> {
       if (this.#lastCommit === commit) this.#lastCommit = undefined;
       return this.#hasFailed() ? undefined : this.#applyTo(commit.to);
     }, commit);
-    this.#run();
   }
+
+  readonly resume = (): void => {
+    this.#run();
+  };
 
   /** Calls onLeaderStart once the leader's first entry, at `index`, has been applied. */
   leaderStart(index: LogIndex, term: Term): void {

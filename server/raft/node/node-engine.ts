@@ -100,6 +100,7 @@ export class NodeEngine<Context> {
         this.messages.send(messages, immediately);
       },
       onTick: (lateByMs) => {
+        this.fsm.resume();
         this.#commits.tick();
         this.#health.check(lateByMs);
         this.#probes.tick();
@@ -117,6 +118,7 @@ export class NodeEngine<Context> {
         this.driver.sendNow(thenSend);
         this.driver.submit({ ...durable, type: 'persisted' });
         this.space.logged();
+        if (thenSend.length > 0) clock.afterPendingInput(this.fsm.resume);
       },
       onFailure: (error) => {
         this.fail(error);
@@ -248,7 +250,12 @@ export class NodeEngine<Context> {
 
   #committed(index: LogIndex): void {
     this.#commits.committed();
-    this.fsm.commit(index);
+    // The leader waits for a follower's acknowledgement, which applying would delay. So that a slow
+    // disk delays no read, each read and each tick resumes applying too.
+    const owesAcknowledgement =
+      this.state.role.type !== 'leader' && this.persist.backlogBytes() > 0;
+    if (owesAcknowledgement) this.fsm.commitLater(index);
+    else this.fsm.commit(index);
     if (this.#becomingVoter === undefined || !this.#isCommittedVoter()) return;
     this.requests.resolve(this.#becomingVoter.requestId, undefined);
     this.#becomingVoter = undefined;
@@ -390,6 +397,7 @@ export class NodeEngine<Context> {
       case 'proposed':
         return this.pending.proposed(effect.requestId, effect.id);
       case 'readReady':
+        this.fsm.resume();
         return this.reads.ready(effect.requestId, effect);
       case 'rejected':
         return this.#rejectRequest(effect.requestId, effect.rejection);
