@@ -62,6 +62,17 @@ describe('BatchPacer', () => {
     expect(queue.batches).toEqual([10, 30]);
   });
 
+  it('does not count the time for sending the responses as waiting for their callers', async () => {
+    const queue = new Queue();
+    await queue.add(10);
+    await queue.add(20);
+    const responding = queue.finishAll();
+    await queue.clock.advance(5, 5);
+    await responding;
+    await queue.add(10);
+    expect(queue.batches).toEqual([10, 30]);
+  });
+
   it('waits for the callers of all batches that have finished together', async () => {
     const queue = new Queue();
     await queue.add(10);
