@@ -2,7 +2,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { writeFile } from 'node:fs/promises';
 import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
 import type { LoadKind } from '../../client/testing/load.ts';
-import { COMPARISON_SLOT, measureComparison } from './comparison/rounds.ts';
+import { COMPARISON_ROUNDS, COMPARISON_SLOT, measureComparison } from './comparison/rounds.ts';
 import { BASELINE_COMMIT } from './comparison/figures.ts';
 import {
   PARTS,
@@ -198,7 +198,7 @@ function modeOptions(): readonly Option[] {
 
 function commandLine(): Command {
   const command = new Command('npm run bench --').description(
-    'Benchmark real servers on this machine, with every write synced to disk. By default, compares them with Valkey, etcd and an earlier commit for about ten minutes, and fails if a goal is missed; this requires Go. --in-flight, --operations, --servers or --peer etcd measure the throughput, latency and CPU time of our client instead. Each flag from --goals to --overload selects a different measurement.',
+    'Benchmark real servers on this machine, with every write synced to disk. By default, compares them with Valkey, etcd and an earlier commit for about half an hour, and fails if a goal is missed; this requires Go. --in-flight, --operations, --servers or --peer etcd measure the throughput, latency and CPU time of our client instead. Each flag from --goals to --overload selects a different measurement.',
   );
   for (const option of modeOptions()) command.addOption(option);
   return command
@@ -246,7 +246,7 @@ function commandLine(): Command {
     .option('--servers <n>', 'number of servers in the group', wholeNumber(1, 7), 3)
     .option(
       '--rounds <n>',
-      'number of measurements (slots) of each workload',
+      `number of measurements (slots) of each workload; ${COMPARISON_ROUNDS} in the comparison`,
       wholeNumber(1, 1_000),
       5,
     )
@@ -295,13 +295,13 @@ function comparisonFlags(command: Command): Flags {
     if (command.getOptionValueSource(name) !== 'cli' || !NOT_WITH_VALKEY.includes(name)) continue;
     command.error(`error: option '${option.flags}' cannot be used with --peer valkey`);
   }
-  const defaultsMs = {
-    slotSeconds: COMPARISON_SLOT.durationMs,
-    warmUpSeconds: COMPARISON_SLOT.warmUpMs,
+  const defaults = {
+    rounds: COMPARISON_ROUNDS,
+    slotSeconds: COMPARISON_SLOT.durationMs / MILLISECONDS,
+    warmUpSeconds: COMPARISON_SLOT.warmUpMs / MILLISECONDS,
   };
-  for (const [name, ms] of Object.entries(defaultsMs)) {
-    if (command.getOptionValueSource(name) !== 'cli')
-      command.setOptionValue(name, ms / MILLISECONDS);
+  for (const [name, value] of Object.entries(defaults)) {
+    if (command.getOptionValueSource(name) !== 'cli') command.setOptionValue(name, value);
   }
   const flags = command.opts<Flags>();
   const baseline = flags.baseline ?? (flags.only === undefined && BASELINE_COMMIT);

@@ -14,7 +14,7 @@ import { SYNCED, type SlotOutcome, type Workload } from './workloads.ts';
 
 const KEYS = 100_000;
 /** A p99 needs hundreds of calls, so an open loop runs for this many times a slot's length. */
-const OPEN_LOOP_SLOTS = 2;
+const OPEN_LOOP_SLOTS = 3;
 
 const VALKEY_SETUPS = {
   pipelined: { wait: 'pipelined', policy: 'always' },

@@ -22,14 +22,17 @@ import {
   type Workload,
 } from './workloads.ts';
 
-/** Shorter than in the other modes, because there are many workloads. */
-export const COMPARISON_SLOT: SlotLength = { warmUpMs: 250, durationMs: 1_250 };
+/** The speed of a shared machine changes within seconds, so many short slots give the best ratios. */
+export const COMPARISON_SLOT: SlotLength = { warmUpMs: 150, durationMs: 400 };
+export const COMPARISON_ROUNDS = 21;
+/** A failover takes seconds, and depends little on the machine's speed. */
+const FAILOVER_ROUNDS_MAX = 7;
 /**
  * Length of the initial warm-up of our servers, in all and for one load, as a multiple of a slot's
- * warm-up. On two busy cores, V8 needs about ten seconds to optimize the code that runs once per batch.
+ * warm-up. On two busy cores, V8 needs half a minute to optimize the code that runs once per batch.
  */
-const COLD_WARM_UPS = 60;
-const COLD_WARM_UPS_PER_LOAD_MAX = 32;
+const COLD_WARM_UPS = 200;
+const COLD_WARM_UPS_PER_LOAD_MAX = 60;
 
 type Start = (context: Context, baseline?: CommitBuild) => Promise<Contender>;
 
@@ -94,7 +97,10 @@ async function measurePart(part: Part, options: PartOptions): Promise<Measuremen
   const contenders = await startPart(part, { ...options, running });
   await Promise.all(contenders.map(({ servers }) => servers.healthy()));
   // Restarts would undo a warm-up and reset the peak of the memory.
-  if (part === 'failover') return { slots: await runRounds(contenders, options), memory: [] };
+  if (part === 'failover') {
+    const rounds = Math.min(options.rounds, FAILOVER_ROUNDS_MAX);
+    return { slots: await runRounds(contenders, { ...options, rounds }), memory: [] };
+  }
   const watches: { system: Contender['system']; watch: MemoryWatch }[] = [];
   options.print(`${part}: warming up`);
   for (const contender of contenders) {
