@@ -6,11 +6,11 @@ import type { ConfigurationRecord } from './membership.ts';
  *
  * `record` caches the encoded entry (encoding/record.ts) and is set once, by the storage or the
  * transport. A record contains no index, so the leader's log, the messages and the followers' logs
- * all use the same bytes.
+ * all use the same bytes. `data` then becomes a view of them.
  */
 export type LogEntry =
   | { readonly kind: 'noOp'; readonly id: LogId; record?: Uint8Array }
-  | { readonly kind: 'data'; readonly id: LogId; readonly data: Uint8Array; record?: Uint8Array }
+  | { readonly kind: 'data'; readonly id: LogId; data: Uint8Array; record?: Uint8Array }
   | {
       readonly kind: 'configuration';
       readonly id: LogId;

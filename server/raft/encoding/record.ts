@@ -28,7 +28,10 @@ const NO_PAYLOAD = new Uint8Array(0);
 
 /** Returns the encoded record of an entry, cached in `entry.record`. Do not modify the result. */
 export function recordOf(entry: LogEntry): Uint8Array {
-  entry.record ??= encodeRecord(entry);
+  if (entry.record !== undefined) return entry.record;
+  entry.record = encodeRecord(entry);
+  // Otherwise a leader would keep the data of its recent entries twice.
+  if (entry.kind === 'data') entry.data = entry.record.subarray(RECORD_HEADER_BYTES);
   return entry.record;
 }
 
