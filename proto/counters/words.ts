@@ -38,7 +38,9 @@ export function readInt64(bytes: Uint8Array, at: number): bigint {
   return high === low >> 31 ? BigInt(low) : (BigInt(high) << 32n) | BigInt(low >>> 0);
 }
 
+/** @throws RangeError if the value is outside int64. */
 export function writeInt64(bytes: Uint8Array, at: number, value: bigint): void {
+  if (BigInt.asIntN(64, value) !== value) throw new RangeError(`${value} is outside int64`);
   INT64.setBigInt64(0, value, true);
   writeWord(bytes, at, INT64.getInt32(0, true));
   writeWord(bytes, at + 4, INT64.getInt32(4, true));

@@ -8,12 +8,19 @@ const LIGHT_BYTES_MAX = 1_024;
 /** A step counts as at least this long, so that the keyspaces alternate on a coarse clock too. */
 const STEP_MS_MIN = 0.001;
 
+/** The arguments of `TurnQueues.run`, which are read only when they are needed. */
+export type Stepper = {
+  readonly keyspace: string;
+  readonly inputBytes: number;
+  readonly step: () => void;
+};
+
 /** Gives small inputs a time budget of their own, so that they do not wait for large ones. */
 export class TurnQueues {
   readonly #light: TurnQueue;
   readonly #heavy: TurnQueue;
   readonly #clock: Clock;
-  #collected: { keyspace: string; bytes: number; step: () => void }[] = [];
+  #collected: Stepper[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -35,15 +42,14 @@ export class TurnQueues {
    * As `run`, after the event loop has handled pending I/O. Similar steps are faster in a row than
    * between other work, because their code stays in the processor's caches.
    */
-  runAfterInput(keyspace: string, bytes: number, step: () => void): void {
-    const count = this.#collected.push({ keyspace, bytes, step });
-    if (count === 1) this.#clock.afterPendingInput(this.#runCollected);
+  runAfterInput(stepper: Stepper): void {
+    if (this.#collected.push(stepper) === 1) this.#clock.afterPendingInput(this.#runCollected);
   }
 
   readonly #runCollected = (): void => {
     const collected = this.#collected;
     this.#collected = [];
-    for (const { keyspace, bytes, step } of collected) this.run(keyspace, bytes, step);
+    for (const { keyspace, inputBytes, step } of collected) this.run(keyspace, inputBytes, step);
   };
 }
 

@@ -67,8 +67,9 @@ describe('BatchPacer', () => {
     await queue.add(10);
     await queue.add(20);
     const responding = queue.finishAll();
-    await queue.clock.advance(5, 5);
+    queue.clock.afterPendingInput(() => void queue.clock.advance(5, 5));
     await responding;
+    await settled();
     await queue.add(10);
     expect(queue.batches).toEqual([10, 30]);
   });
@@ -112,6 +113,17 @@ describe('BatchPacer', () => {
     await queue.add(1);
     await queue.clock.advance(20);
     expect(queue.batches).toEqual([10, 2, 1]);
+  });
+
+  it('includes the requests that a port decodes in the turn in which the wait ends', async () => {
+    const queue = new Queue();
+    await queue.add(10);
+    await queue.add(2);
+    await queue.finishAll();
+    const expiring = queue.clock.advance(2, 2);
+    queue.clock.afterPendingInput(() => void queue.add(3));
+    await expiring;
+    expect(queue.batches).toEqual([10, 5]);
   });
 
   it('does not wait for callers that finished long ago', async () => {

@@ -346,8 +346,8 @@ describe('many busy connections', () => {
     const { server, client } = connected();
     const other = new Client(server);
     await settled();
-    const { turns } = server.context;
-    turns.runAfterInput('shop', Infinity, () => void server.clock.advance(30, 30));
+    const step = (): void => void server.clock.advance(30, 30);
+    server.context.turns.runAfterInput({ keyspace: 'shop', inputBytes: Infinity, step });
     other.socket.emit('data', Buffer.from('PING\r\n'.repeat(500)));
     client.socket.emit('data', Buffer.from('PING\r\n'));
     await setImmediate();
