@@ -5,6 +5,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
 import { startTestCluster, stopTestCluster } from '../../scripts/local-kubernetes/test-cluster.ts';
+import { PROXY_VARIABLE, startApiProxy } from './support/api-reads.ts';
 
 const NODES = 3;
 const PROJECT = resolve(import.meta.dirname, '../..');
@@ -24,10 +25,12 @@ function takeRepeats(args: string[]): number {
 }
 
 async function runJest(args: readonly string[]): Promise<number> {
+  using proxy = await startApiProxy();
+  const variables = { NODE_OPTIONS: JEST_NODE_OPTIONS, TEST_SUITE: 'cluster' };
   const child = spawn(process.execPath, [JEST, ...args], {
     stdio: 'inherit',
     cwd: PROJECT,
-    env: { ...process.env, NODE_OPTIONS: JEST_NODE_OPTIONS, TEST_SUITE: 'cluster' },
+    env: { ...process.env, ...variables, [PROXY_VARIABLE]: proxy.socket },
   });
   const [code] = (await once(child, 'close')) as [number | null];
   return code ?? 1;

@@ -1,5 +1,7 @@
 // Recovery from the loss of a majority, combined with further faults.
 import { describe, expect } from '@jest/globals';
+import { setTimeout as pause } from 'node:timers/promises';
+import { OTHER_PROCESSES } from '../../../scripts/until.ts';
 import { requires } from '../../support/requires.ts';
 import { flipLastBit } from '../support/disks.ts';
 import { kubectl } from '../support/kubectl.ts';
@@ -224,7 +226,10 @@ async function killInEveryState(name: string, signal: AbortSignal): Promise<read
   const seen: string[] = [];
   while (!signal.aborted) {
     const { state = '' } = await recoveries.status(name);
-    if (seen.includes(state)) continue;
+    if (seen.includes(state)) {
+      await pause(OTHER_PROCESSES.pollMs);
+      continue;
+    }
     seen.push(state);
     await operator.kill();
     operator.start();

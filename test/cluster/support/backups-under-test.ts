@@ -1,7 +1,8 @@
-import type { BackupStatus } from '../../../operator/api/atomic-backup.ts';
+import { ATOMIC_BACKUP, type BackupStatus } from '../../../operator/api/atomic-backup.ts';
 import type { BackupLocation } from '../../../operator/api/backup-spec.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
-import { apply, get } from './kubectl.ts';
+import { read } from './api-reads.ts';
+import { apply } from './kubectl.ts';
 
 export type BackupObject = {
   readonly metadata: { readonly name: string; readonly creationTimestamp: string };
@@ -41,7 +42,7 @@ export class BackupsUnderTest {
   }
 
   async status(name: string): Promise<BackupStatus> {
-    return (await get<BackupObject>('atomicbackup', name, this.#cluster.namespace))?.status ?? {};
+    return (await read<BackupObject>(ATOMIC_BACKUP, name, this.#cluster.namespace))?.status ?? {};
   }
 
   /** @throws Error with the backup's status, on timeout or if it ends in another phase. */

@@ -38,6 +38,10 @@ export function program(name: string): string {
 export async function runInCluster(command: readonly string[], input?: string): Promise<string> {
   const { command: wrapped, env } = withClusterAccess(command);
   const [first = '', ...args] = wrapped;
-  const output = await run(first, args, { env, ...(input === undefined ? {} : { input }) });
+  // kubectl and Helm would spend much of their short lives collecting garbage.
+  const output = await run(first, args, {
+    env: { ...env, GOGC: '800' },
+    ...(input === undefined ? {} : { input }),
+  });
   return output.trim();
 }

@@ -1,8 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import type { AtomicClusterStatus } from '../../../operator/api/atomic-cluster.ts';
+import { ATOMIC_CLUSTER, type AtomicClusterStatus } from '../../../operator/api/atomic-cluster.ts';
+import { CORE_EVENTS, PODS, SECRETS } from '../../../operator/resources/resource-types.ts';
 import { textIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
-import { apply, get, kubectl } from './kubectl.ts';
+import { list, read } from './api-reads.ts';
+import { apply, kubectl } from './kubectl.ts';
 
 /** Limit on every wait. It only guards against hangs. */
 const HANG_GUARD_MS = 300_000;
@@ -13,7 +15,7 @@ export type ClusterObject = {
   readonly status?: AtomicClusterStatus;
 };
 
-/** Operates on one AtomicCluster through kubectl, as a user would. */
+/** Operates on one AtomicCluster as a user would: it makes all changes through kubectl. */
 export class ClusterUnderTest {
   readonly namespace: string;
   readonly name: string;
@@ -74,7 +76,7 @@ export class ClusterUnderTest {
   }
 
   get(): Promise<ClusterObject | undefined> {
-    return get<ClusterObject>('ac', this.name, this.namespace);
+    return read<ClusterObject>(ATOMIC_CLUSTER, this.name, this.namespace);
   }
 
   async status(): Promise<AtomicClusterStatus> {
@@ -83,10 +85,8 @@ export class ClusterUnderTest {
 
   /** Returns the distinct messages of the cluster's events with this reason, sorted. */
   async events(reason: string): Promise<readonly string[]> {
-    const selector = `--field-selector=involvedObject.name=${this.name},reason=${reason}`;
-    const { items } = JSON.parse(await this.kubectl('get', 'events', selector, '-o=json')) as {
-      readonly items: readonly { readonly message: string }[];
-    };
+    const fieldSelector = `involvedObject.name=${this.name},reason=${reason}`;
+    const items = await list<{ message: string }>(CORE_EVENTS, this.namespace, { fieldSelector });
     return [...new Set(items.map(({ message }) => message))].sort();
   }
 
@@ -116,9 +116,8 @@ export class ClusterUnderTest {
   }
 
   async #readyPods(): Promise<number> {
-    const label = `atomicraft.dev/cluster=${this.name},!batch.kubernetes.io/job-name`;
-    const output = await this.kubectl('get', 'pods', '-l', label, '-o=json');
-    const { items } = JSON.parse(output) as { readonly items: readonly PodObject[] };
+    const labelSelector = `atomicraft.dev/cluster=${this.name},!batch.kubernetes.io/job-name`;
+    const items = await list<PodObject>(PODS, this.namespace, { labelSelector });
     const isReady = ({ metadata, status }: PodObject): boolean =>
       metadata.deletionTimestamp === undefined &&
       status.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') === true;
@@ -136,7 +135,7 @@ export class ClusterUnderTest {
 
   /** Returns a decoded value of a user's Secret. */
   async credential(user: string, key: string): Promise<string> {
-    const secret = await get<SecretObject>('secret', `${this.name}-user-${user}`, this.namespace);
+    const secret = await read<SecretObject>(SECRETS, `${this.name}-user-${user}`, this.namespace);
     return textIn(secret, key);
   }
 
@@ -178,7 +177,7 @@ export class ClusterUnderTest {
   }
 
   async pod(ordinal: number): Promise<PodObject | undefined> {
-    return get<PodObject>('pod', `${this.name}-${String(ordinal)}`, this.namespace);
+    return read<PodObject>(PODS, `${this.name}-${String(ordinal)}`, this.namespace);
   }
 
   /** Returns the UID and restart count of three members' pods, which change when one restarts. */

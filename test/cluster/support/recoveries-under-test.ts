@@ -1,9 +1,11 @@
-import type {
-  RecoverySpec,
-  RecoveryStatus,
+import {
+  ATOMIC_CLUSTER_RECOVERY,
+  type RecoverySpec,
+  type RecoveryStatus,
 } from '../../../operator/api/atomic-cluster-recovery.ts';
 import { approvalsGuard } from '../../../operator/api/guard-policy.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
+import { list, read } from './api-reads.ts';
 import { applyServerSide, kubectl } from './kubectl.ts';
 
 type Recovery = {
@@ -43,8 +45,7 @@ export class RecoveriesUnderTest {
 
   /** Returns the newest recovery, or undefined if the operator has not created one. */
   async newest(): Promise<Recovery | undefined> {
-    const text = await this.#cluster.kubectl('get', 'atomicclusterrecoveries', '-o=json');
-    const { items } = JSON.parse(text) as { readonly items: readonly Recovery[] };
+    const items = await list<Recovery>(ATOMIC_CLUSTER_RECOVERY, this.#cluster.namespace);
     const number = ({ metadata }: Recovery): number => Number(metadata.name.split('-').at(-1));
     return [...items].sort((a, b) => number(b) - number(a))[0];
   }
@@ -62,8 +63,9 @@ export class RecoveriesUnderTest {
   }
 
   async status(name: string): Promise<RecoveryStatus> {
-    const text = await this.#cluster.kubectl('get', 'atomicclusterrecovery', name, '-o=json');
-    return (JSON.parse(text) as Recovery).status ?? {};
+    const found = await read<Recovery>(ATOMIC_CLUSTER_RECOVERY, name, this.#cluster.namespace);
+    if (found === undefined) throw new Error(`there is no recovery ${name}`);
+    return found.status ?? {};
   }
 
   /**
