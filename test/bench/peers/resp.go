@@ -108,10 +108,18 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 	if err != nil {
 		return countingReport{}, err
 	}
-	// All callers start together, which can make their first WAITAOF stall for a second. That would
-	// take most of a short slot from Valkey.
+	// The first WAITAOF is the most likely to stall, which would take much of a short slot from Valkey.
 	p.fromFirstReply = p.Wait != "none"
+	var guard stallGuard
+	if p.Wait != "none" && p.InFlight > 1 {
+		stop, err := guard.start(addresses[0], deadline)
+		if err != nil {
+			return countingReport{}, err
+		}
+		defer stop()
+	}
 	increment := func(caller int64) error {
+		defer guard.hasProgress.Store(true)
 		if workload.stepsByCaller == nil {
 			return connections[caller].increment(workload, p.Wait)
 		}
@@ -119,6 +127,7 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 			if err := connections[caller].increment(step, p.Wait); err != nil {
 				return err
 			}
+			guard.hasProgress.Store(true)
 		}
 		return nil
 	}
