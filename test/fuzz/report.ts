@@ -55,7 +55,8 @@ export function reportText(report: Report): string {
 export function record(report: Report): void {
   const { seed, toPorts, held } = report;
   const { flipped, decoded, rejected } = countsOf(report);
-  const [first, last] = [held[0], held.at(-1)];
+  // The first round is the warm-up, as in the check for leaks.
+  const [first, last] = [held[1] ?? held[0], held.at(-1)];
   const row = [
     commit().name,
     String(seed),
