@@ -12,11 +12,6 @@ const CONCURRENCY = 16;
 const STEP_INTERVAL_MS = 100;
 /** Attempts to kill the operator after a call. Some calls only occur while a cache is stale. */
 const ATTEMPTS = 3;
-/**
- * A stage repeats some calls dozens of times, such as the update of the status, and each kill needs a
- * run of the whole scenario. After this many of one call, only every such repetition is a kill point.
- */
-const REPETITIONS = 3;
 
 const scaleTo =
   (replicas: number): Steps[number] =>
@@ -135,12 +130,6 @@ async function runScenario(
 
 type Kill = CallName & { readonly tries: number };
 
-function killPointsOf(calls: readonly CallName[]): Kill[] {
-  return calls
-    .filter(({ nth }) => nth <= REPETITIONS || nth % REPETITIONS === 0)
-    .map((call) => ({ ...call, tries: ATTEMPTS }));
-}
-
 /** Removes and returns the next kill point of each stage that has one left. */
 function takeKills(points: ReadonlyMap<string, Kill[]>): ReadonlyMap<string, Kill> {
   return new Map(
@@ -160,7 +149,7 @@ describe.each(Object.entries(SCENARIOS))('a cluster that is %s', (_, scenario) =
       const points = new Map(
         [...undisturbed]
           .filter(([name]) => name !== FIRST_LEADS && name !== LAST_LEADS)
-          .map(([name, { calls }]) => [name, killPointsOf(calls)]),
+          .map(([name, { calls }]) => [name, calls.map((call) => ({ ...call, tries: ATTEMPTS }))]),
       );
       const notKilled = new Set(
         [...points].flatMap(([name, calls]) => calls.map(({ call }) => `${name}: ${call}`)),
