@@ -75,7 +75,7 @@ export function expiryOf(words: Int32Array, at: number): number {
 }
 
 export function expires(words: Int32Array, at: number): boolean {
-  return ((words[at + 1] ?? 0) | (words[at + 2] ?? 0)) !== NEVER;
+  return expiryOf(words, at) !== NEVER;
 }
 
 export function setExpiry(words: Int32Array, at: number, expiresAt: number): void {

@@ -35,6 +35,14 @@ export function recordOf(entry: LogEntry): Uint8Array {
   return entry.record;
 }
 
+/** Returns the records of consecutive entries as one block. Do not modify the result. */
+export function recordsOf(entries: readonly LogEntry[]): Uint8Array {
+  const [first] = entries;
+  // Avoid a copy in the common case of a single record.
+  if (entries.length === 1 && first !== undefined) return recordOf(first);
+  return Buffer.concat(entries.map(recordOf));
+}
+
 /** Returns the size in bytes of an entry's record. */
 export function recordBytes(entry: LogEntry): number {
   if (entry.record !== undefined) return entry.record.length;

@@ -1,7 +1,7 @@
 import { fail } from '../../core/assert.ts';
 import type { LogEntry } from '../../core/entry.ts';
 import { LogIndex } from '../../../../proto/model/ids.ts';
-import { decodeRecords, recordOf } from '../../encoding/record.ts';
+import { decodeRecords, recordOf, recordsOf } from '../../encoding/record.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileHandle } from '../fs/file-system.ts';
 import type { LogRange } from './log-storage.ts';
@@ -79,11 +79,7 @@ export class Segment {
       this.#offsets.push(end);
       end += recordOf(entry).length;
     }
-    const records = entries.map(recordOf);
-    const [first] = records;
-    // Avoid a copy in the common case of a single record.
-    const block = records.length === 1 && first !== undefined ? first : Buffer.concat(records);
-    this.file.writeNow(block, this.#end);
+    this.file.writeNow(recordsOf(entries), this.#end);
     this.#end = end;
   }
 

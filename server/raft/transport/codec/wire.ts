@@ -25,7 +25,7 @@ import {
   snapshotMetaFromMessage,
   snapshotMetaToMessage,
 } from '../../encoding/configuration-payload.ts';
-import { decodeRecords, RECORD_HEADER_BYTES, recordOf } from '../../encoding/record.ts';
+import { decodeRecords, RECORD_HEADER_BYTES, recordsOf } from '../../encoding/record.ts';
 import type { AddressedMessage } from '../transport.ts';
 
 /** Data from the network is not a valid message. The message is dropped and counted. */
@@ -105,7 +105,7 @@ function bodyToWire(message: Message): wire.PeerMessage['body'] {
 function appendRequestToWire(request: AppendRequest): wire.AppendRequest {
   const { previous, commitIndex, entries, elections = [] } = request;
   // An entry caches its record, so it is encoded once for the log and all followers.
-  const records = Buffer.concat(entries.map(recordOf));
+  const records = recordsOf(entries);
   return { previous, commitIndex, records, elections: [...elections] };
 }
 
@@ -325,19 +325,11 @@ function counter(value: number): number {
   return value;
 }
 
-/** Every message names its sender and its receiver, and parsing them took 2 % of a leader's time. */
-const knownPeers = new Map<string, PeerId>();
-const KNOWN_PEERS_MAX = 256;
-
 /** Parses a received peer ID. Requires the canonical form, so that IDs compare as strings. */
 export function peer(text: string): PeerId {
-  const known = knownPeers.get(text);
-  if (known !== undefined) return known;
   const parsed = parsePeerId(text);
   if (!parsed.ok) throw new WireError(parsed.reason);
   if (parsed.peer !== text) throw new WireError('a peer id is not in canonical form');
-  if (knownPeers.size === KNOWN_PEERS_MAX) knownPeers.clear();
-  knownPeers.set(text, parsed.peer);
   return parsed.peer;
 }
 

@@ -139,6 +139,72 @@ const heartbeatBody: wire.PeerMessage['body'] = {
 };
 const idAt = (index: number): wire.LogId => ({ term: 1, index });
 
+describe('a frame whose envelope has been received before', () => {
+  const batchWith = (envelope: Partial<wire.PeerBatch>, term = 3): wire.PeerBatch => {
+    return { ...ENVELOPE, ...envelope, messages: [{ term, body: heartbeatBody }] };
+  };
+  const frameOf = (batch: wire.PeerBatch): Uint8Array =>
+    wire.PeerFrame.encode({ batches: [batch], rejections: [] }).finish();
+  /** An unknown first field leaves the whole frame to the generated decoder. */
+  const decodedAnew = (bytes: Uint8Array) => received(Buffer.concat([Buffer.of(0x78, 0), bytes]));
+
+  it('is decoded as the generated decoder does, also if it is corrupt', () => {
+    const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 2 });
+    fc.assert(
+      fc.property(anyAddressed, changes, (message, changed) => {
+        const bytes = encodeFrame({ messages: [message, message] });
+        received(bytes);
+        for (const [at, byte] of changed) bytes[at % bytes.length] = byte;
+        const [known, anew] = [received(bytes), decodedAnew(bytes)];
+        expect(known.messages.map(plain)).toEqual(anew.messages.map(plain));
+        expect(known.malformed).toHaveLength(anew.malformed.length);
+      }),
+      { numRuns: 1_000 },
+    );
+  });
+
+  it('shares the validated envelope', () => {
+    const bytes = frameOf(batchWith({ group: 'shared' }));
+    expect(received(bytes).batches[0]?.envelope).toBe(received(bytes).batches[0]?.envelope);
+  });
+
+  it.each<Partial<wire.PeerBatch>>([
+    { group: 'h' },
+    { clusterId: '' },
+    { lineage: undefined },
+    { from: B },
+    { fromIncarnation: 'j' },
+    { to: A },
+    { toIncarnation: 'k' },
+  ])('is not mistaken for one with %j, in either direction', (change) => {
+    for (const envelope of [{}, change, {}, change]) {
+      const bytes = frameOf(batchWith(envelope));
+      const { batches, messages } = received(bytes);
+      expect(batches[0]?.envelope).toEqual({ ...ENVELOPE, ...envelope });
+      expect(encodeFrame({ messages })).toEqual(Buffer.from(bytes));
+    }
+  });
+
+  it('takes a field of the envelope that follows the messages', () => {
+    received(frameOf(batchWith({})));
+    const late = wire.PeerBatch.encode(wire.PeerBatch.create({ toIncarnation: 'late' })).finish();
+    const batch = Buffer.concat([wire.PeerBatch.encode(batchWith({})).finish(), late]);
+    const bytes = new BinaryWriter().uint32(0x12).bytes(batch).finish();
+    expect(received(bytes).batches[0]?.envelope.toIncarnation).toBe('late');
+  });
+
+  it('has the bytes of the generated encoder for integers of every length', () => {
+    for (let bits = 1; bits <= 52; bits++) {
+      for (const term of [2 ** bits - 1, 2 ** bits]) {
+        const bytes = frameOf(batchWith({}, term));
+        const { messages } = received(bytes);
+        expect(messages[0]?.message.term).toBe(term);
+        expect(encodeFrame({ messages })).toEqual(Buffer.from(bytes));
+      }
+    }
+  });
+});
+
 describe('an invalid message', () => {
   it.each<[string, wire.PeerMessage['body'], Parameters<typeof frameWith>[1]?]>([
     ['a negative term', heartbeatBody, { term: -1 }],
