@@ -10,7 +10,8 @@ cd "$(dirname "$0")/.." || exit
 source scripts/stages.sh
 
 readonly REPORTS=.cache/long
-readonly STAGES=(local cluster jest faults coverage fuzz simulation mutants quiet)
+readonly STAGES=(local cluster namespaced jest faults coverage fuzz simulation mutants quiet)
+readonly NAMESPACED_TESTS=test/cluster/long/namespaced/
 readonly QUIET_TESTS=(test/long/reservation-expiry.test.ts test/long/envoy-redis.test.ts)
 readonly SIMULATION_FLAGS=(--seeds 1..12)
 readonly LIBRARY_PACKAGES=(
@@ -62,8 +63,7 @@ stage_local() {
   run_tests local npm test --silent -- test/local/
 }
 
-# The cluster tests use about one core, so the other stages run at the same time. Several cluster
-# tests at once are no faster on two cores.
+# These tests need the whole cluster. They use about one core, so the other stages run at the same time.
 stage_cluster() {
   local name
   if is_selected jest; then start_jest --maxWorkers=1; fi
@@ -72,7 +72,14 @@ stage_cluster() {
     if is_selected "$name"; then "start_$name"; fi
   done
   install_language_tools && install_s3_server &&
-    run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/
+    run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/ \
+      --testPathIgnorePatterns "$NAMESPACED_TESTS"
+}
+
+# By now the other stages have mostly ended, so these tests can use both cores.
+stage_namespaced() {
+  install_language_tools &&
+    run_tests cluster/long/namespaced npm run --silent test:cluster -- "$NAMESPACED_TESTS" --maxWorkers=3
 }
 
 stage_jest() {

@@ -2,9 +2,11 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { PRODUCT_IMAGE } from '../../scripts/local-kubernetes/images.ts';
+import { STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { read } from './support/api-reads.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
 import { CLUSTER_CHART, helm, OPERATOR_CHART, trimDocuments } from './support/helm.ts';
-import { apply, get, kubectl, restrictedNamespace } from './support/kubectl.ts';
+import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
 import { RedisClient } from './support/redis-client.ts';
 
 const SYSTEM = 'atomicraft-system';
@@ -208,7 +210,7 @@ describe('Helm', () => {
       expect(value).toBe('2');
       await helm('uninstall', 'counters', '-n', NAMESPACE);
       await cluster.eventually('the StatefulSet is deleted', async () => {
-        return (await get('sts', 'counters', NAMESPACE)) === undefined;
+        return (await read(STATEFUL_SETS, 'counters', NAMESPACE)) === undefined;
       });
       const claims = await cluster.kubectl('get', 'pvc', '-o=name');
       expect(claims.split('\n').length).toBeGreaterThanOrEqual(3);

@@ -1,7 +1,6 @@
 // Recovery from the loss of a majority, combined with further faults.
 import { describe, expect } from '@jest/globals';
-import { setTimeout as pause } from 'node:timers/promises';
-import { OTHER_PROCESSES } from '../../../scripts/until.ts';
+import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
 import { requires } from '../../support/requires.ts';
 import { flipLastBit } from '../support/disks.ts';
 import { kubectl } from '../support/kubectl.ts';
@@ -224,15 +223,16 @@ async function nodeWithTwoMembers(): Promise<string> {
  */
 async function killInEveryState(name: string, signal: AbortSignal): Promise<readonly string[]> {
   const seen: string[] = [];
-  while (!signal.aborted) {
+  const killInNewState = async (): Promise<boolean> => {
     const { state = '' } = await recoveries.status(name);
-    if (seen.includes(state)) {
-      await pause(OTHER_PROCESSES.pollMs);
-      continue;
+    if (!seen.includes(state)) {
+      seen.push(state);
+      await operator.kill();
+      operator.start();
     }
-    seen.push(state);
-    await operator.kill();
-    operator.start();
-  }
+    return signal.aborted;
+  };
+  const pace = { ...OTHER_PROCESSES, hangGuardMs: 15 * MINUTES };
+  await until(killInNewState, 'the recovery has ended', pace);
   return seen;
 }

@@ -36,7 +36,7 @@ export async function startApiProxy(): Promise<Disposable & { readonly socket: s
 }
 
 /** Returns an object, or undefined if it does not exist. @throws Error if the request fails. */
-export function read<T>(type: ResourceType, name: string, namespace: string) {
+export function read<T>(type: ResourceType, name: string, namespace?: string) {
   return readPath<T>(pathOf(type, namespace, name));
 }
 

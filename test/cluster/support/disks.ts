@@ -9,10 +9,12 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { CLAIMS, VOLUMES } from '../../../operator/resources/resource-types.ts';
 import { RUN_FOLDER } from '../../../scripts/local-kubernetes/paths.ts';
 import { PROVISIONER } from '../../../scripts/local-kubernetes/storage-classes.ts';
+import { read } from './api-reads.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
-import { apply, get } from './kubectl.ts';
+import { apply } from './kubectl.ts';
 
 type Stored = {
   readonly metadata: {
@@ -83,8 +85,8 @@ export async function copyClaim(
 ): Promise<void> {
   const pod = `${cluster.name}-${String(ordinal)}`;
   const name = `data-${pod}`;
-  const claim = await get<Stored>('pvc', name, cluster.namespace);
-  const volume = await get<Stored>('pv', claim?.spec.volumeName ?? '', cluster.namespace);
+  const claim = await read<Stored>(CLAIMS, name, cluster.namespace);
+  const volume = await read<Stored>(VOLUMES, claim?.spec.volumeName ?? '');
   const volumeName = `${namespace}-${name}`;
   const path = join(RUN_FOLDER, 'volumes', volumeName);
   const folder = await volumeFolder(cluster, ordinal);

@@ -35,16 +35,6 @@ export async function kubectlError(input: object, ...args: readonly string[]): P
   throw new Error(`kubectl ${args.join(' ')} unexpectedly accepted ${JSON.stringify(input)}`);
 }
 
-/** Returns an object, or undefined if it does not exist. */
-export async function get<T>(
-  kind: string,
-  name: string,
-  namespace: string,
-): Promise<T | undefined> {
-  const text = await kubectl('get', kind, name, '-n', namespace, '-o=json', '--ignore-not-found');
-  return text === '' ? undefined : (JSON.parse(text) as T);
-}
-
 /** Returns a Namespace that enforces the restricted Pod Security Standard. */
 export function restrictedNamespace(name: string): object {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };

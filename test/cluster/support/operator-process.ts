@@ -8,6 +8,11 @@ import { withClusterAccess } from './cluster-access.ts';
 
 const MAIN = resolve(import.meta.dirname, '../../../operator/main.ts');
 
+/** Returns the flags of an operator that leaves the clusters of other test files alone. */
+export function confinedTo(namespace: string): readonly string[] {
+  return [`--namespace=${namespace}`, `--lease-namespace=${namespace}`];
+}
+
 /**
  * Runs the operator from source as a process that tests can kill. Like a Deployment, this class
  * restarts the process if it exits by itself, as it does when it loses its Lease.

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { TestAuthority } from '../../../scripts/certificate-authority.ts';
-import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, restrictedNamespace } from '../support/kubectl.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
+import { PRODUCT_IMAGE } from '../../../../scripts/local-kubernetes/images.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, restrictedNamespace } from '../../support/kubectl.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'expiry-test';
 const MINUTES = 60_000;
@@ -13,8 +13,12 @@ const LIFE_MS = 1.5 * MINUTES;
 
 const authority = await TestAuthority.create('test cluster CA');
 const cluster = new ClusterUnderTest(NAMESPACE);
-const operator = new OperatorProcess('expiry');
-const moved = new OperatorProcess('expiry-moved', ['--image', 'registry.invalid/moved:2']);
+const operator = new OperatorProcess('expiry', confinedTo(NAMESPACE));
+const moved = new OperatorProcess('expiry-moved', [
+  ...confinedTo(NAMESPACE),
+  '--image',
+  'registry.invalid/moved:2',
+]);
 
 async function applyCertificate(lifeMs: number): Promise<void> {
   const names = [`*.counters-peer.${NAMESPACE}.svc`, `counters.${NAMESPACE}.svc`];

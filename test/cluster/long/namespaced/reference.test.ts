@@ -1,11 +1,11 @@
 // Checks the statements of docs/reference/atomic-cluster.md that no other cluster test covers.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { helm, OPERATOR_CHART } from '../support/helm.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import { PRODUCT_IMAGE } from '../../../../scripts/local-kubernetes/images.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { helm, OPERATOR_CHART } from '../../support/helm.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'reference-test';
 const OPERATOR_NAMESPACE = 'reference-test-operator';
@@ -34,8 +34,7 @@ const SERVICE_MONITOR_CRD = {
 const single = new ClusterUnderTest(NAMESPACE, 'single');
 const trio = new ClusterUnderTest(NAMESPACE, 'trio');
 const operator = new OperatorProcess('reference', [
-  `--namespace=${NAMESPACE}`,
-  `--lease-namespace=${NAMESPACE}`,
+  ...confinedTo(NAMESPACE),
   `--pod-namespace=${OPERATOR_NAMESPACE}`,
 ]);
 let hasOwnMonitorCrd = false;

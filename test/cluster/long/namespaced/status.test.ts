@@ -1,13 +1,13 @@
 // Checks what the status says, and what Helm concludes from it, when a cluster is not healthy.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
-import { requires } from '../../support/requires.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { CLUSTER_CHART, helm } from '../support/helm.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
-import { NODE_LABELS, SmallVolume } from '../support/small-volume.ts';
+import { requires } from '../../../support/requires.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { CLUSTER_CHART, helm } from '../../support/helm.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
+import { OperatorProcess } from '../../support/operator-process.ts';
+import { NODE_LABELS, SmallVolume } from '../../support/small-volume.ts';
 
 const NAMESPACE = 'status';
 const MINUTES = 60_000;

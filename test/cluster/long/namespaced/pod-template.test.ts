@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
-import { imageName } from '../../../operator/resources/image.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
-import { applyMemberCertificate, RedisClient } from '../support/redis-client.ts';
+import { PRODUCT_IMAGE } from '../../../../scripts/local-kubernetes/images.ts';
+import { imageName } from '../../../../operator/resources/image.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
+import { applyMemberCertificate, RedisClient } from '../../support/redis-client.ts';
 
 const NAMESPACE = 'pod-template-test';
 const MINUTES = 60_000;
@@ -14,10 +14,7 @@ const UID = 1_000_680_000;
 
 const cluster = new ClusterUnderTest(NAMESPACE);
 const redis = new RedisClient(cluster);
-const operator = new OperatorProcess('pod-template', [
-  `--namespace=${NAMESPACE}`,
-  `--lease-namespace=${NAMESPACE}`,
-]);
+const operator = new OperatorProcess('pod-template', confinedTo(NAMESPACE));
 let digest = '';
 
 const scratch = { name: 'scratch', mountPath: '/mnt/scratch' };

@@ -1,14 +1,16 @@
 // One cluster under a policy that requires a label: its creation, the copy of a user's Secret, a
 // recreated load balancer, and its deletion and adoption. The tests build on each other.
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { ANNOTATIONS, LABELS } from '../../../operator/api/names.ts';
-import type { SecretObject } from '../../../operator/resources/secret-content.ts';
-import { BackupsUnderTest } from '../support/backups-under-test.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, get, kubectl, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
-import { LABEL_MISSING, LABELLED_RESOURCES, labelPolicy } from '../support/label-policy.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import { ANNOTATIONS, LABELS } from '../../../../operator/api/names.ts';
+import { SECRETS, SERVICES } from '../../../../operator/resources/resource-types.ts';
+import type { SecretObject } from '../../../../operator/resources/secret-content.ts';
+import { read } from '../../support/api-reads.ts';
+import { BackupsUnderTest } from '../../support/backups-under-test.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, kubectl, kubectlError, restrictedNamespace } from '../../support/kubectl.ts';
+import { LABEL_MISSING, LABELLED_RESOURCES, labelPolicy } from '../../support/label-policy.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'day-two';
 const APPLICATION_NAMESPACE = 'day-two-shop';
@@ -35,8 +37,7 @@ const SPEC = { ...UNLABELLED, commonMetadata: { labels: { team: 'a' } } };
 jest.setTimeout(TIMEOUT_MS);
 
 const cluster = new ClusterUnderTest(NAMESPACE);
-const flags = ['--namespace', NAMESPACE, '--lease-namespace', NAMESPACE];
-const operator = new OperatorProcess(NAMESPACE, flags);
+const operator = new OperatorProcess(NAMESPACE, confinedTo(NAMESPACE));
 
 /** Returns the names of the cluster's objects that match a label selector. */
 async function objects(selector: string, kinds = Object.values(LABELLED_RESOURCES).flat()) {
@@ -47,7 +48,7 @@ async function objects(selector: string, kinds = Object.values(LABELLED_RESOURCE
 
 /** Runs an operation with the copied Secret, and without the pod's own credentials. */
 async function asApplication(...args: readonly string[]): Promise<string> {
-  const { data = {} } = (await get<SecretObject>('secret', SECRET, APPLICATION_NAMESPACE)) ?? {};
+  const { data = {} } = (await read<SecretObject>(SECRETS, SECRET, APPLICATION_NAMESPACE)) ?? {};
   const own = ['CONF', 'AUTH_SECRET_FILE', 'TLS_PATH', 'TLS_MODE', 'TLS_SERVER_NAMES'];
   const script = [
     `unset ${own.map((name) => `ATOMIC_${name}`).join(' ')}`,
@@ -99,7 +100,7 @@ it('creates and backs up a cluster once one field sets the required label', asyn
 
 it("annotates a user's Secret, whose copy in another namespace works", async () => {
   await cluster.usersApplied();
-  const secret = await get<SecretObject>('secret', SECRET, NAMESPACE);
+  const secret = await read<SecretObject>(SECRETS, SECRET, NAMESPACE);
   expect(secret?.metadata).toMatchObject(secretMetadata);
   const metadata = { namespace: APPLICATION_NAMESPACE, name: SECRET };
   await apply({ apiVersion: 'v1', kind: 'Secret', metadata, data: secret?.data });
@@ -109,7 +110,7 @@ it("annotates a user's Secret, whose copy in another namespace works", async () 
 
 it('recreates a deleted load balancer with its source ranges', async () => {
   await cluster.kubectl('delete', 'service', 'counters');
-  const live = () => get<object>('service', 'counters', NAMESPACE);
+  const live = () => read<object>(SERVICES, 'counters', NAMESPACE);
   await cluster.eventually('the Service exists', async () => (await live()) !== undefined);
   expect(await live()).toMatchObject({ spec: service });
 });

@@ -1,10 +1,10 @@
 // Changes spec.resp and the users of a running cluster. helm.test.ts covers generated passwords.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, restrictedNamespace } from '../support/kubectl.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
-import { applyMemberCertificate, RedisClient } from '../support/redis-client.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, restrictedNamespace } from '../../support/kubectl.ts';
+import { OperatorProcess } from '../../support/operator-process.ts';
+import { applyMemberCertificate, RedisClient } from '../../support/redis-client.ts';
 
 const NAMESPACE = 'redis-test';
 const MINUTES = 60_000;

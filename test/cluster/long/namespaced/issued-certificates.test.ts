@@ -1,21 +1,23 @@
 // The certificates that the operator issues, with the shortest lifetimes. Each scenario waits for
-// minutes, so all run at the same time. The first one kills the operator, which the others share.
+// minutes, so all run at the same time, each with an operator for its own namespace.
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
-import { textIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
-import { certificateTexts } from '../../../proto/security/tls-identity.ts';
-import { requires } from '../../support/requires.ts';
-import { externalKubeconfig } from '../support/cluster-access.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { SECRETS } from '../../../../operator/resources/resource-types.ts';
+import { textIn, type SecretObject } from '../../../../operator/resources/secret-content.ts';
+import { certificateTexts } from '../../../../proto/security/tls-identity.ts';
+import { requires } from '../../../support/requires.ts';
+import { read } from '../../support/api-reads.ts';
+import { externalKubeconfig } from '../../support/cluster-access.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
 import {
   installOperator,
   killOperator,
-  OPERATOR_USER,
+  operatorUser,
   SYSTEM,
   uninstallOperator,
-} from '../support/installed-operator.ts';
-import { apply, get, kubectl, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
-import { TlsCallers } from '../support/tls-callers.ts';
+} from '../../support/installed-operator.ts';
+import { apply, kubectl, kubectlError, restrictedNamespace } from '../../support/kubectl.ts';
+import { TlsCallers } from '../../support/tls-callers.ts';
 
 const MINUTES = 60_000;
 const MEMBERS = 'counters-issued-tls';
@@ -23,18 +25,17 @@ const AUTHORITY = 'counters-issued-ca';
 const KEY = 'orders';
 
 const it = requires('expendableNodes');
-const namespaces = [SYSTEM];
+const namespaces: string[] = [];
 
 beforeAll(async () => {
   if (externalKubeconfig !== undefined) return;
   await apply(restrictedNamespace(SYSTEM));
-  await installOperator();
 }, 5 * MINUTES);
 
 afterAll(async () => {
   if (externalKubeconfig !== undefined) return;
-  await uninstallOperator();
-  await kubectl('delete', 'namespace', ...namespaces, '--ignore-not-found');
+  for (const namespace of namespaces) await uninstallOperator(namespace);
+  await kubectl('delete', 'namespace', SYSTEM, ...namespaces, '--ignore-not-found');
 }, 5 * MINUTES);
 
 /** Registers a test that starts before all tests, with a new cluster in a namespace of its own. */
@@ -43,10 +44,13 @@ function scenario(
   spec: { readonly replicas: number; readonly tls: object },
   body: (cluster: ClusterUnderTest) => Promise<void>,
 ): void {
-  const cluster = new ClusterUnderTest(`issued-${String(namespaces.length)}`);
+  const cluster = new ClusterUnderTest(`issued-${String(namespaces.length + 1)}`);
+  // Only one release can install the guard policies, and the first scenario checks them.
+  const isGuarded = namespaces.length === 0;
   namespaces.push(cluster.namespace);
   const run = async (): Promise<void> => {
     await apply(restrictedNamespace(cluster.namespace));
+    await installOperator(cluster.namespace, `--set=guardPolicies.enabled=${String(isGuarded)}`);
     await cluster.apply({ ...spec, allowAnonymous: false });
     await cluster.ready(spec.replicas);
     await body(cluster);
@@ -63,7 +67,7 @@ function scenario(
 
 /** Returns a value of a Secret, or an empty string. */
 async function valueIn({ namespace }: ClusterUnderTest, secret: string, key: string) {
-  return textIn(await get<SecretObject>('secret', secret, namespace), key);
+  return textIn(await read<SecretObject>(SECRETS, secret, namespace), key);
 }
 
 /** Returns the certificate in a Secret, once that exists. */
@@ -85,7 +89,7 @@ async function startCallers(cluster: ClusterUnderTest): Promise<TlsCallers> {
 
 /** Checks what the operator may do with Secrets, and that no pod can get the CA's key. */
 async function expectConfinement(cluster: ClusterUnderTest): Promise<void> {
-  const asOperator = ['-n', cluster.namespace, `--as=${OPERATOR_USER}`];
+  const asOperator = ['-n', cluster.namespace, `--as=${operatorUser(cluster.namespace)}`];
   expect(await kubectlError({}, ...asOperator, 'get', 'secrets')).toContain('cannot list');
   await cluster.kubectl('create', 'secret', 'generic', 'foreign');
   expect(await kubectlError({}, ...asOperator, 'delete', 'secret', 'foreign')).toContain(
@@ -119,9 +123,9 @@ scenario(
     await callers.until('a new CA has a date', async () => {
       return (await valueIn(cluster, AUTHORITY, 'successor-signs-from')) !== '';
     });
-    await killOperator();
+    await killOperator(cluster.namespace);
     await seeCertificates(3);
-    await killOperator();
+    await killOperator(cluster.namespace);
     await callers.see('another CA', ({ issuer }) => issuer !== first?.issuer);
     // The first one, two renewals, and that of the new CA.
     await seeCertificates(4);

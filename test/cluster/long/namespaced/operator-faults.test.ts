@@ -1,20 +1,23 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { withOperatorKills } from '../support/operator-killer.ts';
-import { apply, restrictedNamespace } from '../support/kubectl.ts';
-import { startLoadPod, underLoad } from '../support/load.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { withOperatorKills } from '../../support/operator-killer.ts';
+import { apply, restrictedNamespace } from '../../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../../support/load.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'faults-test';
 const MINUTES = 60_000;
 
 const cluster = new ClusterUnderTest(NAMESPACE);
 /** Runs without leader election, so that a restarted operator does not wait for the Lease. */
-const operator = new OperatorProcess('operator-killed', ['--no-leader-elect']);
+const operator = new OperatorProcess('operator-killed', [
+  ...confinedTo(NAMESPACE),
+  '--no-leader-elect',
+]);
 const electedOperators = [
-  new OperatorProcess('operator-a'),
-  new OperatorProcess('operator-b'),
+  new OperatorProcess('operator-a', confinedTo(NAMESPACE)),
+  new OperatorProcess('operator-b', confinedTo(NAMESPACE)),
 ] as const;
 
 const spec = { replicas: 3 };

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RESTRICTED_CONTAINER } from '../../../operator/resources/pod-security.ts';
-import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, kubectl, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
-import { startLoadPod, withoutDowntime } from '../support/load.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import { RESTRICTED_CONTAINER } from '../../../../operator/resources/pod-security.ts';
+import { PRODUCT_IMAGE } from '../../../../scripts/local-kubernetes/images.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, kubectl, kubectlError, restrictedNamespace } from '../../support/kubectl.ts';
+import { startLoadPod, withoutDowntime } from '../../support/load.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'corrected-spec';
 /** A quota applies to a whole namespace, so each test of one has its own. */
@@ -22,9 +22,7 @@ const SIDECAR = {
   securityContext: RESTRICTED_CONTAINER,
 };
 
-const operators = NAMESPACES.map(
-  (name) => new OperatorProcess(name, ['--namespace', name, '--lease-namespace', name]),
-);
+const operators = NAMESPACES.map((name) => new OperatorProcess(name, confinedTo(name)));
 
 /** Waits until a condition has this status and reason, and its message contains `text`. */
 async function reports(cluster: ClusterUnderTest, condition: string, text: string): Promise<void> {

@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, restrictedNamespace } from '../support/kubectl.ts';
-import { startLoadPod, underLoad } from '../support/load.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, restrictedNamespace } from '../../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../../support/load.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'lifecycle-test';
 const MINUTES = 60_000;
 
 const cluster = new ClusterUnderTest(NAMESPACE);
-const operator = new OperatorProcess('operator-lifecycle');
+const operator = new OperatorProcess('operator-lifecycle', confinedTo(NAMESPACE));
 
 const spec = { replicas: 3, raft: { electionTimeout: '1s' } };
 

@@ -1,10 +1,10 @@
 // Tests spec.disruption.spread on a cluster with three nodes, each in its own zone.
 import { afterAll, beforeAll, expect } from '@jest/globals';
-import { requires } from '../../support/requires.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import { requires } from '../../../support/requires.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
+import { OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'spread';
 const MINUTES = 60_000;

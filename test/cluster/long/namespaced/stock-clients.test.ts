@@ -1,15 +1,15 @@
 // Runs the Python and Go load generators of examples/ against a cluster that changes under them.
 import { afterAll, beforeAll, expect } from '@jest/globals';
-import { nodeAddress } from '../../../scripts/local-kubernetes/addresses.ts';
-import { inNamespace } from '../../../scripts/local-kubernetes/network.ts';
-import { Load } from '../../languages/load.ts';
-import { goPrograms, pythonPrograms, type Command } from '../../languages/programs.ts';
-import { requires } from '../../support/requires.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
-import { LOAD_POD, startLoadPod } from '../support/load.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import { nodeAddress } from '../../../../scripts/local-kubernetes/addresses.ts';
+import { inNamespace } from '../../../../scripts/local-kubernetes/network.ts';
+import { Load } from '../../../languages/load.ts';
+import { goPrograms, pythonPrograms, type Command } from '../../../languages/programs.ts';
+import { requires } from '../../../support/requires.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
+import { LOAD_POD, startLoadPod } from '../../support/load.ts';
+import { OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'stock-clients';
 const MINUTES = 60_000;

@@ -1,11 +1,14 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
-import { TestAuthority, type CertificateRequest } from '../../../scripts/certificate-authority.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installCrds } from '../support/install.ts';
-import { apply, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
-import { startLoadPod, underLoad } from '../support/load.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import {
+  TestAuthority,
+  type CertificateRequest,
+} from '../../../../scripts/certificate-authority.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import { installCrds } from '../../support/install.ts';
+import { apply, kubectlError, restrictedNamespace } from '../../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../../support/load.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'tls-test';
 const MINUTES = 60_000;
@@ -15,7 +18,7 @@ const NAMES = [MEMBERS, `counters.${NAMESPACE}.svc`];
 // The status names the first expiry in the chain, so the CA must outlive the certificates.
 const authority = await TestAuthority.create('test cluster CA', 48 * 60 * MINUTES);
 const cluster = new ClusterUnderTest(NAMESPACE);
-const operator = new OperatorProcess('tls');
+const operator = new OperatorProcess('tls', confinedTo(NAMESPACE));
 
 /** Creates or updates a TLS Secret in cert-manager's format and returns its expiry date. */
 async function applyCertificate(
