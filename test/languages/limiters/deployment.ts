@@ -1,4 +1,5 @@
 import { expect } from '@jest/globals';
+import { DEADLINE_PASSED } from '../../../proto/counters/failure.ts';
 import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import type { Command } from '../programs.ts';
 import type { RespGroup } from '../redis/group.ts';
@@ -62,6 +63,12 @@ export class Deployment<Application extends Program> implements AsyncDisposable 
 
   get urls(): readonly [string, string] {
     return [this.#instances[0].url, this.#instances[1].url];
+  }
+
+  /** The number of commands that an instance has logged because the group had no result in time. */
+  get timeouts(): number {
+    const log = this.#instances.map((instance) => instance.log).join('\n');
+    return log.split(DEADLINE_PASSED.message).length - 1;
   }
 
   /** Sends `count` requests from concurrent callers, half of them to each instance. */

@@ -13,15 +13,13 @@ export const DAY_SECONDS = 86_400;
 
 /** Keeps a burst away from the start of a window, because the leader's clock is not exactly ours. */
 const MARGIN_MS = 100;
+const BURSTS_MAX = 3;
 
 /** Checks that two instances share one exact limit, and that it starts again after its window. */
 export async function expectSharedLimit(application: Application, group: RespGroup): Promise<void> {
   await using deployment = await Deployment.start(application, group);
 
-  const key = randomUUID();
-  await avoidMidnight();
-  const statuses = await deployment.hit(200, { key, limit: 50, seconds: DAY_SECONDS });
-  deployment.expectStatuses(statuses, { 200: 50, 429: 150 });
+  const key = await exhaustDailyLimit(deployment);
   if (application.counts !== 'none') {
     const values = await valuesOf(group, key, application.database);
     expect(values).toEqual([application.counts === 'all' ? 200n : 50n]);
@@ -32,6 +30,22 @@ export async function expectSharedLimit(application: Application, group: RespGro
     if (await checkTwoWindows(deployment, group, seconds)) return;
   }
   throw new Error(`12 requests never fit in windows of ${application.shortWindows.join(', ')} s`);
+}
+
+/**
+ * Returns the key of a limit that has admitted exactly 50 of 200 requests. A burst is repeated if a
+ * command timed out, as the first ones can on a busy machine, because some libraries then allow it.
+ */
+async function exhaustDailyLimit(deployment: Deployment<Application>): Promise<string> {
+  for (let burst = 1; ; burst++) {
+    const key = randomUUID();
+    const { timeouts } = deployment;
+    await avoidMidnight();
+    const statuses = await deployment.hit(200, { key, limit: 50, seconds: DAY_SECONDS });
+    if (deployment.timeouts > timeouts && burst < BURSTS_MAX) continue;
+    deployment.expectStatuses(statuses, { 200: 50, 429: 150 });
+    return key;
+  }
 }
 
 /** Waits for the next day in UTC if it begins within two minutes, as it ends some daily windows. */

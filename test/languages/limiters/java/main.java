@@ -18,6 +18,7 @@ import org.springframework.data.redis.core.ReactiveStringRedisTemplate;
 import org.springframework.data.redis.core.script.RedisScript;
 import org.springframework.data.redis.support.atomic.RedisAtomicLong;
 import org.springframework.web.util.UriComponentsBuilder;
+import reactor.core.publisher.Flux;
 
 /** An application for each Java library. ../applications.ts describes the requests. */
 class Main {
@@ -61,7 +62,15 @@ class Main {
   static Limiter gateway(int port) {
     var source = new ClassPathResource("META-INF/scripts/request_rate_limiter.lua");
     RedisScript script = RedisScript.of(source, List.class);
-    var template = new ReactiveStringRedisTemplate(lettuce(port));
+    // The limiter allows a request if its call fails, and does not log the error by default.
+    var template =
+        new ReactiveStringRedisTemplate(lettuce(port)) {
+          @Override
+          public <T> Flux<T> execute(RedisScript<T> code, List<String> keys, List<?> arguments) {
+            return Flux.defer(() -> super.execute(code, keys, arguments))
+                .doOnError(error -> System.err.println(error + ": " + error.getCause()));
+          }
+        };
     return (key, limit, seconds) -> {
       var limiter = new RedisRateLimiter(template, script, null);
       var bucket = new RedisRateLimiter.Config().setReplenishRate(1);
