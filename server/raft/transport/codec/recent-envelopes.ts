@@ -13,7 +13,8 @@ export type EncodedEnvelope = { readonly envelope: BatchEnvelope; readonly bytes
 
 /**
  * The envelopes of the latest batches in one direction. An envelope is most of a typical frame and
- * rarely changes, so it is encoded, parsed and validated only once.
+ * rarely changes, so the sender encodes it once. The receiver parses and validates it once, except
+ * in frames with several batches, which only a process with several groups sends regularly.
  */
 export class RecentEnvelopes {
   readonly #recent: EncodedEnvelope[] = [];

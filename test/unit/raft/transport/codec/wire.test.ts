@@ -70,9 +70,11 @@ describe('a message on the wire', () => {
     const entry = message.type === 'appendRequest' ? message.entries[0] : undefined;
     expect(entry).toBeDefined();
     if (entry !== undefined) expect(bytes.includes(Buffer.from(recordOf(entry)))).toBe(true);
-    const [back] = received(bytes).messages;
+    // Outside the buffer pool, which a copy would share.
+    const own = new Uint8Array(bytes);
+    const [back] = received(own).messages;
     const copy = back?.message.type === 'appendRequest' ? back.message.entries[0] : undefined;
-    expect(copy?.record?.buffer).toBe(bytes.buffer);
+    expect(copy?.record?.buffer).toBe(own.buffer);
   });
 
   it('shares one envelope with the other messages of its batch', () => {
@@ -144,7 +146,7 @@ describe('a frame whose envelope has been received before', () => {
     return { ...ENVELOPE, ...envelope, messages: [{ term, body: heartbeatBody }] };
   };
   const frameOf = (batch: wire.PeerBatch): Uint8Array =>
-    wire.PeerFrame.encode({ batches: [batch], rejections: [] }).finish();
+    wire.PeerFrame.encode({ hello: undefined, batches: [batch], rejections: [] }).finish();
   /** An unknown first field leaves the whole frame to the generated decoder. */
   const decodedAnew = (bytes: Uint8Array) => received(Buffer.concat([Buffer.of(0x78, 0), bytes]));
 
