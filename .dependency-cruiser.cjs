@@ -180,7 +180,7 @@ module.exports = {
         SECURITY,
         GENERATED,
         STORAGE_INTERFACES,
-        '^proto/grpc/(channel-pool|unary-call)\\.ts$',
+        '^proto/grpc/(channel-pool|status-text|unary-call)\\.ts$',
       ],
       packages: GRPC_PACKAGES,
     }),

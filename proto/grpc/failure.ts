@@ -5,6 +5,7 @@ import { SERVICE_REASONS, type Failure, type FailureCode } from '../counters/fai
 import { OutcomeDetail, OutcomeDetail_Outcome } from '../gen/atomic/v1/atomic.ts';
 import { RAFT_ERROR_NUMBERS } from '../model/rejection.ts';
 import { shortened } from '../model/shortened.ts';
+import { causeIn } from './status-text.ts';
 
 /** Name of the binary trailer that reports whether a failed call was proposed. */
 export const OUTCOME_TRAILER = 'atomic-outcome-bin';
@@ -94,7 +95,7 @@ export type CallEnd = Pick<StatusObject, 'details' | 'metadata'> & { readonly co
  */
 export function failureOfCall({ code, details, metadata }: CallEnd, isBegun: boolean): Failure {
   const [detail] = metadata.get(OUTCOME_TRAILER);
-  const message = details;
+  const message = causeIn(details);
   if (detail instanceof Buffer)
     return { ...failureOfDetail(OutcomeDetail.decode(detail)), message };
   const reason = isBegun ? undefined : DENIAL_REASONS.get(code);

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js';
+import { causeIn } from '../../../../proto/grpc/status-text.ts';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress, peerFields } from '../../../../proto/model/peer-id.ts';
 import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
@@ -212,9 +213,7 @@ export class OutgoingStream {
   }
 }
 
-/** Removes the timestamp that grpc-js adds, which would defeat the rate limit of the log. */
 function reasonOf({ code, details }: StatusObject): string {
   if (code === status.OK) return 'the server closed the stream';
-  const text = details.replace(/ \(\d{4}-[\d:.TZ-]+\)|\.? Resolution note: $/g, '');
-  return `${text} (${status[code]})`;
+  return `${causeIn(details)} (${status[code]})`;
 }

@@ -1,0 +1,10 @@
+import { expect, it } from '@jest/globals';
+import { Metadata, status } from '@grpc/grpc-js';
+import { failureOfCall } from '../../../../proto/grpc/failure.ts';
+
+it('reports a connection error without the additions of grpc-js', () => {
+  const cause = 'No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:8300';
+  const details = `${cause} (2026-01-02T03:04:05.678Z). Resolution note: `;
+  const end = { code: status.UNAVAILABLE, details, metadata: new Metadata() };
+  expect(failureOfCall(end, false).message).toBe(cause);
+});
