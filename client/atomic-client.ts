@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
+import process from 'node:process';
 import type { RowOperation } from '../proto/counters/operation.ts';
 import { CLIENT_OPERATIONS, isRead } from '../proto/counters/operations/table.ts';
 import {
@@ -89,11 +90,16 @@ import { Sequence, type SequenceOptions } from './sequence.ts';
  * and `servers`, the client uses the environment variable ATOMIC_URL.
  * @param options - further options, after a URL.
  * @throws AtomicError `invalidArgument` if the URL or an option is invalid. It never quotes the URL.
+ * @throws Error on Node 20 or older.
  */
 export function connect(
   target?: string | ConnectOptions,
   options: ConnectOptions = {},
 ): AtomicClient {
+  // npm only warns about an older version, whose first call would fail with a TypeError.
+  if (!('withResolvers' in Promise)) {
+    throw new Error(`atomicraft-client needs Node 22.19 or newer, not ${process.version}`);
+  }
   checkType('options', options, 'object');
   if (typeof target === 'string') return new AtomicClient({ ...options, url: target });
   if (target !== undefined) checkType('options', target, 'object');
