@@ -144,7 +144,7 @@ export class CallServer {
     const { clock, limits } = this.#deps;
     const now = clock.now();
     for (const connection of this.#connections.values()) {
-      if (connection.calls.size > 0) connection.activeAt = now;
+      if (!connection.calls.isEmpty) connection.activeAt = now;
       else if (now - connection.activeAt >= limits.idleMaxMs) connection.session.close();
       connection.checkProgress(now);
     }
@@ -168,26 +168,35 @@ export class CallServer {
     const verdict = method && this.#authorizer.authorize(connection, method.rule, headers);
     const rule = verdict?.type === 'admit' ? method?.rule : undefined;
     const call = new ServedCall(request, accountOf(connection, rule, verdict), this.#callDeps);
-    connection.calls.add(call);
+    const link = connection.calls.add(call);
     connection.activeAt = this.#deps.clock.now();
     stream.on('close', () => {
-      connection.calls.delete(call);
+      connection.calls.remove(link);
       call.closed();
     });
     if (rule?.role === 'admin') this.#audit.watch(connection, call, rule);
     call.guard(() => {
-      if (!call.isOpen) return;
-      const httpStatus = checkProtocol(headers);
-      if (httpStatus !== undefined) {
-        stream.respond({ ':status': httpStatus }, { endStream: true });
-      } else if (method === undefined || verdict === undefined) {
-        call.end({ code: status.UNIMPLEMENTED, details: `the server has no method ${call.path}` });
-      } else if (verdict.type === 'logIn') {
-        this.#logIn(call, connection, method, verdict.credentials);
-      } else {
-        this.#dispatch(call, connection, method, verdict);
-      }
+      if (call.isOpen) this.#route(call, connection, method, verdict);
     });
+  }
+
+  /** A method, because V8 drops the optimized code of a short-lived closure in each full collection. */
+  #route(
+    call: ServedCall,
+    connection: Http2Connection,
+    method?: ServedMethod,
+    verdict?: Verdict,
+  ): void {
+    const httpStatus = checkProtocol(call.headers);
+    if (httpStatus !== undefined) {
+      call.stream.respond({ ':status': httpStatus }, { endStream: true });
+    } else if (method === undefined || verdict === undefined) {
+      call.end({ code: status.UNIMPLEMENTED, details: `the server has no method ${call.path}` });
+    } else if (verdict.type === 'logIn') {
+      this.#logIn(call, connection, method, verdict.credentials);
+    } else {
+      this.#dispatch(call, connection, method, verdict);
+    }
   }
 
   #find(headers: IncomingHttpHeaders): ServedMethod | undefined {

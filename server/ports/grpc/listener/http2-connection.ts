@@ -1,6 +1,7 @@
 import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import { joinHostPort } from '../../../../proto/model/host-port.ts';
+import { LinkedList } from '../../../../proto/model/linked-list.ts';
 import { PEER_WINDOW_BYTES } from '../../../raft/transport/member-channels.ts';
 import type { MethodRule } from './method-rules.ts';
 import type { CallStatus } from './call-status.ts';
@@ -36,7 +37,7 @@ export class Http2Connection {
   /** `host:port`. A closed socket no longer reports it. */
   readonly address: string;
   readonly host: string;
-  readonly calls = new Set<OpenCall>();
+  readonly calls = new LinkedList<OpenCall>();
   /** Without TLS, only its calls distinguish a client from a peer or an administrator. */
   hasUsedCounters = false;
   readonly logins: ConnectionLogins;
@@ -110,7 +111,7 @@ export class Http2Connection {
   /** Finds the calls that wait for this caller, and cancels those that have waited too long. */
   checkProgress(now: number): void {
     for (const account of this.#allAccounts()) account.isStalled = false;
-    for (const call of this.calls) call.checkProgress(now);
+    for (const call of this.calls.items()) call.checkProgress(now);
     // A stream that needs no credentials, such as a health watch, would keep the connection open.
     if (this.#isRevoked && now >= (this.#destroyAt ??= now + REVOKED_GRACE_MS)) this.destroy();
   }
