@@ -5,7 +5,6 @@ import { NEVER, WORD_BYTES, compareKeys, expiryOf, recordEnd } from './record.ts
 export const NO_RECORD = 0;
 
 const SLOT_WORDS = 2;
-const SLOTS_MIN = 8;
 /** A chunk is rebuilt when the share of occupied slots leaves this range. */
 const LOAD_MIN = 0.25;
 const LOAD_MAX = 0.8;
@@ -13,7 +12,12 @@ const LOAD_AFTER_REBUILD_MAX = 0.7;
 /** Size of an arena relative to its records: after a rebuild, and at most. */
 const ARENA_GROWTH = 1.25;
 const ARENA_RATIO_MAX = 1.5;
-const ARENA_SPARE_WORDS = 32;
+/**
+ * The room that a chunk has whatever it holds. The only chunk of a small table gets more, because a
+ * few dozen short-lived keys, such as locks, would otherwise cause a rebuild for every other write.
+ */
+const ROOM = { slots: 8, spareWords: 32 };
+const SMALL_TABLE_ROOM = { slots: 128, spareWords: 512 };
 /** `sortedSlots` packs a hash and a slot into the 53 bits of a double. */
 const SLOT_RANGE = 2 ** 21;
 /** `expiredSlots` skips blocks of 2^4 slots in which nothing has expired. */
@@ -21,7 +25,7 @@ const BLOCK_SHIFT = 4;
 
 /**
  * Returns the logical size in bytes of `records` records of `words` words in total: the most that
- * chunks allocate for them, apart from a few hundred bytes per chunk. The memory budget is checked
+ * chunks allocate for them, apart from their `ROOM`. The memory budget is checked
  * against it during apply, so the formula is part of the data format and must never change.
  */
 export function logicalBytes(records: number, words: number): number {
@@ -72,10 +76,10 @@ export class KeyChunk {
 
   /** Creates an empty chunk with room for `records` records of `words` words in total. */
   static withRoom(depth: number, version: number, records: number, words: number): KeyChunk {
-    let slotCount = SLOTS_MIN;
+    let slotCount = roomAt(depth).slots;
     while (records > slotCount * LOAD_AFTER_REBUILD_MAX) slotCount *= 2;
     const slots = new Int32Array(slotCount * SLOT_WORDS);
-    return new KeyChunk({ depth, version, slots, words: newArena(words) });
+    return new KeyChunk({ depth, version, slots, words: newArena(depth, words) });
   }
 
   get allocatedBytes(): number {
@@ -84,8 +88,9 @@ export class KeyChunk {
 
   /** True if the chunk allocates more than the logical size of its records allows. */
   get isSparse(): boolean {
-    if (this.slotCount > SLOTS_MIN && this.count < this.slotCount * LOAD_MIN) return true;
-    return this.words.length > this.liveWords * ARENA_RATIO_MAX + 2 * ARENA_SPARE_WORDS;
+    const { slots, spareWords } = roomAt(this.depth);
+    if (this.slotCount > slots && this.count < this.slotCount * LOAD_MIN) return true;
+    return this.words.length > this.liveWords * ARENA_RATIO_MAX + 2 * spareWords;
   }
 
   /** Returns true if a new record of `words` words fits. */
@@ -209,7 +214,7 @@ export class KeyChunk {
     const words = this.liveWords + extraWords;
     const isCompact = this.#end === this.liveWords + 1;
     if (isCompact && this.#hasFreeSlot && !this.isSparse)
-      return this.copy(version, newArena(words));
+      return this.copy(version, newArena(this.depth, words));
     const chunk = KeyChunk.withRoom(this.depth, version, this.count + 1, words);
     this.#distribute(chunk, chunk);
     return chunk;
@@ -305,6 +310,10 @@ export class KeyChunk {
   }
 }
 
-function newArena(words: number): Int32Array {
-  return new Int32Array(Math.ceil(words * ARENA_GROWTH) + ARENA_SPARE_WORDS);
+function roomAt(depth: number): typeof ROOM {
+  return depth === 0 ? SMALL_TABLE_ROOM : ROOM;
+}
+
+function newArena(depth: number, words: number): Int32Array {
+  return new Int32Array(Math.ceil(words * ARENA_GROWTH) + roomAt(depth).spareWords);
 }
