@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
   status,
   type MethodDefinition,
@@ -69,8 +70,10 @@ function addLazyMethod(port: GrpcPort, path: string, load: () => Promise<Impleme
   port.addService({ [METHOD]: method }, { [METHOD]: handle });
 }
 
+/** Its three steps together take 300 ms on a slow processor, so they run in separate turns. */
 async function loadImplementations({ allServices }: ReflectionOptions): Promise<Implementations> {
   const { ReflectionService } = await import('@grpc/reflection');
+  await nextTurn();
   const encoded = allServices
     ? Object.values(FILE_DESCRIPTORS)
     : PUBLIC_FILES.map((file) => FILE_DESCRIPTORS[file]);
@@ -86,6 +89,7 @@ async function loadImplementations({ allServices }: ReflectionOptions): Promise<
     { files },
     allServices ? {} : { services: PUBLIC_SERVICES },
   );
+  await nextTurn();
   const implementations = new Map<string, Implementation>();
   const addService: Server['addService'] = ({ [METHOD]: method }, { [METHOD]: handler }) => {
     if (method === undefined || handler === undefined) return;
