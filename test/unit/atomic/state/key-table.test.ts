@@ -96,9 +96,8 @@ describe('KeyTable', () => {
         if (each.action !== 'sweep') applyChange(table, model, each);
         else expect(table.sweep({ from, to }, each.timeMs)).toBe(sweepModel(model, hashing, each));
         const frozen = table.freeze();
-        expect(table.allocatedBytes).toBeLessThan(
-          table.logicalBytes + Math.max(6_000, 400 * frozen.chunks.length),
-        );
+        const spareBytes = frozen.chunks.length === 1 ? 6_000 : 400 * frozen.chunks.length;
+        expect(table.allocatedBytes).toBeLessThan(table.logicalBytes + spareBytes);
         if (at % 3 !== 0) frozen.release();
         return at % 3 === 0 ? { frozen, expected: textOf(contents(frozen)) } : undefined;
       });
