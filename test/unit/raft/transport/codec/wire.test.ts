@@ -148,7 +148,8 @@ describe('a frame whose envelope has been received before', () => {
   const frameOf = (batch: wire.PeerBatch): Uint8Array =>
     wire.PeerFrame.encode({ hello: undefined, batches: [batch], rejections: [] }).finish();
   /** An unknown first field leaves the whole frame to the generated decoder. */
-  const decodedAnew = (bytes: Uint8Array) => received(Buffer.concat([Buffer.of(0x78, 0), bytes]));
+  const decodedUncached = (bytes: Uint8Array) =>
+    received(Buffer.concat([Buffer.of(0x78, 0), bytes]));
 
   it('is decoded as the generated decoder does, also if it is corrupt', () => {
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 2 });
@@ -157,9 +158,9 @@ describe('a frame whose envelope has been received before', () => {
         const bytes = encodeFrame({ messages: [message, message] });
         received(bytes);
         for (const [at, byte] of changed) bytes[at % bytes.length] = byte;
-        const [known, anew] = [received(bytes), decodedAnew(bytes)];
-        expect(known.messages.map(plain)).toEqual(anew.messages.map(plain));
-        expect(known.malformed).toHaveLength(anew.malformed.length);
+        const [cached, uncached] = [received(bytes), decodedUncached(bytes)];
+        expect(cached.messages.map(plain)).toEqual(uncached.messages.map(plain));
+        expect(cached.malformed).toHaveLength(uncached.malformed.length);
       }),
       { numRuns: 1_000 },
     );
