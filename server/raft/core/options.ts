@@ -46,7 +46,8 @@ export const CORE_DEFAULTS: Omit<CoreOptions, 'id' | 'incarnation' | 'seed'> = {
   appendBytesMax: 524_288,
   inFlightEntriesMax: 4_096,
   inFlightBytesMax: 8_388_608,
-  recentBytesMax: 2_097_152,
+  // Entries that stay longer reach V8's old generation, and cause a full collection every few seconds.
+  recentBytesMax: 32_768,
   formatVersionMin: 1,
   formatVersionMax: 1,
 };

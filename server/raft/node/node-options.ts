@@ -72,7 +72,7 @@ export type NodeOptions<Context> = {
   readonly inFlightEntriesMax?: number;
   /** The maximum number of unacknowledged bytes per peer. Default: 8 MiB. */
   readonly inFlightBytesMax?: number;
-  /** The size of the in-memory cache of recent entries. Default: 2 MiB. */
+  /** The size of the applied entries that stay in memory; older ones are read from disk. Default: 32 KiB. */
   readonly recentBytesMax?: number;
   /**
    * The newest version of your entries and snapshots that this program can read. The leader raises
