@@ -2,6 +2,7 @@
 // evaluates it and logs its writes; see docs/design/scripts.md. To the sender and the service, a
 // procedure and its output are opaque.
 import { Buffer } from 'node:buffer';
+import { copyBytes } from './copy.ts';
 import { readWord, writeWord } from './words.ts';
 
 /** The most procedures in one batch. */
@@ -31,8 +32,7 @@ export function packParts(parts: readonly Uint8Array[]): Uint8Array {
   let at = 0;
   for (const part of parts) {
     writeWord(packed, at, part.length);
-    packed.set(part, at + PART_OVERHEAD_BYTES);
-    at += PART_OVERHEAD_BYTES + part.length;
+    at = copyBytes(packed, at + PART_OVERHEAD_BYTES, part, 0, part.length);
   }
   return packed;
 }

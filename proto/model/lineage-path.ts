@@ -73,5 +73,5 @@ function isSegment(later: string, earlier: string): boolean {
 
 /** Percent-encodes text for gRPC metadata. Lone surrogates become U+FFFD instead of throwing. */
 export function percentEncoded(text: string): string {
-  return encodeURIComponent(text.replaceAll(/\p{Surrogate}/gu, '\uFFFD'));
+  return encodeURIComponent(text.toWellFormed());
 }

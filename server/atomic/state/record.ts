@@ -29,6 +29,8 @@ const TEXT_MARK_AT = 28;
 const VALUE_WORDS_MAX = (1 << (DATABASE_AT - NAME_LENGTH_BITS)) - 1;
 const KEY_BITS_MASK = NAME_LENGTH_MASK | ((DATABASES - 1) << DATABASE_AT);
 const TWO_32 = 2 ** 32;
+/** Has room for the longest name and the longest value that a header can describe. */
+const UNPACKED = Buffer.allocUnsafeSlow(VALUE_WORDS_MAX * WORD_BYTES);
 
 /** Returns the length of the record's name in bytes, or 0 if its key is an ID. */
 export function nameLength(words: Int32Array, at: number): number {
@@ -109,7 +111,7 @@ export function setRowKey(words: Int32Array, row: RowReader, valueWords: number)
 export function keyText(words: Int32Array, at: number): string {
   const length = nameLength(words, at);
   if (length === 0) return int64At(words, at + KEY_AT).toString();
-  return unpack(words, at + KEY_AT, length).toString('utf8', 0, length);
+  return unpack(words, at + KEY_AT, length, 'utf8');
 }
 
 export function isText(words: Int32Array, at: number): boolean {
@@ -136,7 +138,7 @@ export function textOf(words: Int32Array, at: number): string {
   const from = valueAt(words, at);
   const zeros = ((words[at] ?? 0) >>> TEXT_MARK_AT) - 1;
   const length = (recordEnd(words, at) - from) * WORD_BYTES - zeros;
-  return unpack(words, from, length).toString('latin1', 0, length);
+  return unpack(words, from, length, 'latin1');
 }
 
 /** Copies a range of `bytes` to the words from `to`, and pads the last one with zeros. */
@@ -154,13 +156,12 @@ function pack(words: Int32Array, to: number, bytes: Uint8Array, from: number, en
   words[word] = rest;
 }
 
-/** Returns a buffer that starts with the `length` bytes in the words from `at`. */
-function unpack(words: Int32Array, at: number, length: number): Buffer {
-  const bytes = Buffer.allocUnsafe(length + WORD_BYTES);
+/** Decodes the `length` bytes in the words from `at`. */
+function unpack(words: Int32Array, at: number, length: number, as: 'utf8' | 'latin1'): string {
   for (let to = 0, from = at; to < length; to += WORD_BYTES, from++) {
-    writeWord(bytes, to, words[from] ?? 0);
+    writeWord(UNPACKED, to, words[from] ?? 0);
   }
-  return bytes;
+  return UNPACKED.toString(as, 0, length);
 }
 
 /** Whether the record at the start of `words` has the value of one with the same key. */

@@ -64,7 +64,8 @@ export class ScratchResults {
   /** Returns results with room for at least this many operations. */
   take(operations: number): Results {
     const { statuses, texts } = this.#results;
-    if (texts !== undefined && texts.length > 0) texts.length = 0;
+    // Setting the length would call into V8, and free the array's storage.
+    while (texts !== undefined && texts.length > 0) texts.pop();
     if (statuses.length < operations) this.#results = new Results(operations, texts);
     return this.#results;
   }
