@@ -198,7 +198,7 @@ function modeOptions(): readonly Option[] {
 
 function commandLine(): Command {
   const command = new Command('npm run bench --').description(
-    'Benchmark real servers on this machine, with every write synced to disk. By default, compares them with Valkey, etcd and an earlier commit for about half an hour, and fails if a goal is missed; this requires Go. --in-flight, --operations, --servers or --peer etcd measure the throughput, latency and CPU time of our client instead. Each flag from --goals to --overload selects a different measurement.',
+    'Benchmark real servers on this machine, with every write synced to disk. By default, compares them with Valkey, etcd and an earlier commit for about 40 minutes, and fails if a goal is missed; this requires Go. --in-flight, --operations, --servers or --peer etcd measure the throughput, latency and CPU time of our client instead. Each flag from --goals to --overload selects a different measurement.',
   );
   for (const option of modeOptions()) command.addOption(option);
   return command
@@ -246,7 +246,7 @@ function commandLine(): Command {
     .option('--servers <n>', 'number of servers in the group', wholeNumber(1, 7), 3)
     .option(
       '--rounds <n>',
-      `number of measurements (slots) of each workload; ${COMPARISON_ROUNDS} in the comparison`,
+      `number of measurements (slots) of each workload; ${COMPARISON_ROUNDS} in the comparison, where a row without a goal runs in every third`,
       wholeNumber(1, 1_000),
       5,
     )

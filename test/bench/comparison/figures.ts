@@ -65,6 +65,13 @@ export const pauseSecondsOf = ({ longestGapMs = NaN }: CountingSlot): number =>
 export const isRow = (row: Row, { workload, setup }: Row): boolean =>
   row.workload === workload && row.setup === setup;
 
+/** Whether a goal depends on the row's throughput or pause, so that its noise could decide a verdict. */
+export function isInGoal({ workload, setup }: Row): boolean {
+  if (workload === 'lock' || WORKLOADS[workload].part === 'failover') return true;
+  const isOurs = setup === 'own' || setup === 'baseline';
+  return isOurs && SPEED_GOALS.some((goal) => goal.workload === workload);
+}
+
 /** Returns the slots of each measured row, in the order of `WORKLOAD_NAMES`. */
 export function rowsOf(all: readonly CountingSlot[]): readonly (Row & { slots: CountingSlot[] })[] {
   return WORKLOAD_NAMES.flatMap((workload) => {
@@ -93,7 +100,7 @@ export function resultsOf(all: readonly CountingSlot[]): readonly RowResult[] {
 
 /**
  * Returns the other row against which `system` does worst, and the median of the throughput ratios
- * in each round. Returns undefined if the pairing was not measured.
+ * in each round that has both. Returns undefined if the pairing was not measured.
  */
 export function compare(
   { workload, others, on = workload }: Pairing,
@@ -106,8 +113,14 @@ export function compare(
   return others
     .map((setup): Row => ({ workload: on, setup }))
     .filter((other) => of(other).length > 0)
-    .map((other) => ({ other, ratio: ratioOf(ours, of(other), rateOf) }))
+    .map((other) => ({ other, ratio: pairedRatio(ours, of(other)) }))
     .toSorted((a, b) => a.ratio - b.ratio)[0];
+}
+
+function pairedRatio(ours: readonly CountingSlot[], theirs: readonly CountingSlot[]): number {
+  const paired = (these: readonly CountingSlot[], those: readonly CountingSlot[]) =>
+    these.filter((slot) => those.some(({ round }) => round === slot.round));
+  return ratioOf(paired(ours, theirs), paired(theirs, ours), rateOf);
 }
 
 /** Returns the goals whose workloads were measured. */

@@ -8,7 +8,7 @@ import { buildPeers } from '../systems/targets.ts';
 import { buildCommit, type CommitBuild } from '../../support/releases/commit-build.ts';
 import type { Contender, Context } from './contender.ts';
 import { groupLosingLeader } from './failover-loads.ts';
-import { goalsOf, resultsOf } from './figures.ts';
+import { goalsOf, isInGoal, resultsOf } from './figures.ts';
 import { etcd, groupOverGrpc } from './grpc-loads.ts';
 import { groupWithLocalCalls } from './local-loads.ts';
 import { chartOf, markdownOf, progressOf } from './report.ts';
@@ -24,7 +24,10 @@ import {
 
 /** The speed of a shared machine changes within seconds, so many short slots give the best ratios. */
 export const COMPARISON_SLOT: SlotLength = { warmUpMs: 150, durationMs: 400 };
-export const COMPARISON_ROUNDS = 21;
+/** The ratios of single rounds vary by 20 %. The median of this many has a standard error of 3 %. */
+export const COMPARISON_ROUNDS = 61;
+/** A row for which `isInGoal` is false runs in one of this many rounds. It is odd, so its order alternates. */
+const OTHER_ROWS_EVERY = 3;
 /** A failover takes seconds, and depends little on the machine's speed. */
 const FAILOVER_ROUNDS_MAX = 7;
 /**
@@ -151,14 +154,15 @@ async function runRounds(
     .toSorted((a, b) => workloads.indexOf(a.workload) - workloads.indexOf(b.workload));
   const slots: CountingSlot[] = [];
   for (let round = 1; round <= rounds; round++) {
-    for (const turn of orderIn(round, turns)) {
+    const isWhole = round % OTHER_ROWS_EVERY === 1;
+    for (const turn of orderIn(round, isWhole ? turns : turns.filter(isInGoal))) {
       stop.throwIfAborted();
       const idle = await pidsOf(contenders.filter((one) => one !== turn.contender));
       const outcome = await whileFrozen(idle, async () => {
         if (warmUpMs > 0) await (turn.warmUp ?? turn.run)(warmUpMs);
         return turn.run(durationMs);
       });
-      const slot = { workload: turn.workload, setup: turn.setup, ...outcome };
+      const slot = { workload: turn.workload, setup: turn.setup, round, ...outcome };
       slots.push(slot);
       print(`round ${round} of ${rounds}: ${progressOf(slot)}`);
       // A lagging replica would otherwise catch up during the next slot.

@@ -94,7 +94,7 @@ export type SlotOutcome = CountingOutcome & {
 };
 
 /** One timed measurement of a row. */
-export type CountingSlot = Row & SlotOutcome;
+export type CountingSlot = Row & SlotOutcome & { readonly round: number };
 
 /** The highest memory use of any server of a system, in MiB, over all loads of a part. */
 export type PeakMemory = {

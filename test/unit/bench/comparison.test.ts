@@ -19,7 +19,9 @@ function slotsOf(
   changes: Partial<CountingSlot> = {},
 ): CountingSlot[] {
   const common = { seconds: 1, p50Us: 500, p99Us: 2_000, failures: 0, discrepancy: 0 };
-  return rates.map((operations) => ({ setup, workload, operations, ...common, ...changes }));
+  return rates.map((operations, round) => {
+    return { setup, workload, round, operations, ...common, ...changes };
+  });
 }
 
 const allHold = (some: readonly CountingSlot[]): boolean =>
@@ -37,6 +39,13 @@ const slots = [
 it('compares with the faster form of synced Valkey, by the median ratio of the rounds', () => {
   const compared = compare({ workload: 'incr', others: ['pipelined', 'apart'] }, slots);
   expect(compared).toEqual({ other: { workload: 'incr', setup: 'apart' }, ratio: 2 });
+});
+
+it('compares only slots of the same round if a row has skipped some', () => {
+  const some = [...slots, ...slotsOf('own', 'spread', [600], { round: 2 })];
+  expect(compare({ workload: 'spread', others: ['apart'], on: 'incr' }, some)?.ratio).toBe(2);
+  const fewer = [...slots, ...slotsOf('baseline', 'incr', [300], { round: 2 })];
+  expect(compare({ workload: 'incr', others: ['baseline'] }, fewer)?.ratio).toBe(3);
 });
 
 it.each([{ failures: 1 }, { discrepancy: 1 }, { discrepancy: -1 }])(
