@@ -31,7 +31,7 @@ const OPERATIONS_MAX = 8_192;
 const ROWS = new RowWriter();
 
 /** The error for a Lua library that only Valkey has. */
-const MISSING_LIBRARY = /nonexistent global variable '(?:bit|cjson|cmsgpack|struct)'/;
+const MISSING_LIBRARY = /nonexistent global variable '(bit|cjson|cmsgpack|struct)'/;
 
 type StepRunDependencies = {
   readonly keyspace: string;
@@ -122,12 +122,17 @@ export class StepRun implements Leader {
     this.#isReadOnlyScript = call.isReadOnly;
     const { engine, keyspace } = this.#deps;
     const { reply, hasRaised } = engine().run(keyspace, call, this.#callFromScript);
-    if (hasRaised && MISSING_LIBRARY.test(reply)) {
+    if (!hasRaised) return reply;
+    // Its author could not expect the script to stop halfway at such a library or command.
+    const message = reply.slice(1).trimEnd();
+    const library = MISSING_LIBRARY.exec(message)?.[1];
+    if (library !== undefined) {
       this.#unsupported = 'eval';
-      this.#limitsHit++;
+      throw new AbortError(
+        `${message} The library ${library} is not supported; remove it from the script, or run that on Valkey`,
+      );
     }
-    // Its author could not expect the script to stop halfway at such a command.
-    if (hasRaised && this.#limitsHit > limitsHit) throw new AbortError(reply.slice(1).trimEnd());
+    if (this.#limitsHit > limitsHit) throw new AbortError(message);
     return reply;
   }
 

@@ -113,6 +113,12 @@ describe('a script', () => {
     expect(session.unsupported).toEqual([label]);
   });
 
+  it('names a library that only Valkey has as unsupported', () => {
+    expect(new MemorySession().call('EVAL', 'return cmsgpack.pack(1)', '0')).toMatch(
+      /^-ERR .* The library cmsgpack is not supported; /,
+    );
+  });
+
   it('cannot write when it is read-only', () => {
     const session = new MemorySession();
     const write = 'return redis.call("INCR", "k")';
