@@ -1,20 +1,25 @@
+// Regular expressions would need less code, but are several times slower for thousands of parts.
 import { ProtocolError } from './errors.ts';
 
-const BLANKS = /[ \t\r\v\f]*/y;
-/** Unquoted text, or text in double or in single quotes. Adjacent parts form one argument. */
-const PART = /([^ \t\r"']+)|"((?:\\.|[^"\\])*)"|'((?:\\'|\\(?!')|[^'\\])*)'/sy;
 const SEPARATORS = ' \t\r';
-const ESCAPE = /\\(?:x([\da-fA-F]{2})|(.))/gs;
-const CONTROL_CHARACTERS: Readonly<Record<string, string>> = {
-  n: '\n',
-  r: '\r',
-  t: '\t',
-  b: '\b',
-  a: '\x07',
-};
+const BLANKS = `${SEPARATORS}\v\f`;
+const QUOTES = `"'`;
+const PLAIN_ENDS = SEPARATORS + QUOTES;
+const HEX_BYTE = /^[\da-f]{2}$/i;
+const CONTROL_CHARACTERS: ReadonlyMap<string, string> = new Map([
+  ['n', '\n'],
+  ['r', '\r'],
+  ['t', '\t'],
+  ['b', '\b'],
+  ['a', '\x07'],
+]);
+
+/** Decoded text, and the offset in the line after it. */
+type Part = { readonly text: string; readonly end: number };
 
 /**
- * Splits an inline command into its arguments, with the quoting rules of Valkey.
+ * Splits an inline command into its arguments, with the quoting rules of Valkey. Adjacent quoted and
+ * unquoted parts form one argument.
  *
  * @throws ProtocolError if a quote is not closed.
  */
@@ -22,29 +27,50 @@ export function splitInline(line: string): string[] {
   const words: string[] = [];
   for (let at = skipBlanks(line, 0); at < line.length; at = skipBlanks(line, at)) {
     let word = '';
-    for (; at < line.length && !SEPARATORS.includes(line.charAt(at)); at = PART.lastIndex) {
-      word += readPart(line, at);
+    while (at < line.length && !SEPARATORS.includes(line.charAt(at))) {
+      const { text, end } = QUOTES.includes(line.charAt(at))
+        ? quotedAt(line, at)
+        : plainAt(line, at);
+      word += text;
+      at = end;
     }
     words.push(word);
   }
   return words;
 }
 
-function readPart(line: string, at: number): string {
-  PART.lastIndex = at;
-  const match = PART.exec(line);
-  if (match === null) throw new ProtocolError('unbalanced quotes in request');
-  const [, plain, doubleQuoted, singleQuoted = ''] = match;
-  return plain ?? doubleQuoted?.replace(ESCAPE, unescape) ?? singleQuoted.replaceAll("\\'", "'");
+function skipBlanks(line: string, from: number): number {
+  let at = from;
+  while (at < line.length && BLANKS.includes(line.charAt(at))) at++;
+  return at;
 }
 
-function skipBlanks(line: string, at: number): number {
-  BLANKS.lastIndex = at;
-  BLANKS.test(line);
-  return BLANKS.lastIndex;
+function plainAt(line: string, from: number): Part {
+  let end = from;
+  while (end < line.length && !PLAIN_ENDS.includes(line.charAt(end))) end++;
+  return { text: line.slice(from, end), end };
 }
 
-function unescape(_escape: string, hex: string | undefined, character = ''): string {
-  if (hex !== undefined) return String.fromCharCode(Number.parseInt(hex, 16));
-  return CONTROL_CHARACTERS[character] ?? character;
+function quotedAt(line: string, from: number): Part {
+  const quote = line.charAt(from);
+  let text = '';
+  for (let at = from + 1; at < line.length;) {
+    const character = line.charAt(at);
+    if (character === quote) return { text, end: at + 1 };
+    const part = character === '\\' ? escapeAt(line, at, quote) : { text: character, end: at + 1 };
+    text += part.text;
+    at = part.end;
+  }
+  throw new ProtocolError('unbalanced quotes in request');
+}
+
+/** Decodes what starts with a backslash. In single quotes, only a quote can be escaped. */
+function escapeAt(line: string, at: number, quote: string): Part {
+  const next = line.charAt(at + 1);
+  if (quote === "'" && next !== quote) return { text: '\\', end: at + 1 };
+  const digits = next === 'x' ? line.slice(at + 2, at + 4) : undefined;
+  if (digits !== undefined && HEX_BYTE.test(digits)) {
+    return { text: String.fromCharCode(Number.parseInt(digits, 16)), end: at + 4 };
+  }
+  return { text: CONTROL_CHARACTERS.get(next) ?? next, end: at + 2 };
 }
