@@ -1,6 +1,6 @@
 import { build, type BuildOptions, type Format } from 'esbuild';
 import { cpSync, globSync, renameSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 
 type Program = {
   readonly entry: string;
@@ -32,11 +32,14 @@ const PROGRAMS = {
 
 const NAMES = ['atomic-server', 'atomic', 'atomic-operator'] as const;
 
+/** Only the image bundles the AWS SDK, which is large and rarely loaded. */
+const EXTERNAL_PACKAGES = ['@aws-sdk/*'];
+
 /**
- * Only the image bundles these: the first reads files from its own folder, and the AWS SDK is
- * large and rarely loaded.
+ * This package loads `${__dirname}/../../proto`. Outside the bundle, it would also load a second copy
+ * of grpc-js, which pauses a server for up to 300 ms.
  */
-const EXTERNAL_PACKAGES = ['@grpc/reflection', '@aws-sdk/*'];
+const REFLECTION_PACKAGE = 'node_modules/@grpc/reflection/build';
 
 /** `debug` uses this if it is installed. It is not a production dependency, so not in the SBOM. */
 const OPTIONAL_PACKAGES = ['supports-color'];
@@ -68,7 +71,8 @@ function fileOf(name: keyof typeof PROGRAMS, root: string): string {
  * separate modules, which shortens server restarts and CLI commands.
  */
 export async function bundleProgram(name: keyof typeof PROGRAMS, root = 'dist'): Promise<string> {
-  await bundleWithAssets(name, root, EXTERNAL_PACKAGES);
+  const __dirname = JSON.stringify(resolve(REFLECTION_PACKAGE, 'src/implementations'));
+  await bundleWithAssets(name, root, EXTERNAL_PACKAGES, { __dirname });
   return fileOf(name, root);
 }
 
@@ -79,9 +83,8 @@ export async function bundleProgram(name: keyof typeof PROGRAMS, root = 'dist'):
 export async function bundleStandalonePrograms(root: string): Promise<readonly string[]> {
   const inputs = [LUA_SOURCE];
   for (const name of NAMES) inputs.push(...(await bundleWithAssets(name, root, OPTIONAL_PACKAGES)));
-  // The package loads `${__dirname}/../../proto`, and __dirname is now the folder of the bundle.
-  const protoFiles = 'node_modules/@grpc/reflection/build/proto';
-  cpSync(protoFiles, join(root, '../proto'), { recursive: true });
+  // Here, __dirname is the folder of the bundle.
+  cpSync(join(REFLECTION_PACKAGE, 'proto'), join(root, '../proto'), { recursive: true });
   return inputs;
 }
 
@@ -89,6 +92,7 @@ async function bundleWithAssets(
   name: keyof typeof PROGRAMS,
   root: string,
   external: string[],
+  define: Readonly<Record<string, string>> = {},
 ): Promise<readonly string[]> {
   const { entry, format, assets }: Program = PROGRAMS[name];
   const outfile = fileOf(name, root);
@@ -98,7 +102,7 @@ async function bundleWithAssets(
     format,
     external,
     ...(name === 'atomic-server' && COMPACT_SOURCE),
-    ...(format === 'cjs' && { define: { 'import.meta.url': 'urlOfBundle' } }),
+    ...(format === 'cjs' && { define: { ...define, 'import.meta.url': 'urlOfBundle' } }),
   });
   if (assets === undefined) return sources;
   const files = globSync(assets);
