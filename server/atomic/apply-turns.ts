@@ -57,9 +57,13 @@ export class ApplyTurns {
     }
   }
 
+  /** During input, one wait would end in the same turn, before any timer or further input. */
   async #pause(): Promise<void> {
+    const clock = this.#clock;
     await new Promise<void>((resolve) => {
-      this.#clock.afterPendingInput(resolve);
+      clock.afterPendingInput(() => {
+        clock.afterPendingInput(resolve);
+      });
     });
     this.#spentMs = 0;
   }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { stat } from 'node:fs/promises';
 import type { RowOperation } from '../../../proto/counters/operation.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { CounterPage } from '../../../proto/counters/service.ts';
@@ -41,6 +42,18 @@ describe('a backlog', () => {
       before = machine.appliedIndex;
       await nextTurn();
     }
+    await applying;
+  });
+
+  it('lets timers run after the turn in which it has arrived as input', async () => {
+    const machine = yieldingMachine({ ms: 1 });
+    const entries = ticks.map((data, at) => ({ id: { index: at + 1, term: 1 }, data }));
+    await stat('.');
+    const applying = machine.onApply(new EntryIterator(entries as never, () => undefined));
+    const appliedDuringInput = machine.appliedIndex;
+    // This runs before the event loop's next timers.
+    await nextTurn();
+    expect(machine.appliedIndex).toBe(appliedDuringInput);
     await applying;
   });
 
