@@ -3,7 +3,7 @@ import type { Clock } from '../../../raft/clock/clock.ts';
 
 /** A turn is full once it has started this many calls, which one connection cannot, for this long. */
 const TURN_CALLS = 1_100;
-const TURN_MS = 120;
+const TURN_MS = 80;
 /** What a connection may start in a full turn, so that a modest one is not affected. */
 const FURTHER_CALLS = 8;
 
