@@ -1,6 +1,6 @@
 import { build, type BuildOptions, type Format } from 'esbuild';
 import { cpSync, globSync, renameSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 
 type Program = {
   readonly entry: string;
@@ -44,10 +44,15 @@ const REFLECTION_PACKAGE = 'node_modules/@grpc/reflection/build';
 /** `debug` uses this if it is installed. It is not a production dependency, so not in the SBOM. */
 const OPTIONAL_PACKAGES = ['supports-color'];
 
-/** Code prepended to a bundle: CommonJS needs `import.meta.url`, and ESM needs `require`. */
+/**
+ * Code prepended to a bundle: CommonJS needs `import.meta.url`, and ESM needs `require`. The folder of
+ * `REFLECTION_PACKAGE` is found on use, because an npm package runs elsewhere than it was built.
+ */
 const BANNERS = {
   // esbuild puts its own "use strict" after the banner, where the directive has no effect.
-  cjs: '"use strict"; const urlOfBundle = require("node:url").pathToFileURL(__filename).href;',
+  cjs:
+    '"use strict"; const urlOfBundle = require("node:url").pathToFileURL(__filename).href; ' +
+    'const reflectionOfBundle = { get folder() { return require.resolve("@grpc/reflection") + "/../implementations"; } };',
   esm: 'import { createRequire as createRequireOfBundle } from "node:module"; const require = createRequireOfBundle(import.meta.url);',
 };
 
@@ -71,8 +76,7 @@ function fileOf(name: keyof typeof PROGRAMS, root: string): string {
  * separate modules, which shortens server restarts and CLI commands.
  */
 export async function bundleProgram(name: keyof typeof PROGRAMS, root = 'dist'): Promise<string> {
-  const __dirname = JSON.stringify(resolve(REFLECTION_PACKAGE, 'src/implementations'));
-  await bundleWithAssets(name, root, EXTERNAL_PACKAGES, { __dirname });
+  await bundleWithAssets(name, root, EXTERNAL_PACKAGES, { __dirname: 'reflectionOfBundle.folder' });
   return fileOf(name, root);
 }
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { packageVersion } from '../../server/version.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
+import { reflect } from '../support/network/reflection.ts';
 import { requires } from '../support/requires.ts';
 import { oldestNodeVersion, Project } from './project.ts';
 import { snippetsOf } from './snippets.ts';
@@ -201,6 +202,10 @@ describe.each([
       expect((await atomic('get', 'page-views', ...flags)).stdout).toContain('4242');
 
       const server = cluster.server(0);
+      const services = await reflect(`127.0.0.1:${server.port}`, { listServices: '' });
+      expect(JSON.stringify(services)).toContain('atomic.v1.AtomicService');
+      // The clone exists on this machine, so only the text shows a dependency on it.
+      expect(readFileSync(root.bin('atomic-server'), 'latin1').includes(process.cwd())).toBe(false);
       const page = (await (await cluster.http(server, '/'))?.text()) ?? '';
       const assets = page.match(/assets\/[\w.]+/g) ?? [];
       expect(assets).toContain('assets/uplot.js');

@@ -1,5 +1,3 @@
-import { Client, credentials } from '@grpc/grpc-js';
-import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -10,9 +8,9 @@ import { writeImageFiles } from '../../scripts/image-files.ts';
 import { packageVersion } from '../../server/version.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { HealthClient } from '../support/network/health-client.ts';
+import { reflect } from '../support/network/reflection.ts';
 
 const FIRST_PORT = 28_020;
-const REFLECTION = 'node_modules/@grpc/reflection/build/proto/grpc/reflection/v1/reflection.proto';
 
 // Outside the project, so that the programs cannot find its node_modules.
 const root = mkdtempSync(join(tmpdir(), 'atomicraft-image-files-'));
@@ -27,21 +25,6 @@ function runEntryPoint(...args: readonly string[]) {
   const entryPoint = join(root, 'app/deploy/entrypoint.mjs');
   const { stdout, stderr } = spawnSync(execPath, [entryPoint, ...args], { encoding: 'utf8' });
   return { stdout, stderr };
-}
-
-async function reflect(address: string, request: object): Promise<unknown> {
-  const service = loadSync(REFLECTION)['grpc.reflection.v1.ServerReflection'] as ServiceDefinition;
-  const method = service['ServerReflectionInfo'];
-  if (method === undefined) throw new Error(`${REFLECTION} has no ServerReflectionInfo`);
-  const client = new Client(address, credentials.createInsecure());
-  try {
-    const { path, requestSerialize, responseDeserialize } = method;
-    const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
-    call.end(request);
-    return await call.toArray();
-  } finally {
-    client.close();
-  }
 }
 
 describe("the image's files", () => {
