@@ -95,9 +95,9 @@ export type CallEnd = Pick<StatusObject, 'details' | 'metadata'> & { readonly co
  */
 export function failureOfCall({ code, details, metadata }: CallEnd, isBegun: boolean): Failure {
   const [detail] = metadata.get(OUTCOME_TRAILER);
-  const message = causeIn(details);
   if (detail instanceof Buffer)
-    return { ...failureOfDetail(OutcomeDetail.decode(detail)), message };
+    return { ...failureOfDetail(OutcomeDetail.decode(detail)), message: details };
+  const message = causeIn(details);
   const reason = isBegun ? undefined : DENIAL_REASONS.get(code);
   if (reason !== undefined) return { outcome: 'notProposed', code: 'denied', reason, message };
   return { outcome: 'unknown', code: 'unavailable', reason: 'EHOSTUNREACH', message };
