@@ -29,7 +29,7 @@ export class ApplyTurns {
    * the next entry.
    */
   run(entry: Steps): Promise<void> | undefined {
-    if (this.#spentMs >= this.#turnMs) return this.#pause().then(() => this.run(entry));
+    if (this.#spentMs >= this.#turnMs) return this.#firstPause().then(() => this.run(entry));
     return this.#advance(entry) ? undefined : this.#finish(entry);
   }
 
@@ -37,8 +37,8 @@ export class ApplyTurns {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     this.interruption = promise;
     try {
-      do await this.#pause();
-      while (!this.#advance(entry));
+      await this.#firstPause();
+      while (!this.#advance(entry)) await this.#pause();
     } finally {
       this.interruption = undefined;
       resolve(undefined);
@@ -57,13 +57,15 @@ export class ApplyTurns {
     }
   }
 
-  /** During input, one wait would end in the same turn, before any timer or further input. */
+  /** It can start during input, where one pause would end in the same turn, before any timer or further input. */
+  async #firstPause(): Promise<void> {
+    await this.#pause();
+    await this.#pause();
+  }
+
   async #pause(): Promise<void> {
-    const clock = this.#clock;
     await new Promise<void>((resolve) => {
-      clock.afterPendingInput(() => {
-        clock.afterPendingInput(resolve);
-      });
+      this.#clock.afterPendingInput(resolve);
     });
     this.#spentMs = 0;
   }
