@@ -14,12 +14,15 @@ export type Slot = {
   served?: { readonly stream: Socket; readonly connection: Connection };
 };
 
-type ClientSlotsOptions = ConnectionLimit & {
-  readonly clock: Clock;
+export type RespPortLimits = ConnectionLimit & {
   /** Returns the limit that the file descriptors permit, given the number of open connections. */
   readonly affordable: (open: number) => number;
   /** The time for the TLS handshake and the password together. */
   readonly authenticationTimeoutMs: number;
+};
+
+type ClientSlotsOptions = RespPortLimits & {
+  readonly clock: Clock;
   /** Must close the socket of a slot that has been removed. */
   readonly timedOut: (slot: Slot) => void;
   /** Must close the socket of a slot that has been removed. */

@@ -13,7 +13,6 @@ export type SocketListener = {
 
 /** Reads one client's input, writes its replies, and measures the memory of those that are unsent. */
 export class ClientSocket {
-  isPaused = false;
   readonly #socket: Duplex;
   #bufferedWrites = 0;
 
@@ -21,14 +20,9 @@ export class ClientSocket {
     this.#socket = socket;
     socket.on('data', (chunk: Buffer) => {
       listener.receive(chunk);
+      // The stream would otherwise schedule a tick for each chunk, only to make this call.
+      socket.read(0);
     });
-    // While nothing is buffered, input skips the stream, which would schedule a tick for each chunk.
-    const push = socket.push.bind(socket);
-    socket.push = (chunk: Buffer | null): boolean => {
-      if (chunk === null || this.isPaused || socket.readableLength > 0) return push(chunk);
-      listener.receive(chunk);
-      return true;
-    };
     socket.on('drain', () => {
       this.#bufferedWrites = 0;
       listener.drained();
@@ -39,16 +33,6 @@ export class ClientSocket {
   get unsentBytes(): number {
     if (this.#bufferedWrites === 0) return 0;
     return this.#socket.writableLength + this.#bufferedWrites * WRITE_OVERHEAD_BYTES;
-  }
-
-  pause(): void {
-    this.isPaused = true;
-    this.#socket.pause();
-  }
-
-  resume(): void {
-    this.isPaused = false;
-    this.#socket.resume();
   }
 
   /** Returns by how much `unsentBytes` has grown, at most. */

@@ -4,13 +4,7 @@ import type { Client, LoginChange, LoginState, Scan, ServerFacts } from './comma
 import { selectedBy } from './commands/server.ts';
 import { checkPermission, findCommand, labelOf } from './commands/table.ts';
 import { ownStep, type PendingStep } from './procedures/pending-step.ts';
-import {
-  CommandError,
-  LimitError,
-  ProtocolError,
-  UnsupportedError,
-  arityError,
-} from './protocol/errors.ts';
+import { CommandError, LimitError, ProtocolError, arityError } from './protocol/errors.ts';
 import { OK, error, simple, type Reply } from './protocol/reply.ts';
 import { REQUEST_LIMITS, type RequestLimits } from './protocol/request-parser.ts';
 import type { Request } from './protocol/request.ts';
@@ -115,9 +109,7 @@ export class Interpreter implements Client {
       return this.#decode(name, request, joinsProcedure);
     } catch (thrown) {
       if (!(thrown instanceof CommandError)) throw thrown;
-      if (thrown instanceof LimitError || thrown instanceof UnsupportedError) {
-        this.sentUnsupported(labelOf(name));
-      }
+      if (thrown instanceof LimitError) this.sentUnsupported(labelOf(name));
       this.#transaction?.abort();
       return error(thrown.message);
     }

@@ -1,4 +1,4 @@
-import { UnsupportedError } from '../protocol/errors.ts';
+import { LimitError } from '../protocol/errors.ts';
 import type { Request } from '../protocol/request.ts';
 
 /** Redis commands that this server lacks, with the reason and the alternative. */
@@ -65,22 +65,18 @@ export function isKnownUnsupported(name: string): boolean {
 }
 
 /** Returns the error for a command that is not in the table. */
-export function unsupportedError(request: Request): UnsupportedError {
+export function unsupportedError(request: Request): LimitError {
   const message = MESSAGES.get(request.word(0));
-  if (message !== undefined) return new UnsupportedError(`ERR ${message}`);
+  if (message !== undefined) return new LimitError(`ERR ${message}`);
   let quoted = '';
   for (let at = 1; at < request.length && quoted.length < QUOTED_BYTES_MAX; at++) {
     quoted += `'${request.text(at).slice(0, QUOTED_BYTES_MAX - quoted.length)}' `;
   }
   const shown = request.text(0).slice(0, QUOTED_BYTES_MAX);
-  return new UnsupportedError(
-    `ERR unknown command '${shown}', with args beginning with: ${quoted}`,
-  );
+  return new LimitError(`ERR unknown command '${shown}', with args beginning with: ${quoted}`);
 }
 
-export function unknownSubcommandError(parent: string, name: string): UnsupportedError {
+export function unknownSubcommandError(parent: string, name: string): LimitError {
   const shown = name.slice(0, QUOTED_BYTES_MAX);
-  return new UnsupportedError(
-    `ERR unknown subcommand '${shown}'. Try ${parent.toUpperCase()} HELP.`,
-  );
+  return new LimitError(`ERR unknown subcommand '${shown}'. Try ${parent.toUpperCase()} HELP.`);
 }

@@ -16,11 +16,8 @@ export class CommandError extends Error {
   }
 }
 
-/** A command is rejected because of a limit that Valkey lacks. It aborts a transaction. */
+/** A command is one that this server lacks, or exceeds a limit that Valkey lacks. It aborts a transaction. */
 export class LimitError extends CommandError {}
-
-/** A command is one that this server lacks. */
-export class UnsupportedError extends CommandError {}
 
 /** A script or a transaction ends at the leader without an effect. No script can catch this. */
 export class AbortError extends CommandError {}

@@ -4,7 +4,6 @@ import { ProtocolError } from './errors.ts';
 const SEPARATORS = ' \t\r';
 const BLANKS = `${SEPARATORS}\v\f`;
 const QUOTES = `"'`;
-const PLAIN_ENDS = SEPARATORS + QUOTES;
 const HEX_BYTE = /^[\da-f]{2}$/i;
 const CONTROL_CHARACTERS: ReadonlyMap<string, string> = new Map([
   ['n', '\n'],
@@ -28,11 +27,10 @@ export function splitInline(line: string): string[] {
   for (let at = skipBlanks(line, 0); at < line.length; at = skipBlanks(line, at)) {
     let word = '';
     while (at < line.length && !SEPARATORS.includes(line.charAt(at))) {
-      const { text, end } = QUOTES.includes(line.charAt(at))
-        ? quotedAt(line, at)
-        : plainAt(line, at);
-      word += text;
-      at = end;
+      const character = line.charAt(at);
+      const part = QUOTES.includes(character) ? quotedAt(line, at) : undefined;
+      word += part?.text ?? character;
+      at = part?.end ?? at + 1;
     }
     words.push(word);
   }
@@ -43,12 +41,6 @@ function skipBlanks(line: string, from: number): number {
   let at = from;
   while (at < line.length && BLANKS.includes(line.charAt(at))) at++;
   return at;
-}
-
-function plainAt(line: string, from: number): Part {
-  let end = from;
-  while (end < line.length && !PLAIN_ENDS.includes(line.charAt(end))) end++;
-  return { text: line.slice(from, end), end };
 }
 
 function quotedAt(line: string, from: number): Part {
