@@ -126,6 +126,18 @@ it('runs a loaded script at every member, and on its open connections after a fa
   const third = `${INCREMENT} -- 3`;
   await first.call('SCRIPT', 'LOAD', third);
   expect(await second.call('SCRIPT', 'EXISTS', digestOf(third))).toBe('*1\r\n:1\r\n');
+  const credit = (by: string): string => `return redis.call('INCRBY', 'bob', 30) -- ${by}`;
+  await first.call('SCRIPT', 'LOAD', credit('first'));
+  await second.call('SCRIPT', 'LOAD', credit('second'));
+  await first.call('SET', 'alice', '200');
+  const transfer = async (client: RawClient, source: string): Promise<string> => {
+    await client.call('MULTI');
+    await client.call('DECRBY', 'alice', '30');
+    await client.call('EVALSHA', digestOf(source), '0');
+    return client.call('EXEC');
+  };
+  expect(await transfer(second, credit('first'))).toBe('*2\r\n:170\r\n:30\r\n');
+  expect(await transfer(first, credit('second'))).toBe('*2\r\n:140\r\n:60\r\n');
   await cluster.kill(await cluster.leader());
   await cluster.until('both members serve', async () => {
     const replies = [await first.call('INCR', 'other'), await second.call('INCR', 'other')];
@@ -135,4 +147,6 @@ it('runs a loaded script at every member, and on its open connections after a fa
   const uses = [run(second, sources[0]), run(first, sources[1])];
   expect((await Promise.all(uses)).toSorted()).toEqual([':3\r\n', ':4\r\n']);
   expect(await run(second, third)).toBe(':5\r\n');
+  expect(await transfer(second, credit('first'))).toBe('*2\r\n:110\r\n:90\r\n');
+  expect(await transfer(first, credit('second'))).toBe('*2\r\n:80\r\n:120\r\n');
 });

@@ -1,6 +1,12 @@
 import { expect, it } from '@jest/globals';
 import { Metadata, status } from '@grpc/grpc-js';
-import { failureOfCall } from '../../../../proto/grpc/failure.ts';
+import { invalid } from '../../../../proto/counters/failure.ts';
+import { failureOfCall, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
+
+it("keeps the server's own message, which may quote a key", () => {
+  const failure = invalid('the key "report (2026-01)" holds a text');
+  expect(failureOfCall(grpcErrorOf(failure), true).message).toBe(failure.message);
+});
 
 it('reports a connection error without the additions of grpc-js', () => {
   const cause = 'No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:8300';
