@@ -87,7 +87,11 @@ const COLUMNS: readonly (readonly [string, (status: MemberStatus) => string | nu
   ['LEADER', ({ leaderId }) => leaderId],
   ['COMMITTED', ({ committedIndex }) => committedIndex],
   ['APPLIED', ({ knownAppliedIndex }) => knownAppliedIndex],
-  ['LOG', ({ firstIndex, lastIndex }) => `${firstIndex}-${lastIndex}`],
+  [
+    'LOG',
+    ({ firstIndex, lastIndex }) =>
+      firstIndex > lastIndex ? 'empty' : `${firstIndex}-${lastIndex}`,
+  ],
   ['SNAPSHOT', ({ snapshotIndex }) => snapshotIndex],
   ['READONLY', ({ readonly }) => (readonly ? 'yes' : 'no')],
   ['VOTERS', ({ peers, outgoingPeers }) => voters(peers.length, outgoingPeers.length)],
