@@ -246,7 +246,7 @@ function commandLine(): Command {
     .option('--servers <n>', 'number of servers in the group', wholeNumber(1, 7), 3)
     .option(
       '--rounds <n>',
-      `number of measurements (slots) of each workload; ${COMPARISON_ROUNDS} in the comparison, where a row without a goal runs in every third`,
+      `number of measurements (slots) of each workload; ${COMPARISON_ROUNDS} in the comparison, where most rows run in every third`,
       wholeNumber(1, 1_000),
       5,
     )

@@ -65,7 +65,7 @@ export const pauseSecondsOf = ({ longestGapMs = NaN }: CountingSlot): number =>
 export const isRow = (row: Row, { workload, setup }: Row): boolean =>
   row.workload === workload && row.setup === setup;
 
-/** Whether a goal depends on the row's throughput or pause, so that its noise could decide a verdict. */
+/** Whether the row decides one of `SPEED_GOALS`, the goal for locks or that for a pause. */
 export function isInGoal({ workload, setup }: Row): boolean {
   if (workload === 'lock' || WORKLOADS[workload].part === 'failover') return true;
   const isOurs = setup === 'own' || setup === 'baseline';
