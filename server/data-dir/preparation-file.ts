@@ -48,10 +48,9 @@ export class PreparationFile {
 
   /** Replaces the content durably. */
   write(preparation: Preparation): Promise<void> {
-    return this.#inOrder(async () => {
-      await replaceFile(nodeFileSystem, this.#path, sealedJson(preparation));
-      this.#current = preparation;
-    });
+    // Otherwise `of` would see the old content during the write, and remove the new file after it.
+    this.#current = preparation;
+    return this.#inOrder(() => replaceFile(nodeFileSystem, this.#path, sealedJson(preparation)));
   }
 
   #inOrder(change: () => Promise<void>): Promise<void> {

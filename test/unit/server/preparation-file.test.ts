@@ -23,6 +23,16 @@ describe('PreparationFile', () => {
     expect((await loaded(folder.path)).of('a.1')).toEqual({ lineage: 'a.1' });
   });
 
+  it('keeps raises that are being written in place of an earlier lineage', async () => {
+    await using folder = await mkdtempDisposable(join(tmpdir(), 'atomicraft-opening-'));
+    const file = new PreparationFile(folder.path);
+    await file.require('a');
+    const writing = file.write(PREPARATION);
+    expect(file.of('a.1')).toEqual(PREPARATION);
+    await writing;
+    expect((await loaded(folder.path)).of('a.1')).toEqual(PREPARATION);
+  });
+
   it('has the same content or is rejected after a flipped bit', async () => {
     await using folder = await mkdtempDisposable(join(tmpdir(), 'atomicraft-opening-'));
     await new PreparationFile(folder.path).write(PREPARATION);
