@@ -224,8 +224,8 @@ const SCRIPT_CASES = [
   redis('eval new long scripts', (n) => [['EVAL', `${LONGEST_SCRIPT}--${n}`, '0']], {
     reply: ENDS,
   }),
-  redis('eval with a long shebang', () => [
-    ['EVAL', `#!lua ${'flags= '.repeat(SCRIPT_BYTES / 8)}\nreturn 1`, '0'],
+  redis('eval with the longest shebang', () => [
+    ['EVAL', `#!lua ${'flags= '.repeat(35)}\nreturn 1`, '0'],
   ]),
   lua('an endless loop', 'while true do end', /ran for more than/),
   lua('an endless match', "return string.rep('a', 1e5):find('.-.-.-b')", /ran for more than/),

@@ -8,6 +8,8 @@ import { COMPILE_ERROR, DIGEST_LENGTH, NO_SCRIPT, digestOf } from './script-cach
 export const FIRST_KEY_AT = 3;
 const EVAL_ARITY = -FIRST_KEY_AT;
 const SOURCE_BYTES_MAX = 256 * 1_024;
+/** Every call of a script parses this line again. */
+const SHEBANG_BYTES_MAX = 256;
 /** Only `no-writes` has a meaning here. */
 const SHEBANG_FLAGS: ReadonlySet<string> = new Set([
   'no-writes',
@@ -135,6 +137,8 @@ function shebangFlagsOf(source: string): string[] | undefined {
   if (!source.startsWith('#!')) return undefined;
   const end = source.indexOf('\n');
   if (end === -1) throw new CommandError('ERR Invalid script shebang');
+  if (end > SHEBANG_BYTES_MAX)
+    throw new LimitError(`ERR a shebang may have at most ${SHEBANG_BYTES_MAX} bytes; shorten it`);
   const [engine = '', ...options] = source.slice(2, end).trim().split(/\s+/);
   if (engine.toLowerCase() !== 'lua') {
     throw new CommandError(`ERR Could not find scripting engine '${engine}'`);

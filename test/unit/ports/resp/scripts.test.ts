@@ -124,6 +124,8 @@ describe('a script', () => {
     const write = 'return redis.call("INCR", "k")';
     expect(session.call('EVAL_RO', write, '0')).toMatch(/^-ERR Write commands/);
     expect(session.call('EVAL', `#!lua flags=no-writes\n${write}`, '0')).toMatch(/^-ERR Write/);
+    expect(session.call('EVAL', `${'#!lua'.padEnd(256)}\nreturn 1`, '0')).toBe(':1\r\n');
+    expect(session.call('EVAL', `${'#!lua'.padEnd(257)}\nreturn 1`, '0')).toContain('at most 256');
     expect(session.executions).toBe(0);
   });
 

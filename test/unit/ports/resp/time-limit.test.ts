@@ -119,7 +119,7 @@ describe('an endless script', () => {
 
   it.each([
     ['run', 'EVALSHA', 'for i = 1, 1e3 do end'],
-    ['are rejected before they run', 'EVALSHA_RO', `#!lua ${'flags= '.repeat(5_000)}\nreturn 1`],
+    ['are rejected before they run', 'EVALSHA_RO', '#!lua\nreturn 1'],
   ])('can consist of the short scripts of a transaction that %s', (_, command, source) => {
     session.call('SCRIPT', 'LOAD', source);
     session.call('MULTI');
