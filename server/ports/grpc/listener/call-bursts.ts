@@ -14,6 +14,7 @@ const FURTHER_CALLS = 8;
 export class CallBursts {
   readonly #clock: Clock;
   #calls = 0;
+  #callsMin = TURN_CALLS;
   #startedAt = 0;
   readonly #further = new Map<Http2Session, number>();
 
@@ -27,7 +28,7 @@ export class CallBursts {
       this.#startedAt = this.#clock.now();
       this.#clock.afterPendingInput(this.#nextTurn);
     }
-    if (this.#calls <= TURN_CALLS || this.#clock.now() - this.#startedAt < TURN_MS) return;
+    if (this.#calls <= this.#callsMin || this.#clock.now() - this.#startedAt < TURN_MS) return;
     const calls = (this.#further.get(session) ?? 0) + 1;
     this.#further.set(session, calls);
     if (calls !== FURTHER_CALLS || session.destroyed) return;
@@ -38,8 +39,17 @@ export class CallBursts {
     session.close();
   }
 
+  /**
+   * Records that a call was rejected for lack of memory. The turn is then full after its time alone,
+   * because such a call costs more than one that starts, and closing a connection may follow.
+   */
+  recordShortage(): void {
+    this.#callsMin = 0;
+  }
+
   readonly #nextTurn = (): void => {
     this.#calls = 0;
+    this.#callsMin = TURN_CALLS;
     this.#further.clear();
   };
 }

@@ -254,7 +254,9 @@ export class CallServer {
     if (invalid !== undefined) return { type: 'deny', status: invalid };
     const overLimit = connection.caller.checkLimit(call.path, role);
     if (overLimit !== undefined) return { type: 'deny', status: overLimit, closesConnection: true };
-    return call.admit() ? undefined : { type: 'deny', status: this.#deps.limitStatus(BUSY) };
+    if (call.admit()) return undefined;
+    this.#bursts.recordShortage();
+    return { type: 'deny', status: this.#deps.limitStatus(BUSY) };
   }
 }
 

@@ -42,13 +42,18 @@ let stepMs = 0;
 let inThisIteration = 0;
 let mostInOneIteration = 0;
 let number = 0;
-const port = new GrpcPort({ clock: { ...systemClock, now: () => MonotonicMs((now += stepMs)) } });
+const clock = { ...systemClock, now: () => MonotonicMs((now += stepMs)) };
+const port = new GrpcPort({ clock });
 
 function work(request: string): string {
   now += REQUEST_MS;
   mostInOneIteration = Math.max(mostInOneIteration, ++inThisIteration);
   setImmediate(() => (inThisIteration = 0));
   return request;
+}
+
+function unary({ request }: { request: string }, done: (error: null, text: string) => void): void {
+  done(null, work(request));
 }
 
 beforeAll(async () => {
@@ -61,9 +66,6 @@ beforeAll(async () => {
       setTimeout(() => call.resume(), 20);
     });
     call.on('end', () => call.end());
-  };
-  const unary = ({ request }: { request: string }, done: (error: null, text: string) => void) => {
-    done(null, work(request));
   };
   port.addService({ stream: STREAM, unary: UNARY }, { stream, unary });
   port.addUnaryCalls({ fast: FAST }, { fast: unary });
@@ -105,26 +107,32 @@ describe.each(['identity', 'gzip'] as const)('costly requests in the encoding %s
   });
 });
 
-it('rejects most of a burst of calls on many connections as safe to retry', async () => {
-  /** Resolves to the stream's error code, which is 0 if the server has responded. */
-  const call = (session: ClientHttp2Session): Promise<number> =>
-    new Promise((resolve) => {
-      const headers = { ':method': 'POST', ':path': '/absent', 'content-type': 'application/grpc' };
-      const stream = session.request(headers).on('error', () => undefined);
-      stream.on('close', () => {
-        resolve(stream.rstCode);
-      });
-      stream.end(grpcFrame(bytes(''))).resume();
+/** Resolves to the stream's error code, which is 0 if the server has responded. */
+function rawCall(session: ClientHttp2Session, path: string): Promise<number> {
+  return new Promise((resolve) => {
+    const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
+    const stream = session.request(headers).on('error', () => undefined);
+    stream.on('close', () => {
+      resolve(stream.rstCode);
     });
+    stream.end(grpcFrame(bytes(''))).resume();
+  });
+}
+
+const callsOn = (
+  session: ClientHttp2Session,
+  length: number,
+  path = '/absent',
+): Promise<number>[] => Array.from({ length }, () => rawCall(session, path));
+
+it('rejects most of a burst of calls on many connections as safe to retry', async () => {
   const sessions = Array.from({ length: 10 }, () => connect(`http://127.0.0.1:${number}`));
   try {
-    await Promise.all(sessions.map(call));
+    await Promise.all(sessions.flatMap((session) => callsOn(session, 1)));
     stepMs = 1_000;
-    const alone = sessions
-      .slice(0, 1)
-      .flatMap((one) => Array.from({ length: 1_000 }, () => call(one)));
+    const alone = sessions.slice(0, 1).flatMap((session) => callsOn(session, 1_000));
     expect(new Set(await Promise.all(alone))).toEqual(new Set([0]));
-    const burst = sessions.flatMap((session) => Array.from({ length: 500 }, () => call(session)));
+    const burst = sessions.flatMap((session) => callsOn(session, 500));
     const codes = await Promise.all(burst);
     expect(new Set(codes)).toEqual(new Set([0, constants.NGHTTP2_REFUSED_STREAM]));
     expect(codes.filter((code) => code === 0).length).toBeLessThan(burst.length / 2);
@@ -132,6 +140,22 @@ it('rejects most of a burst of calls on many connections as safe to retry', asyn
   } finally {
     stepMs = 0;
     for (const session of sessions) session.destroy();
+  }
+});
+
+it('rejects the rest of a smaller burst in that way once the memory is short', async () => {
+  const small = new GrpcPort({ clock, memory: new CallerMemory(1 << 20) });
+  small.addUnaryCalls({ fast: FAST }, { fast: unary });
+  const session = connect(`http://127.0.0.1:${await small.listen('127.0.0.1', 0)}`);
+  try {
+    await rawCall(session, FAST.path);
+    stepMs = 1;
+    const codes = await Promise.all(callsOn(session, 1_000, FAST.path));
+    expect(new Set(codes)).toEqual(new Set([0, constants.NGHTTP2_REFUSED_STREAM]));
+  } finally {
+    stepMs = 0;
+    session.destroy();
+    await small.close(0);
   }
 });
 
