@@ -25,6 +25,7 @@ export class CallBursts {
   /** Records that a connection has started a call. Its open calls always continue. */
   record(session: Http2Session): void {
     if (this.#calls++ === 0) {
+      this.#callsMin = TURN_CALLS;
       this.#startedAt = this.#clock.now();
       this.#clock.afterPendingInput(this.#nextTurn);
     }
@@ -49,7 +50,6 @@ export class CallBursts {
 
   readonly #nextTurn = (): void => {
     this.#calls = 0;
-    this.#callsMin = TURN_CALLS;
     this.#further.clear();
   };
 }
