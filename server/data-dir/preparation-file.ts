@@ -1,6 +1,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RaftError } from '../../proto/model/error.ts';
+import { rootOf } from '../../proto/model/lineage-path.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
 import { preparationSchema, type Preparation } from '../atomic/state/sequence-encoding.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
@@ -31,14 +32,18 @@ export class PreparationFile {
   }
 
   /**
-   * Returns the content if it is for the member's lineage, and otherwise discards it. A reset that was
-   * rolled back can start the same lineage again, without the raises of its first attempt.
+   * Returns the content for the member's lineage, and discards the raises of any other. A reset that
+   * was rolled back can start the same lineage again, without the raises of its first attempt.
    */
   of(lineage: string): Preparation | undefined {
     if (this.#current === undefined || this.#current.lineage === lineage) return this.#current;
-    this.#current = undefined;
-    void this.#inOrder(() => rm(this.#path, { force: true }));
-    return undefined;
+    if (this.#endsFor(lineage) === undefined) {
+      this.#current = undefined;
+      void this.#inOrder(() => rm(this.#path, { force: true }));
+    } else {
+      void this.write({ lineage });
+    }
+    return this.#current;
   }
 
   /** Makes the writes of a lineage wait for its opening, even if that has nothing else to apply. */
@@ -46,11 +51,18 @@ export class PreparationFile {
     if (lineage !== '' && this.of(lineage) === undefined) await this.write({ lineage });
   }
 
-  /** Replaces the content durably. */
-  write(preparation: Preparation): Promise<void> {
+  /** Replaces the content durably, apart from the ends of ranges. */
+  write(given: Preparation): Promise<void> {
+    const preparation = { ends: this.#endsFor(given.lineage), ...given };
     // Otherwise `of` would see the old content during the write, and remove the new file after it.
     this.#current = preparation;
     return this.#inOrder(() => replaceFile(nodeFileSystem, this.#path, sealedJson(preparation)));
+  }
+
+  /** The ends that a restore has found outlast resets, because one may precede the first opening. */
+  #endsFor(lineage: string): Preparation['ends'] {
+    const current = this.#current;
+    return current && rootOf(current.lineage) === rootOf(lineage) ? current.ends : undefined;
   }
 
   #inOrder(change: () => Promise<void>): Promise<void> {

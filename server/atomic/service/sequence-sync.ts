@@ -22,7 +22,7 @@ export type SequenceOptions = {
   readonly rules: readonly SequenceRule[];
   /** Fetches the rules of another member. */
   readonly fetchRules: (peer: PeerId) => Promise<readonly SequenceRule[]>;
-  /** Returns what was stored for the start of the member's lineage, and discards that of any other. */
+  /** Returns what was stored for the start of the member's lineage, and discards the raises of any other. */
   readonly preparation: (lineage: string) => Preparation | undefined;
   /** Returns a text that no other history draws. */
   readonly drawToken: () => string;
@@ -53,6 +53,8 @@ export class SequenceSync {
   #opening: Promise<void> | undefined;
   /** A term in which writes need not wait. */
   #readyTerm: Term | undefined;
+  /** A term in which writes need not wait for the format, unless raises are stored meanwhile. */
+  #upgradingTerm: Term | undefined;
   #dueAt = -Infinity;
   /** The last subjects of each warning. */
   readonly #warned = new Map<string, string>();
@@ -72,8 +74,10 @@ export class SequenceSync {
       return this.#opening;
     // A new group must not reject a text only because it has not raised its format yet.
     const isNew = stateMachine.state.settings === undefined;
+    const mayOpen =
+      term !== this.#upgradingTerm && (isNew || rules.length > 0 || this.#hasFormat());
     if (this.#isOpen()) this.#readyTerm = term;
-    else if (isNew || rules.length > 0 || this.#hasFormat() || this.#prepared() !== undefined) {
+    else if (mayOpen || this.#prepared() !== undefined) {
       this.#opening = this.#open(term)
         .catch(throwAsNotProposed)
         .finally(() => (this.#opening = undefined));
@@ -195,7 +199,7 @@ export class SequenceSync {
       throw new RaftError('EAGAIN', `${cause}; upgrade and start all of them`);
     }
     // The group is being upgraded. It gets its rules as a running group does, after the last member.
-    this.#readyTerm = term;
+    this.#upgradingTerm = term;
   }
 
   async #commitOpening(term: Term, rules: readonly SequenceRule[]): Promise<void> {

@@ -33,6 +33,19 @@ describe('PreparationFile', () => {
     expect((await loaded(folder.path)).of('a.1')).toEqual(PREPARATION);
   });
 
+  it('keeps the ends of ranges through resets, but not in another history', async () => {
+    await using folder = await mkdtempDisposable(join(tmpdir(), 'atomicraft-opening-'));
+    const ends = [{ keyspace: 'shop', prefix: 'o', to: '500', token: 't' }];
+    const file = new PreparationFile(folder.path);
+    await file.write({ lineage: 'a', ends });
+    expect(file.of('a.1')).toEqual({ lineage: 'a.1', ends });
+    await file.write(PREPARATION);
+    expect((await loaded(folder.path)).of('a.1')).toEqual({ ...PREPARATION, ends });
+    expect(file.of('a')).toEqual({ lineage: 'a', ends });
+    await file.write({ lineage: 'b' });
+    expect(file.of('b')).toEqual({ lineage: 'b' });
+  });
+
   it('has the same content or is rejected after a flipped bit', async () => {
     await using folder = await mkdtempDisposable(join(tmpdir(), 'atomicraft-opening-'));
     await new PreparationFile(folder.path).write(PREPARATION);

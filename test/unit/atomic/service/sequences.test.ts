@@ -1,9 +1,10 @@
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.ts';
 import { INT64_MAX, type RowOperation } from '../../../../proto/counters/operation.ts';
 import * as status from '../../../../proto/counters/results.ts';
 import { needsRange, type SequenceRule } from '../../../../proto/counters/sequences.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
+import type { SequenceOptions } from '../../../../server/atomic/service/sequence-sync.ts';
 import { takeRanges } from '../../../../server/cli/sequences/take-ranges.ts';
 import { MemoryBucket } from '../../../model/sequences/memory-bucket.ts';
 import { OTHER } from '../../../support/counters/atomic-node.ts';
@@ -193,6 +194,17 @@ describe('a new lineage', () => {
     expect(await add(reopened, 'invoices')).toBe(1_008n);
     expect((await get(reopened, 'invoices:last'))?.value).toBe(INT64_MAX);
     expect(await add(await start({ ...options, log: reopened.log }), 'invoices')).toBe(1_009n);
+  });
+
+  it('raises counters first even if the upgrade was incomplete earlier in the term', async () => {
+    const preparation = jest.fn<SequenceOptions['preparation']>();
+    const group = await start({ sequences: { preparation } });
+    group.node.formats = { ...group.node.formats, version: FIRST_FORMAT, older: [OTHER] };
+    await add(group, 'invoices', 7n);
+    group.node.formats = { ...group.node.formats, version: SECOND_FORMAT, older: [] };
+    const raises = [{ keyspace, prefix: 'invoices', amount: '1000' }];
+    preparation.mockReturnValue({ lineage: 'first', raises });
+    expect(await add(group, 'invoices')).toBe(1_008n);
   });
 
   it('keeps a rule that its flag lacks closed, until the administrator opens it', async () => {
