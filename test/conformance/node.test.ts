@@ -42,6 +42,18 @@ describe('apply and the state machine', () => {
     expect(leader.machine.contexts[3]).toBe('context 3');
   });
 
+  it('append a large task in a later turn, and before the tasks that follow it', async () => {
+    const nodes = await started('a');
+    const leader = await nodes.leader();
+    const { lastIndex } = leader.node.status();
+    const texts = ['x'.repeat(2 << 20), 'y'];
+    const applied = texts.map((text) => leader.node.apply({ data: Buffer.from(text) }));
+    await Promise.resolve();
+    expect(leader.node.status().lastIndex).toBe(lastIndex);
+    const indexes = (await Promise.all(applied)).map(({ index }) => index - lastIndex);
+    expect(indexes).toEqual([1, 2]);
+  });
+
   it('tripleNode: applies the same entries everywhere, with contexts only on the proposer', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();

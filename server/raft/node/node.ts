@@ -26,6 +26,8 @@ import type { NodeError } from './state-machine.ts';
 
 /** The size of one read while searching the log for a data entry. */
 const SCAN_BYTES_MAX = 262_144;
+/** Copying a larger task for the log and each follower takes long, and so may have building it. */
+const SAME_TURN_BYTES_MAX = 1 << 20;
 
 /** The voters before and after a membership change. */
 export type MembershipResult = {
@@ -160,7 +162,7 @@ export class Node<Context = unknown> {
     if (rejection !== undefined) return Promise.reject(rejection);
     const requestId = engine.newRequestId();
     const { data, context, expectedTerm } = task;
-    if (this.#proposals.length === 0) this.#flushSoon(engine);
+    if (this.#proposals.length === 0) this.#flushSoon(engine, data.length);
     const expected = expectedTerm === undefined ? {} : { expectedTerm: Term(expectedTerm) };
     this.#proposals.push({ requestId, data, ...expected });
     return new Promise((resolve, reject) => {
@@ -494,12 +496,14 @@ export class Node<Context = unknown> {
    * Followers can commit without the leader's disk. If that disk falls far behind, proposals wait
    * for it as pending tasks, so that unwritten entries cannot exhaust the memory.
    */
-  #flushSoon(engine: NodeEngine<Context>): void {
-    if (!engine.persist.isFarBehind() || engine.state.role.type !== 'leader') {
+  #flushSoon(engine: NodeEngine<Context>, firstBytes: number): void {
+    if (engine.persist.isFarBehind() && engine.state.role.type === 'leader') {
+      void engine.waitForDisk().then(this.#flushProposals);
+    } else if (firstBytes > SAME_TURN_BYTES_MAX) {
+      this.#options?.clock.afterPendingInput(this.#flushProposals);
+    } else {
       queueMicrotask(this.#flushProposals);
-      return;
     }
-    void engine.waitForDisk().then(this.#flushProposals);
   }
 
   #rejectionFor(engine: NodeEngine<Context>, task: Task<Context>): RaftError | undefined {
