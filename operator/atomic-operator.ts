@@ -1,6 +1,4 @@
-import { KubeConfig } from '@kubernetes/client-node';
 import { randomUUID } from 'node:crypto';
-import { Counter } from 'prom-client';
 import type { Logger } from '../proto/model/logger.ts';
 import { ATOMIC_BACKUP } from './api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from './api/atomic-cluster.ts';
@@ -10,22 +8,19 @@ import { BackupReconciler } from './backup/backup-reconciler.ts';
 import { ClusterMetrics } from './reconciler/cluster-metrics.ts';
 import { ClusterStores, clusterKeyOf, clusterKeyOfRecovery } from './reconciler/cluster-stores.ts';
 import { ClusterReconciler, type ReconcilerOptions } from './reconciler/reconcile.ts';
-import { connectReplica, type ConnectReplica } from './observation/group/replicas.ts';
-import { ApiClient, type KubernetesApi } from './controller/api-client.ts';
-import { systemClock, type Clock } from './controller/clock.ts';
+import type { ConnectReplica } from './observation/group/replicas.ts';
+import type { KubernetesApi } from './controller/api-client.ts';
+import type { Clock } from './controller/clock.ts';
 import { Controller, type Reconcile } from './controller/controller.ts';
 import { EventRecorder } from './controller/event-recorder.ts';
-import { HealthServer } from './controller/health-server.ts';
 import type { KubernetesObject, ResourceType } from './controller/kubernetes-object.ts';
 import { LeaderElection } from './controller/leader-election.ts';
 import { Manager, type Source } from './controller/manager.ts';
-import { createControllerMetrics, type ControllerMetrics } from './controller/metrics.ts';
+import type { ControllerMetrics } from './controller/metrics.ts';
 import type { Change, ObjectStore } from './controller/object-store.ts';
 import { Reflector, type ReflectorOptions } from './controller/reflector.ts';
 import { WorkQueue } from './controller/work-queue.ts';
-import type { OperatorFlags, OperatorOptions } from './flags.ts';
-import { readOwnImage } from './own-image.ts';
-import { SchemaCheck } from './schema-check.ts';
+import type { OperatorOptions } from './flags.ts';
 import { GuardCheck } from './recovery/guard-check.ts';
 import { LABELS, OPERATOR } from './api/names.ts';
 import { PODS } from './resources/resource-types.ts';
@@ -37,59 +32,6 @@ const RETRY_MAX_MS = 30_000;
 /** The share of the workers that one namespace may use, because its pods can respond slowly. */
 const NAMESPACE_SHARE = 3 / 4;
 const MANAGED = `${LABELS.managedBy}=${OPERATOR}`;
-
-/**
- * Runs the operator until `signal` is aborted.
- *
- * @throws LeadershipLost, or the error of a failed component. The process must then be restarted.
- */
-export async function runOperator(
-  flags: OperatorFlags,
-  {
-    logger,
-    signal,
-    droppedLogLines,
-  }: {
-    readonly logger: Logger;
-    readonly signal: AbortSignal;
-    readonly droppedLogLines: () => number;
-  },
-): Promise<void> {
-  const metrics = createControllerMetrics();
-  addDroppedLogLines(metrics, droppedLogLines);
-  const api = connect(metrics);
-  const pod = { namespace: flags.podNamespace ?? flags.leaseNamespace, name: flags.podName };
-  const options = { ...flags, image: flags.image ?? (await readOwnImage(api, pod)) };
-  const schemaCheck = new SchemaCheck({ api, clock: systemClock, logger });
-  const deps = { api, clock: systemClock, connect: connectReplica, metrics, logger, schemaCheck };
-  const { manager, reflectors, recorder } = assembleOperator(options, deps);
-  const health = new HealthServer({
-    live: reflectors,
-    ready: [schemaCheck, manager],
-    metrics: metrics.text,
-    logger,
-  });
-  await health.listen(options.healthPort);
-  try {
-    await manager.run(signal);
-    await recorder.flush();
-  } finally {
-    await health.close();
-  }
-}
-
-/** Exports the number of log lines that `read` returns as dropped. */
-export function addDroppedLogLines({ registry }: ControllerMetrics, read: () => number): void {
-  const dropped: Counter = new Counter({
-    name: 'atomic_operator_log_lines_dropped_total',
-    help: 'Log lines that standard output did not accept.',
-    registers: [registry],
-    collect: () => {
-      dropped.reset();
-      dropped.inc(read());
-    },
-  });
-}
 
 /** The operator's external dependencies, which tests replace. */
 export type OperatorDependencies = Pick<ReconcilerOptions, 'hashPassword'> & {
@@ -164,14 +106,6 @@ type Components = OperatorDependencies & {
   /** Unique ID of this operator process; never reused. */
   readonly instance: string;
 };
-
-/** Creates an API client from KUBECONFIG or from the pod's service account. */
-function connect(metrics: ControllerMetrics): ApiClient {
-  const config = new KubeConfig();
-  config.loadFromDefault();
-  const server = config.getCurrentCluster()?.server ?? '';
-  return new ApiClient(config, metrics.requests(server.replace(/^https?:\/\//, '')));
-}
 
 function reflectorsOf(components: Components): readonly Reflector<KubernetesObject>[] {
   const { api, clock, stores, queue, backupQueue, options, metrics, logger } = components;

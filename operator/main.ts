@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 import { messageOf } from '../proto/model/error.ts';
-import { runOperator } from './atomic-operator.ts';
 import { parseOperatorFlags } from './flags.ts';
 import { createOperatorLogger } from './logging.ts';
+import { runOperator } from './run.ts';
 import { openStandardOutput } from '../server/log-output.ts';
 import { packageVersion } from '../server/version.ts';
 

@@ -1,6 +1,6 @@
 import { Registry, collectDefaultMetrics } from 'prom-client';
 import { z } from 'zod';
-import { addDroppedLogLines } from '../operator/atomic-operator.ts';
+import { addDroppedLogLines } from '../operator/run.ts';
 import { createControllerMetrics } from '../operator/controller/metrics.ts';
 import { ClusterMetrics } from '../operator/reconciler/cluster-metrics.ts';
 import { ClusterStores } from '../operator/reconciler/cluster-stores.ts';

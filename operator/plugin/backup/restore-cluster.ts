@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { dumpYaml } from '@kubernetes/client-node';
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import type { RestoreSource } from '../../api/backup-spec.ts';
@@ -38,6 +37,8 @@ export async function restoreCluster(
     spec: { ...settings, bootstrap: { restoreFrom } },
   };
   if (dryRun) {
+    // No other command needs this large package, so their tests do not load it.
+    const { dumpYaml } = await import('@kubernetes/client-node');
     terminal.print(dumpYaml(desired).trimEnd());
     return;
   }

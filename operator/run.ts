@@ -1,0 +1,74 @@
+// Runs the operator against a real API server, with its health port.
+import { KubeConfig } from '@kubernetes/client-node';
+import { Counter } from 'prom-client';
+import type { Logger } from '../proto/model/logger.ts';
+import { assembleOperator } from './atomic-operator.ts';
+import { ApiClient } from './controller/api-client.ts';
+import { systemClock } from './controller/clock.ts';
+import { HealthServer } from './controller/health-server.ts';
+import { createControllerMetrics, type ControllerMetrics } from './controller/metrics.ts';
+import type { OperatorFlags } from './flags.ts';
+import { connectReplica } from './observation/group/replicas.ts';
+import { readOwnImage } from './own-image.ts';
+import { SchemaCheck } from './schema-check.ts';
+
+/**
+ * Runs the operator until `signal` is aborted.
+ *
+ * @throws LeadershipLost, or the error of a failed component. The process must then be restarted.
+ */
+export async function runOperator(
+  flags: OperatorFlags,
+  {
+    logger,
+    signal,
+    droppedLogLines,
+  }: {
+    readonly logger: Logger;
+    readonly signal: AbortSignal;
+    readonly droppedLogLines: () => number;
+  },
+): Promise<void> {
+  const metrics = createControllerMetrics();
+  addDroppedLogLines(metrics, droppedLogLines);
+  const api = connect(metrics);
+  const pod = { namespace: flags.podNamespace ?? flags.leaseNamespace, name: flags.podName };
+  const options = { ...flags, image: flags.image ?? (await readOwnImage(api, pod)) };
+  const schemaCheck = new SchemaCheck({ api, clock: systemClock, logger });
+  const deps = { api, clock: systemClock, connect: connectReplica, metrics, logger, schemaCheck };
+  const { manager, reflectors, recorder } = assembleOperator(options, deps);
+  const health = new HealthServer({
+    live: reflectors,
+    ready: [schemaCheck, manager],
+    metrics: metrics.text,
+    logger,
+  });
+  await health.listen(options.healthPort);
+  try {
+    await manager.run(signal);
+    await recorder.flush();
+  } finally {
+    await health.close();
+  }
+}
+
+/** Exports the number of log lines that `read` returns as dropped. */
+export function addDroppedLogLines({ registry }: ControllerMetrics, read: () => number): void {
+  const dropped: Counter = new Counter({
+    name: 'atomic_operator_log_lines_dropped_total',
+    help: 'Log lines that standard output did not accept.',
+    registers: [registry],
+    collect: () => {
+      dropped.reset();
+      dropped.inc(read());
+    },
+  });
+}
+
+/** Creates an API client from KUBECONFIG or from the pod's service account. */
+function connect(metrics: ControllerMetrics): ApiClient {
+  const config = new KubeConfig();
+  config.loadFromDefault();
+  const server = config.getCurrentCluster()?.server ?? '';
+  return new ApiClient(config, metrics.requests(server.replace(/^https?:\/\//, '')));
+}
