@@ -81,7 +81,9 @@ export class IssuerRig {
         ...all.map(({ ca }) => ca),
         ...(this.canWriteUsers && usersBundle !== '' ? [usersBundle] : []),
       ];
-      if (!all.every(({ cert }) => bundles.every((bundle) => this.trusts(bundle, cert)))) {
+      const certs = [...new Set(all.map(({ cert }) => cert))];
+      const trustsAll = (bundle: string): boolean => certs.every((one) => this.trusts(bundle, one));
+      if (![...new Set(bundles)].every(trustsAll)) {
         throw new Error(`a certificate is not trusted in step ${step}`);
       }
       if (this.parts().cert !== '') seen.add(this.parts().cert);
