@@ -1,7 +1,8 @@
 import type { Clock } from '../../raft/index.ts';
 import { LinkedList, type Link } from '../../../proto/model/linked-list.ts';
+import { nextTickAt } from '../../../proto/model/next-tick.ts';
 
-/** Maximum delay before a passed deadline is detected. */
+/** Sweeps are due at multiples of this, as ticks of the senders are, whose timer they share. */
 const SWEEP_INTERVAL_MS = 20;
 
 /** An item with a deadline, in milliseconds on the service's clock. */
@@ -40,7 +41,8 @@ export class DeadlineSweep {
   }
 
   #arm(): void {
-    this.#cancel = this.#clock.after(SWEEP_INTERVAL_MS, () => {
+    const now = this.#clock.now();
+    this.#cancel = this.#clock.after(nextTickAt(now, SWEEP_INTERVAL_MS) - now, () => {
       this.#cancel = undefined;
       this.#sweep();
       if (!this.#waiting.isEmpty) this.#arm();
