@@ -12,7 +12,7 @@ import type { EvaluateCall } from '../../../proto/counters/service.ts';
 import type { Load } from '../../../proto/session/lane.ts';
 import type { Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
-import { encodeEvaluated } from '../state/command.ts';
+import { encodeEvaluated, type EvaluatedWrites } from '../state/command.ts';
 import { Results } from '../state/results.ts';
 import { BATCH_HEADER_BYTES, loadOf, type AdmittedLoad } from './admission.ts';
 import type { BatcherDependencies } from './batching.ts';
@@ -247,18 +247,12 @@ export class Evaluations {
 
   async #commit(batches: readonly EvaluatedBatch[], time: DraftTime, term: Term): Promise<void> {
     const { node, expiry, clock, leader, onLatency } = this.#deps;
-    const logged = batches.flatMap(({ pending, rows, logged: outputs }) =>
-      rows
-        ? [
-            {
-              keyspace: pending.keyspace,
-              writeId: pending.request.writeId,
-              rows,
-              outputs: packParts(outputs),
-            },
-          ]
-        : [],
-    );
+    const logged: EvaluatedWrites[] = [];
+    for (const { pending, rows, logged: outputs } of batches) {
+      const { keyspace, request } = pending;
+      if (rows !== undefined)
+        logged.push({ keyspace, writeId: request.writeId, rows, outputs: packParts(outputs) });
+    }
     const operations = logged.reduce((sum, { rows }) => sum + rows.count, 0);
     const proposal = { results: new Results(logged.length), applied: false, executed: 0 };
     const startedAt = clock.now();
@@ -319,5 +313,7 @@ function needsEntry({ batches }: Part): boolean {
 }
 
 function batchesOf(parts: readonly Part[]): EvaluatedBatch[] {
-  return parts.flatMap(({ batches }) => batches);
+  const all: EvaluatedBatch[] = [];
+  for (const { batches } of parts) for (const batch of batches) all.push(batch);
+  return all;
 }

@@ -1,6 +1,10 @@
 import { Buffer } from 'node:buffer';
 import { readUnsigned, readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
-import { KEYSPACES_MAX, checkKeyspaceName } from '../../../proto/model/keyspace.ts';
+import {
+  DEFAULT_KEYSPACE,
+  KEYSPACES_MAX,
+  checkKeyspaceName,
+} from '../../../proto/model/keyspace.ts';
 import type { Seed } from './hashing.ts';
 import type { Settings } from './settings.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
@@ -8,6 +12,8 @@ import type { WriteId } from '../../../proto/counters/write-id.ts';
 // Sequential access to the little-endian fields of log entries and snapshot blocks.
 
 export const WRITE_ID_BYTES = 24;
+/** Most entries name this keyspace, which then needs no decoding and no check. */
+const DEFAULT_NAME = Buffer.from(DEFAULT_KEYSPACE);
 
 /** Returns the size of a keyspace's name, given the one that the same data has named before. */
 export function keyspaceBytes(name: string, previous?: string): number {
@@ -142,6 +148,7 @@ export class FieldReader {
   keyspace(): string {
     const length = this.byte();
     if (length === 0 && this.#keyspace !== undefined) return this.#keyspace;
+    if (this.#skip(DEFAULT_NAME, length)) return (this.#keyspace = DEFAULT_KEYSPACE);
     const name = this.text(length);
     const problem = checkKeyspaceName(name);
     if (problem !== undefined) throw new this.#Failure(`the name of a keyspace ${problem}`);
@@ -166,6 +173,14 @@ export class FieldReader {
   end(): void {
     const { length } = this.#data;
     if (this.#at !== length) throw new this.#Failure(`${length} bytes instead of ${this.#at}`);
+  }
+
+  /** Advances past the next `length` bytes if they are the expected ones. */
+  #skip(expected: Uint8Array, length: number): boolean {
+    if (length !== expected.length) return false;
+    for (let n = 0; n < length; n++) if (this.#data[this.#at + n] !== expected[n]) return false;
+    this.#at += length;
+    return true;
   }
 
   #keyspaceLimits(): Map<string, number> {
