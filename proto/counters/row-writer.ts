@@ -77,13 +77,21 @@ export class RowWriter {
   }
 
   /** Gives the current row a field, unless the value is undefined or false. */
-  set({ bit, name }: Field, value: FieldValue): this {
+  set(field: Field, value: FieldValue): this {
     if (value === undefined || value === false) return this;
-    const bits = this.buffer[this.#start + FIELD_BITS_AT] ?? 0;
-    if (bits >= bit) throw new RangeError(`the field ${name} is set out of order`);
-    this.buffer[this.#start + FIELD_BITS_AT] = bits | bit;
-    if (typeof value === 'string') this.#writeText(value);
-    else if (value !== true) this.#writeValue(value);
+    if (typeof value === 'string')
+      return this.setText(field, Buffer.from(value, 'latin1'), 0, value.length);
+    this.#addField(field);
+    if (value !== true) this.#writeValue(value);
+    return this;
+  }
+
+  /** As `set`, for a text in `source`. */
+  setText(field: Field, source: Uint8Array, from: number, to: number): this {
+    this.#addField(field);
+    this.#makeRoom(TEXT_LENGTH_BYTES + to - from);
+    writeUint16(this.buffer, this.end, to - from);
+    this.end = copyBytes(this.buffer, this.end + TEXT_LENGTH_BYTES, source, from, to);
     return this;
   }
 
@@ -161,10 +169,10 @@ export class RowWriter {
     this.buffer = larger;
   }
 
-  #writeText(text: string): void {
-    this.#makeRoom(TEXT_LENGTH_BYTES + text.length);
-    writeUint16(this.buffer, this.end, text.length);
-    this.end = copyLatin1(this.buffer, this.end + TEXT_LENGTH_BYTES, text);
+  #addField({ bit, name }: Field): void {
+    const bits = this.buffer[this.#start + FIELD_BITS_AT] ?? 0;
+    if (bits >= bit) throw new RangeError(`the field ${name} is set out of order`);
+    this.buffer[this.#start + FIELD_BITS_AT] = bits | bit;
   }
 
   #addFlags(start: number, flags: number): void {

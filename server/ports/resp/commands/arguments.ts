@@ -7,7 +7,7 @@ import {
   NAME_BYTES_MAX,
   TEXT_BYTES_MAX,
 } from '../../../../proto/counters/operation.ts';
-import type { Layout } from '../../../../proto/counters/operations/layout.ts';
+import type { Field, Layout } from '../../../../proto/counters/operations/layout.ts';
 import type { RowWriter } from '../../../../proto/counters/row-writer.ts';
 import type { Dialect } from '../../../../proto/counters/validation.ts';
 import { CommandError, LimitError } from '../protocol/errors.ts';
@@ -31,13 +31,18 @@ export function integerBetween(request: Request, index: number, min: number, max
   throw new CommandError(`ERR value is out of range, value must between ${min} and ${max}`);
 }
 
-/**
- * Returns the text of a value, or undefined if it is a counter: an int64 in the form that Valkey
- * treats as an integer.
- */
-export function textAt(request: Request, index: number): string | undefined {
+export function checkValueSize(request: Request, index: number): void {
   if (request.sizeOf(index) > TEXT_BYTES_MAX) throw textTooLong(request.sizeOf(index));
-  return request.integer(index) === undefined ? request.text(index) : undefined;
+}
+
+/**
+ * Gives the current row a value as a text field, unless it is a counter: an int64 in the form that
+ * Valkey treats as an integer.
+ */
+export function setIfText(rows: RowWriter, field: Field, request: Request, index: number): void {
+  checkValueSize(request, index);
+  if (request.integer(index) === undefined)
+    rows.setText(field, request.bytes, request.startOf(index), request.endOf(index));
 }
 
 export function textTooLong(bytes: number): LimitError {

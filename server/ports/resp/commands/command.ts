@@ -5,7 +5,7 @@ import { joinRows, type RowWriter } from '../../../../proto/counters/row-writer.
 import type { CounterPage, ListQuery } from '../../../../proto/counters/service.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import type { Identity } from '../../access/identity.ts';
-import { bulk, error, nil, type Int64, type Protocol, type Reply } from '../protocol/reply.ts';
+import { error, nil, type Protocol, type Reply, type Returned } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import type { ScriptCache } from './script-cache.ts';
 import { MEMORY_FULL, RANGE_EXHAUSTED } from '../../../../proto/counters/results.ts';
@@ -75,7 +75,7 @@ export type Client = {
 };
 
 /** Makes the reply of a command from the results of its rows. An integer stands for its reply. */
-export type RowsReply = (results: ResultReader, protocol: Protocol) => Reply | Int64;
+export type RowsReply = (results: ResultReader, protocol: Protocol) => Returned;
 
 /** Reads one page of a list. */
 export type Scan = Omit<ListQuery, 'signal'> & {
@@ -129,7 +129,7 @@ export type Leader = CommandContext & {
  */
 export type LeaderPart = {
   readonly type: 'leader';
-  readonly run: (request: Request, leader: Leader) => Reply | Int64;
+  readonly run: (request: Request, leader: Leader) => Returned;
   /** Returns the cached scripts that `run` looks up. */
   readonly digestsOf?: (request: Request) => string[];
   /** Runs at the connection's member. */
@@ -206,8 +206,8 @@ export function keyPositions({ keys }: Pick<Command, 'keys'>, length: number): n
 }
 
 /** Replies with a result's value as text, or with null if it is absent. */
-export function valueReply(results: ResultReader, protocol: Protocol, index = 0): Reply {
-  return results.exists(index) ? bulk(results.text(index)) : nil(protocol);
+export function valueReply(results: ResultReader, protocol: Protocol, index = 0): Returned {
+  return results.exists(index) ? { bulk: results.text(index) } : nil(protocol);
 }
 
 /** The reply of a command that needs a counter and has found a text. */

@@ -7,7 +7,7 @@ import { IF_EXISTS } from '../../../../proto/counters/rows.ts';
 import { CommandError, LimitError } from '../protocol/errors.ts';
 import { bulk, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
-import { beginRow, textAt, textTooLong, UPGRADE_PENDING } from './arguments.ts';
+import { beginRow, checkValueSize, textTooLong, UPGRADE_PENDING } from './arguments.ts';
 import { WRITES_KEY, type DataCommands, type Leader, type LeaderPart } from './command.ts';
 
 /** The number `digits` times 10 to the power of `exponent`. */
@@ -30,7 +30,8 @@ export const DECIMAL_COMMANDS: DataCommands = {
 function increment(request: Request, leader: Leader): Reply {
   const { rows, server } = leader;
   if (!server.hasSecondFormat()) throw new LimitError(UPGRADE_PENDING);
-  const amount = decimalOf(textAt(request, 2) ?? request.text(2));
+  checkValueSize(request, 2);
+  const amount = decimalOf(request.text(2));
   const delta = canonicalKey(textOf(amount));
   if (typeof delta === 'bigint') {
     // Unlike an exchange, an add keeps the amounts that reservations hold, and works on a sequence.

@@ -6,9 +6,9 @@ import { get } from '../../../../proto/counters/operations/get.ts';
 import type { Layout } from '../../../../proto/counters/operations/layout.ts';
 import { counterBytes } from '../../../atomic/counter-bytes.ts';
 import { syntaxError } from '../protocol/errors.ts';
-import { bulk, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
+import { bulk, encoded, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
-import { beginRow, integerAt, textAt } from './arguments.ts';
+import { beginRow, integerAt, setIfText } from './arguments.ts';
 import {
   READS_KEY,
   WRITES_KEY,
@@ -61,7 +61,7 @@ function onEachKey(layout: Layout, reply: RowsReply): DataCommand['decode'] {
 
 function valuesReply(results: ResultReader, protocol: Protocol): Reply {
   let reply = `*${results.count}\r\n`;
-  for (let at = 0; at < results.count; at++) reply += valueReply(results, protocol, at);
+  for (let at = 0; at < results.count; at++) reply += encoded(valueReply(results, protocol, at));
   return reply;
 }
 
@@ -98,7 +98,7 @@ function decodeDeleteIfEqual(request: Request, context: CommandContext): RowsRep
   const { rows } = context;
   const { field } = deletion.layout;
   beginRow(rows, deletion.layout, request).set(field.expectedValue, request.integer(2));
-  rows.set(field.expectedText, textAt(request, 2));
+  setIfText(rows, field.expectedText, request, 2);
   return changedReply;
 }
 

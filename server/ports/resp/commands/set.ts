@@ -6,7 +6,7 @@ import { IF_EXISTS, REPLACE_TTL } from '../../../../proto/counters/rows.ts';
 import { arityError, syntaxError } from '../protocol/errors.ts';
 import { OK, nil } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
-import { beginRow, textAt } from './arguments.ts';
+import { beginRow, checkValueSize, setIfText } from './arguments.ts';
 import {
   WRITES_KEY,
   comparesTextEarly,
@@ -81,11 +81,12 @@ type Exchange = { keyAt: number; valueAt?: number; ttlMs?: number | undefined; i
 
 function writeExchange(rows: RowWriter, request: Request, fields: Exchange): RowWriter {
   const { keyAt, valueAt = keyAt + 1, ttlMs, ifAbsent } = fields;
-  return beginRow(rows, exchange.layout, request, keyAt)
+  beginRow(rows, exchange.layout, request, keyAt)
     .set(FIELD.value, request.integer(valueAt) ?? 0)
     .set(FIELD.ttlMs, ttlMs)
-    .set(FIELD.ifAbsent, ifAbsent)
-    .set(FIELD.text, textAt(request, valueAt));
+    .set(FIELD.ifAbsent, ifAbsent);
+  setIfText(rows, FIELD.text, request, valueAt);
+  return rows;
 }
 
 function writeComparison(
@@ -98,9 +99,9 @@ function writeComparison(
   beginRow(rows, compareExchange.layout, request)
     .set(field.expectedValue, request.integer(expectedAt) ?? 0)
     .set(field.newValue, request.integer(2) ?? 0)
-    .set(field.ttlMs, ttlMs)
-    .set(field.expectedText, textAt(request, expectedAt))
-    .set(field.newText, textAt(request, 2));
+    .set(field.ttlMs, ttlMs);
+  setIfText(rows, field.expectedText, request, expectedAt);
+  setIfText(rows, field.newText, request, 2);
 }
 
 function setWithTtl(unit: TimeUnit): DataCommand {
@@ -190,7 +191,7 @@ const SET_ALL_IF_ABSENT: LeaderPart = {
 
 function checkPairs(request: Request): void {
   if (request.length % 2 === 0) throw arityError(request.word(0));
-  for (let at = 2; at < request.length; at += 2) textAt(request, at);
+  for (let at = 2; at < request.length; at += 2) checkValueSize(request, at);
 }
 
 function writePairs(rows: RowWriter, request: Request): void {

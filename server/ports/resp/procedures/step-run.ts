@@ -20,7 +20,7 @@ import { hasChanged } from '../commands/watch.ts';
 import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
 import type { LuaEngine } from '../lua/engine.ts';
 import { AbortError, CommandError, LimitError } from '../protocol/errors.ts';
-import { encoded, error, type Int64, type Protocol, type Reply } from '../protocol/reply.ts';
+import { encoded, error, type Protocol, type Reply, type Returned } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { databaseAt, protocolAt, type Outcome, type Step } from './step.ts';
 import type { TimeLimit } from './time-limit.ts';
@@ -157,7 +157,7 @@ export class StepRun implements Leader {
     });
   }
 
-  readonly #callFromScript = (request: Request, protocol: Protocol): Reply | Int64 => {
+  readonly #callFromScript = (request: Request, protocol: Protocol): Returned => {
     const name = request.word(0);
     const command = dataCommandOf(name, request);
     if (command === undefined && !isSupported(name)) return this.#rejectUnknown(name, request);
@@ -186,12 +186,7 @@ export class StepRun implements Leader {
     return error(unsupportedError(request).message);
   }
 
-  #run(
-    command: DataCommand,
-    request: Request,
-    protocol: Protocol,
-    isInScript = false,
-  ): Reply | Int64 {
+  #run(command: DataCommand, request: Request, protocol: Protocol, isInScript = false): Returned {
     this.protocol = protocol;
     this.rows.truncate(0);
     try {

@@ -6,6 +6,9 @@ export type Reply = string;
 /** An int64. Most are numbers, which need no allocation. Those beyond 2^53 must be bigints. */
 export type Int64 = number | bigint;
 
+/** What a command returns. A script receives an integer or a bulk string without its encoding. */
+export type Returned = Reply | Int64 | { readonly bulk: string };
+
 /** The version of RESP that a connection uses. */
 export type Protocol = 2 | 3;
 
@@ -26,9 +29,9 @@ export function integer(value: Int64): Reply {
   return `:${value}\r\n`;
 }
 
-/** Returns the reply that a command has given, in which an integer stands for its reply. */
-export function encoded(reply: Reply | Int64): Reply {
-  return typeof reply === 'string' ? reply : integer(reply);
+export function encoded(returned: Returned): Reply {
+  if (typeof returned === 'string') return returned;
+  return typeof returned === 'object' ? bulk(returned.bulk) : integer(returned);
 }
 
 export function bulk(bytes: string): Reply {

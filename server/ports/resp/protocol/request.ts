@@ -15,6 +15,8 @@ const INT64_LENGTH_MAX = 20;
 const WORD_BYTES_MAX = 40;
 /** Longer words are not names of commands or options. */
 const NAME_BYTES_MAX = 16;
+/** Up to this size, joining characters is faster than a call into Node. */
+const SHORT_TEXT_BYTES_MAX = 5;
 const HASH_MASK = 511;
 /** Recent results of `word`, and the bytes that they came from, by the hash of those. */
 const WORDS = Array.from({ length: HASH_MASK + 1 }, () => '');
@@ -61,8 +63,10 @@ export class Request {
   text(index: number): string {
     const start = this.startOf(index);
     const end = this.endOf(index);
-    if (end === start + 1) return String.fromCharCode(this.bytes[start] ?? 0);
-    return this.bytes.toString('latin1', start, end);
+    if (end - start > SHORT_TEXT_BYTES_MAX) return this.bytes.toString('latin1', start, end);
+    let text = '';
+    for (let at = start; at < end; at++) text += String.fromCharCode(this.bytes[at] ?? 0);
+    return text;
   }
 
   texts(from = 0, to = this.length, form: 'text' | 'word' = 'text'): string[] {
