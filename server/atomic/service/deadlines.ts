@@ -2,7 +2,10 @@ import type { Clock } from '../../raft/index.ts';
 import { LinkedList, type Link } from '../../../proto/model/linked-list.ts';
 import { nextTickAt } from '../../../proto/model/next-tick.ts';
 
-/** Sweeps are due at multiples of this, as ticks of the senders are, whose timer they share. */
+/**
+ * A passed deadline is detected within one and a half of these. It is a multiple of the senders' tick,
+ * so that both share a timer.
+ */
 const SWEEP_INTERVAL_MS = 20;
 
 /** An item with a deadline, in milliseconds on the service's clock. */

@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import type { Load } from '../../../../proto/session/lane.ts';
 import { BatchPacer } from '../../../../server/atomic/service/batch-pacer.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
@@ -72,6 +72,17 @@ describe('BatchPacer', () => {
     await settled();
     await queue.add(10);
     expect(queue.batches).toEqual([10, 30]);
+  });
+
+  it('starts no timer if the callers return within a turn', async () => {
+    const queue = new Queue();
+    await queue.add(10);
+    await queue.finishAll();
+    const after = jest.spyOn(queue.clock, 'after');
+    queue.clock.afterPendingInput(() => void queue.add(1));
+    await queue.add(9);
+    expect(queue.batches).toEqual([10, 10]);
+    expect(after).not.toHaveBeenCalled();
   });
 
   it('waits for the callers of all batches that have finished together', async () => {

@@ -7,6 +7,7 @@ import {
   EntryError,
   decodeCommand,
   encodeCheckpoint,
+  encodeDeleteKeyspace,
   encodeRegisterSession,
   encodeTick,
   encodeVerdict,
@@ -88,6 +89,15 @@ describe('decodeCommand', () => {
     }
     expect(() => decodeCommand(data.with(-rows.bytes.length, 99))).toThrow(/code 99 is unknown/);
   });
+
+  it.each(['default', 'defaulx', 'xefault', 'defaul', 'defaults'])(
+    'tells the keyspace %s from similar ones, and rejects a part of it',
+    (keyspace) => {
+      const data = encodeDeleteKeyspace(keyspace);
+      expect(decodeCommand(data)).toEqual({ type: 'deleteKeyspace', keyspace });
+      expect(() => decodeCommand(data.subarray(0, -1))).toThrow(/truncated/);
+    },
+  );
 
   it('does not encode an entry that no member could decode', () => {
     const rows = encodeRows([{ type: 'get', key: 1n }]);
