@@ -5,6 +5,8 @@ type Clock = { now(): number; afterPendingInput(callback: () => void): void };
 /** Far below any election timeout, and long enough for a thousand single commands. */
 const TURN_MS_MAX = 20;
 const LIGHT_BYTES_MAX = 1_024;
+/** Reading the clock before each light step would cost 2 % of a single command. */
+const LIGHT_STEPS_PER_CHECK = 8;
 /** A step counts as at least this long, so that the keyspaces alternate on a coarse clock too. */
 const STEP_MS_MIN = 0.001;
 
@@ -35,12 +37,13 @@ export class TurnQueues {
 
   /** Runs `step`, which handles an input of `bytes`, now or in a later turn. */
   run(keyspace: string, bytes: number, step: () => void): void {
-    (bytes <= LIGHT_BYTES_MAX ? this.#light : this.#heavy).run(keyspace, step);
+    this.#queueFor(bytes).run(keyspace, step);
   }
 
   /**
    * As `run`, after the event loop has handled pending I/O. Similar steps are faster in a row than
-   * between other work, because their code stays in the processor's caches.
+   * between other work, because their code stays in the processor's caches. A small input must be
+   * cheap, and so not compressed, because several such steps share one check of the time.
    */
   runAfterInput(stepper: Stepper): void {
     if (this.#collected.push(stepper) === 1) this.#clock.afterPendingInput(this.#runCollected);
@@ -49,8 +52,20 @@ export class TurnQueues {
   readonly #runCollected = (): void => {
     const collected = this.#collected;
     this.#collected = [];
-    for (const { keyspace, inputBytes, step } of collected) this.run(keyspace, inputBytes, step);
+    let lightSteps = 0;
+    for (const stepper of collected) {
+      const queue = this.#queueFor(stepper.inputBytes);
+      const isLight = queue === this.#light;
+      const mayRun = (isLight && lightSteps % LIGHT_STEPS_PER_CHECK > 0) || queue.mayRunNow();
+      if (mayRun && isLight) lightSteps++;
+      if (mayRun) stepper.step();
+      else queue.run(stepper.keyspace, stepper.step);
+    }
   };
+
+  #queueFor(bytes: number): TurnQueue {
+    return bytes <= LIGHT_BYTES_MAX ? this.#light : this.#heavy;
+  }
 }
 
 /**
@@ -73,8 +88,13 @@ export class TurnQueue {
 
   /** Runs `step` now or, after the waiting steps of its keyspace, in a later turn. */
   run(keyspace: string, step: () => void): void {
-    if (this.#deferred.isEmpty && this.#hasTime()) step();
+    if (this.mayRunNow()) step();
     else this.#deferred.add(keyspace, step);
+  }
+
+  /** Whether no step waits and the turn has time left. */
+  mayRunNow(): boolean {
+    return this.#deferred.isEmpty && this.#hasTime();
   }
 
   #hasTime(): boolean {

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { TurnQueue } from '../../../../proto/model/turn-queue.ts';
+import { TurnQueue, TurnQueues } from '../../../../proto/model/turn-queue.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 
 /** A queue whose current turn is used up. */
@@ -31,4 +31,23 @@ it('gives the keyspaces equal time, not equal numbers of steps', async () => {
   for (let count = 0; count < 12; count++) run('shop', 1);
   await settled();
   expect(steps.lastIndexOf('flood')).toBe(11);
+});
+
+it.each([
+  { inputBytes: 1_024, perTurn: 8 },
+  { inputBytes: 1_025, perTurn: 3 },
+])('runs $perTurn steps of 7 ms with $inputBytes bytes in one turn', ({ inputBytes, perTurn }) => {
+  let nowMs = 0;
+  const pending: (() => void)[] = [];
+  const turns = new TurnQueues({
+    now: () => nowMs,
+    afterPendingInput: (callback) => void pending.push(callback),
+  });
+  for (let count = 0; count < 30; count++) {
+    turns.runAfterInput({ keyspace: 'shop', inputBytes, step: () => void (nowMs += 7) });
+  }
+  pending.shift()?.();
+  expect(nowMs).toBe(7 * perTurn);
+  while (pending.length > 0) pending.shift()?.();
+  expect(nowMs).toBe(7 * 30);
 });
