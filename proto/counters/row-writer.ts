@@ -44,7 +44,7 @@ export class RowWriter {
   hasReads = false;
   /** That of the rows that are begun from now on. */
   database = 0;
-  /** The offset of each row, and that of the current one. */
+  /** The offset of each row after the first, and that of the current one. Most writers have one row. */
   #starts: number[] = [];
   #start = 0;
   /** The number of rows before the first write. */
@@ -122,14 +122,13 @@ export class RowWriter {
 
   /** Links all rows but the first `count`, so that none applies after `isRejection` or HOLDS_TEXT. */
   linkAfter(count: number): void {
-    for (let row = count; row < this.count - 1; row++)
-      this.#addFlags(this.#starts[row] ?? 0, LINKED);
+    for (let row = count; row < this.count - 1; row++) this.#addFlags(this.#startOf(row), LINKED);
   }
 
   /** Removes all rows but the first `count`. */
   truncate(count: number): void {
     if (count >= this.count) return;
-    this.end = this.#starts[count] ?? 0;
+    this.end = this.#startOf(count);
     this.count = count;
     this.#leadingReads = Math.min(this.#leadingReads, count);
     if (count > 0) return;
@@ -137,6 +136,10 @@ export class RowWriter {
     if (this.buffer.length <= KEPT_BYTES_MAX) return;
     this.buffer = NO_BYTES;
     this.#starts = [];
+  }
+
+  #startOf(row: number): number {
+    return row === 0 ? 0 : (this.#starts[row - 1] ?? 0);
   }
 
   /** Returns the offset at which the caller must write the name. */
@@ -153,8 +156,7 @@ export class RowWriter {
     this.#makeRoom(FIXED_BYTES_MAX + keyBytes);
     this.hasReads ||= isRead;
     if (isRead && !this.hasWrites) this.#leadingReads++;
-    if (this.count < this.#starts.length) this.#starts[this.count] = start;
-    else this.#starts.push(start);
+    if (this.count > 0) this.#starts[this.count - 1] = start;
     this.count++;
     this.buffer[start] = code;
     writeUint16(this.buffer, start + FLAGS_AT, flags | (this.database << DATABASE_SHIFT));

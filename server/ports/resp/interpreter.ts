@@ -46,7 +46,8 @@ export class Interpreter implements Client {
   /** Whether QUIT or malformed input has ended the commands. */
   hasEnded = false;
   readonly #owner: InterpreterOwner;
-  readonly #watched = new WatchedKeys();
+  /** Absent unless the connection watches keys, because each step asks for its size. */
+  #watched: WatchedKeys | undefined;
   #transaction: Transaction | undefined;
   /** Set while the client wants a database that it has not got; see `#mustReconnect`. */
   #selection: 'unknown' | 'rejected' | undefined;
@@ -75,7 +76,7 @@ export class Interpreter implements Client {
 
   /** The memory of the open transaction and of the watched keys. */
   get heldBytes(): number {
-    return (this.#transaction?.bytes ?? 0) + this.#watched.bytes;
+    return (this.#transaction?.bytes ?? 0) + (this.#watched?.bytes ?? 0);
   }
 
   get isInTransaction(): boolean {
@@ -142,7 +143,7 @@ export class Interpreter implements Client {
     }
     if (name === 'watch') return this.#watch(request);
     if (this.#transaction !== undefined) return this.#transaction.queue(command, request);
-    if (name === 'unwatch') this.#watched.take();
+    if (name === 'unwatch') this.#watched = undefined;
     if (name === 'select') return this.#select(request);
     const pending = decodeCommand(command, request, this);
     return typeof pending !== 'string' && pending.type === 'login' ? this.#logIn(pending) : pending;
@@ -152,7 +153,7 @@ export class Interpreter implements Client {
   #logIn(change: LoginChange): LoginChange {
     const keyspace = this.login.identity?.keyspace;
     const reply = (): Reply => {
-      if (this.login.identity?.keyspace !== keyspace) this.#watched.invalidate();
+      if (this.login.identity?.keyspace !== keyspace) this.#watched?.invalidate();
       return change.reply();
     };
     return { ...change, reply };
@@ -187,7 +188,8 @@ export class Interpreter implements Client {
   }
 
   #watch(request: Request): PendingStep {
-    if (this.#transaction === undefined) return this.#watched.add(request, this.rows.database);
+    if (this.#transaction === undefined)
+      return (this.#watched ??= new WatchedKeys()).add(request, this.rows.database);
     throw new CommandError("ERR Command 'watch' not allowed inside a transaction");
   }
 
@@ -223,9 +225,10 @@ export class Interpreter implements Client {
     return this.login.isInitial ? reply() : { type: 'login', credentials: undefined, reply };
   }
 
-  /** Returns the keys that were watched; see `WatchedKeys.take`. */
+  /** Returns the keys that were watched; see `WatchedKeys.list`. */
   #endTransaction(): string[] {
-    this.#transaction = undefined;
-    return this.#watched.take();
+    const watched = this.#watched?.list() ?? [];
+    this.#transaction = this.#watched = undefined;
+    return watched;
   }
 }

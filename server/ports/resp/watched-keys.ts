@@ -51,11 +51,8 @@ export class WatchedKeys {
     for (const key of this.#versions.keys()) this.#versions.set(key, UNKNOWN);
   }
 
-  /** Stops watching, and returns each key followed by its version. */
-  take(): string[] {
-    if (this.#versions.size === 0) return [];
-    const watched = [...this.#versions].flatMap(([key, version]) => [key.slice(1), version]);
-    this.#versions.clear();
-    return watched;
+  /** Returns each key followed by its version. */
+  list(): string[] {
+    return [...this.#versions].flatMap(([key, version]) => [key.slice(1), version]);
   }
 }
