@@ -6,7 +6,7 @@ export type Link<Item> = {
 };
 
 /**
- * Short-lived items, such as calls in flight, in order of insertion.
+ * Items that come and go, such as calls in flight, in order of insertion.
  *
  * A long-lived `Set` is unsuitable for these. V8 allocates its tables in the old generation, and
  * each replaced table still refers to its items. They then survive until a full collection.

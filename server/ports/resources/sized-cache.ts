@@ -1,9 +1,12 @@
+import { LinkedList, type Link } from '../../../proto/model/linked-list.ts';
+
 type Entry<Value> = { readonly key: string; readonly value: Value };
 
 /** The values of one keyspace. */
 type Partition<Value> = {
-  /** Least recently used first. */
-  readonly entries: Map<string, Entry<Value>>;
+  readonly links: Map<string, Link<Entry<Value>>>;
+  /** Least recently used first. A large `Map` is slow to delete and insert the same key repeatedly. */
+  readonly order: LinkedList<Entry<Value>>;
   /** Most lookups repeat the last one, and then need not use the map. It is evicted last. */
   newest: Entry<Value>;
   size: number;
@@ -28,24 +31,26 @@ export class SizedCache<Value> {
   get(keyspace: string, key: string): Value | undefined {
     const partition = this.#partitions.get(keyspace);
     if (partition?.newest.key === key) return partition.newest.value;
-    const entry = partition?.entries.get(key);
-    if (partition === undefined || entry === undefined) return undefined;
-    partition.newest = entry;
-    partition.entries.delete(key);
-    partition.entries.set(entry.key, entry);
-    return entry.value;
+    const link = partition?.links.get(key);
+    if (partition === undefined || link === undefined) return undefined;
+    partition.newest = link.item;
+    partition.order.remove(link);
+    partition.links.set(link.item.key, partition.order.add(link.item));
+    return link.item.value;
   }
 
   /** Adds a value whose key is absent. */
   set(keyspace: string, key: string, value: Value): void {
     const newest = { key, value };
-    const { entries = new Map<string, Entry<Value>>(), size = 0 } =
-      this.#partitions.get(keyspace) ?? {};
-    const partition = {
-      entries: entries.set(key, newest),
+    const partition: Partition<Value> = this.#partitions.get(keyspace) ?? {
+      links: new Map(),
+      order: new LinkedList(),
       newest,
-      size: size + this.#sizeOf(value),
+      size: 0,
     };
+    partition.links.set(key, partition.order.add(newest));
+    partition.newest = newest;
+    partition.size += this.#sizeOf(value);
     this.#partitions.set(keyspace, partition);
     while (partition.size > this.#limits.keyspaceSizeMax()) this.#evictOldest(keyspace, partition);
     for (let largest = this.#excess(); largest !== undefined; largest = this.#excess()) {
@@ -69,11 +74,13 @@ export class SizedCache<Value> {
   }
 
   #evictOldest(keyspace: string, partition: Partition<Value>): void {
-    const [oldest] = partition.entries.values();
+    const { links, order } = partition;
+    const oldest = order.first && links.get(order.first.key);
     if (oldest !== undefined) {
-      partition.entries.delete(oldest.key);
-      partition.size -= this.#sizeOf(oldest.value);
+      order.remove(oldest);
+      links.delete(oldest.item.key);
+      partition.size -= this.#sizeOf(oldest.item.value);
     }
-    if (partition.entries.size === 0) this.#partitions.delete(keyspace);
+    if (links.size === 0) this.#partitions.delete(keyspace);
   }
 }

@@ -243,6 +243,17 @@ const SCRIPT_CASES = [
     (_, width) => [['SCRIPT', 'EXISTS', ...fill(width, digestOf(LONGEST_SCRIPT))]],
     { ...LOADS_LONGEST, reply: /^\*\d+\r\n:1/ },
   ),
+  redis(
+    'script exists in a large cache',
+    (_, width) => [
+      ['INCR', KEY],
+      ['SCRIPT', 'EXISTS', ...fill(width, digestOf('return 0'), digestOf('return 1'))],
+    ],
+    {
+      seed: () => times(20_000, (n): Request => ['SCRIPT', 'LOAD', `return ${n}`]),
+      shapes: ['connections'],
+    },
+  ),
   fixed(['SCRIPT', 'SHOW', digestOf(LONGEST_SCRIPT)], {
     ...LOADS_LONGEST,
     shapes: ['single', 'pipeline'],
