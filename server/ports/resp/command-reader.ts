@@ -28,7 +28,8 @@ export class CommandReader {
 
   /** An estimate of all the memory that the connection's commands hold before they are executed. */
   get heldBytes(): number {
-    return this.queuedBytes + this.#parser.heldBytes + this.interpreter.heldBytes;
+    const undecoded = this.queuedBytes + this.#parser.heldBytes;
+    return undecoded + bytesOf(this.#next) + this.interpreter.heldBytes;
   }
 
   /** Whether there is nothing to do before more input arrives. */
@@ -86,4 +87,11 @@ export class CommandReader {
     this.arrivedAt = arrivedAt;
     this.#parser.push(bytes);
   }
+}
+
+/** Returns the size of the requests that a decoded command keeps. */
+function bytesOf(pending: Pending | undefined): number {
+  if (typeof pending !== 'object') return 0;
+  if (pending.type === 'rows') return pending.bytes;
+  return pending.type === 'step' ? pending.requests.reduce((sum, { size }) => sum + size, 0) : 0;
 }

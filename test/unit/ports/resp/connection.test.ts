@@ -356,6 +356,18 @@ describe('many busy connections', () => {
     expect(other.lines()).toHaveLength(500);
   });
 
+  it('counts a decoded command that waits for its step as input', async () => {
+    const { client } = connected();
+    await client.send('INCR k', `EVAL ${'x'.repeat(2_000)} 0`);
+    expect(client.connection.inputBytes).toBeGreaterThan(2_000);
+  });
+
+  it('counts the batch as input, because a step may submit it again', async () => {
+    const { client } = connected();
+    await client.send(`DEL ${'key '.repeat(700)}`);
+    expect(client.connection.inputBytes).toBeGreaterThan(2_000);
+  });
+
   it('shortens the batches, so that a single command does not wait for all pipelines', async () => {
     const { server, client } = connected();
     for (let count = 0; count < 40; count++) new Client(server).write('INCR k\r\n'.repeat(1_024));
