@@ -25,7 +25,7 @@ const UNITS: Readonly<Record<TimeUnit, { readonly ms: number; readonly isAbsolut
 };
 
 export function isTimeUnit(option: string): option is TimeUnit {
-  return option === 'px' || option === 'ex' || option === 'pxat' || option === 'exat';
+  return Object.hasOwn(UNITS, option);
 }
 
 /**
