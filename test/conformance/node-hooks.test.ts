@@ -110,6 +110,26 @@ describe('snapshot', () => {
     expect(leader.node.status()).toMatchObject({ snapshotActivity: 'idle', snapshotIndex: 2 });
   });
 
+  it('waits for a scheduled snapshot, and then saves the entries that it lacks', async () => {
+    const nodes = await started('a', { snapshotIntervalMs: 5_000 });
+    const leader = await nodes.leader();
+    const save = leader.machine.onSnapshotSave.bind(leader.machine);
+    const written = Promise.withResolvers<undefined>();
+    const onSnapshotSave = (writer: Parameters<typeof save>[0]) =>
+      Promise.all([save(writer), written.promise]);
+    Object.assign(leader.machine, { onSnapshotSave });
+    await nodes.apply(leader, 'x');
+    await nodes.clock.advance(11_000);
+    await nodes.apply(leader, 'y');
+    expect(leader.node.status().snapshotActivity).toBe('saving');
+
+    const requested = leader.node.snapshot();
+    written.resolve(undefined);
+    await nodes.during(requested);
+
+    expect(leader.node.status()).toMatchObject({ snapshotActivity: 'idle', snapshotIndex: 3 });
+  });
+
   it('fails with ENOSPC if the state machine finds the volume full, and keeps the node running', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();

@@ -159,12 +159,8 @@ describe('three real servers', () => {
     const group = ['--group=Atomic', `--conf=${cluster.conf}`, '--timeout_ms=60000'];
     for (let round = 0; round < 2; round++) {
       for (const { peer } of cluster.servers) {
-        await cluster.until('no periodic snapshot is in progress', async () => {
-          const saved = await cluster.atomic('admin', 'snapshot', ...group, `--peer=${peer}`);
-          if (saved.stderr.includes('Is saving another snapshot')) return false;
-          expect(saved).toMatchObject({ code: 0, stderr: '' });
-          return true;
-        });
+        const saved = await cluster.atomic('admin', 'snapshot', ...group, `--peer=${peer}`);
+        expect(saved).toMatchObject({ code: 0, stderr: '' });
       }
       await client.exchange(1_000n + BigInt(round), 1n);
     }

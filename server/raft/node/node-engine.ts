@@ -66,6 +66,7 @@ export class NodeEngine<Context> {
   readonly #commits: CommitRecorder;
   readonly #health: HealthMonitor;
   readonly #probes: VoterProbes;
+  #scheduledSave: Promise<void> | undefined;
   #lastRequestId = 0;
   #becomingVoter: { readonly requestId: RequestId; readonly promise: Promise<unknown> } | undefined;
   #failure: NodeError | undefined;
@@ -151,7 +152,10 @@ export class NodeEngine<Context> {
     const saver = {
       snapshotBytes: () => stateMachine.snapshotBytes?.() ?? 0,
       canSave: () => this.snapshots.activity() === 'idle',
-      save: () => this.#saveScheduledSnapshot(),
+      save: () =>
+        (this.#scheduledSave ??= this.#saveScheduledSnapshot().finally(() => {
+          this.#scheduledSave = undefined;
+        })),
     };
     const compaction = new EarlyCompaction({ ...context, ...saver, space: storage.log.space });
     this.space = new DiskSpace({ ...context, compaction, log: storage.log });
@@ -311,6 +315,11 @@ export class NodeEngine<Context> {
     const { identity } = this.storage;
     const ranMs = this.now() - (this.#startedAt ?? this.now());
     await shortenPersistedLease(this.state.options, identity, ranMs);
+  }
+
+  /** The scheduled snapshot that is being saved, if any. It never rejects. */
+  scheduledSave(): Promise<void> | undefined {
+    return this.#scheduledSave;
   }
 
   /** Saves a snapshot on request. If the newest one is up to date, verifies it instead. */

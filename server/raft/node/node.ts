@@ -296,8 +296,15 @@ export class Node<Context = unknown> {
     await bootstrap(this.#servingEngine(), clusterId);
   }
 
-  /** Saves a snapshot. Succeeds without saving if nothing was applied since the last one. */
+  /**
+   * Saves a snapshot. Succeeds without saving if nothing was applied since the last one. Unlike
+   * braft, it first waits for a scheduled snapshot, whose time the caller cannot know.
+   *
+   * @throws RaftError EBUSY while a requested snapshot is being saved, or one is being installed.
+   */
   async snapshot(): Promise<void> {
+    const scheduled = this.#servingEngine().scheduledSave();
+    if (scheduled !== undefined) await scheduled;
     await this.#servingEngine().saveRequestedSnapshot();
   }
 
