@@ -1,5 +1,6 @@
 import type { Buffer } from 'node:buffer';
 import { Interpreter, type InterpreterOwner, type Pending } from './interpreter.ts';
+import { requestBytesOf } from './procedures/pending-step.ts';
 import { ProtocolError } from './protocol/errors.ts';
 import { error } from './protocol/reply.ts';
 import { RequestParser } from './protocol/request-parser.ts';
@@ -93,5 +94,5 @@ export class CommandReader {
 function bytesOf(pending: Pending | undefined): number {
   if (typeof pending !== 'object') return 0;
   if (pending.type === 'rows') return pending.bytes;
-  return pending.type === 'step' ? pending.requests.reduce((sum, { size }) => sum + size, 0) : 0;
+  return pending.type === 'step' ? requestBytesOf(pending) : 0;
 }

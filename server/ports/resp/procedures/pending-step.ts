@@ -15,6 +15,11 @@ export type PendingStep = Omit<Step, 'caller' | 'sources'> & {
   reply(outcome: Outcome): Reply;
 };
 
+/** Returns the size of a step's requests. */
+export function requestBytesOf({ requests }: PendingStep): number {
+  return requests.reduce((sum, { size }) => sum + size, 0);
+}
+
 /** Returns a step whose reply only this member reads. */
 export function ownStep(words: readonly string[], reply: PendingStep['reply']): PendingStep {
   const requests = [requestOf(words)];
