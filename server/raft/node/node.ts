@@ -300,7 +300,7 @@ export class Node<Context = unknown> {
    * Saves a snapshot. Succeeds without saving if nothing was applied since the last one. Unlike
    * braft, it first waits for a scheduled snapshot, whose time the caller cannot know.
    *
-   * @throws RaftError EBUSY while a requested snapshot is being saved, or one is being installed.
+   * @throws RaftError EBUSY while a snapshot is being installed, or saved on request or for a repair.
    */
   async snapshot(): Promise<void> {
     const scheduled = this.#servingEngine().scheduledSave();

@@ -205,6 +205,8 @@ async function confirmedIndex(
 
 /** Returns false if another snapshot is being saved or installed. */
 async function trySnapshot({ node }: MaintainedGroup): Promise<boolean> {
+  // `snapshot` would wait for a scheduled one, and then save even if the caller has gone.
+  if (node.status().snapshotActivity === 'saving') return false;
   try {
     await node.snapshot();
     return true;
