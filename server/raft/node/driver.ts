@@ -7,6 +7,7 @@ import { heartbeatIntervalMs, type RaftState } from '../core/state.ts';
 import type { step } from '../core/step.ts';
 import type { Clock } from '../clock/clock.ts';
 import { Fifo } from './fifo.ts';
+import { HeartbeatThrottle } from './heartbeat-throttle.ts';
 
 /** How many ticks fit into one heartbeat interval. */
 const TICKS_PER_HEARTBEAT = 4;
@@ -33,6 +34,7 @@ export type DriverDependencies = {
 export class Driver {
   readonly #deps: DriverDependencies;
   readonly #inbox = new Fifo<Event>();
+  readonly #heartbeats: HeartbeatThrottle;
   #outgoing: Message[] = [];
   #running = false;
   #stopped = false;
@@ -40,6 +42,7 @@ export class Driver {
 
   constructor(deps: DriverDependencies) {
     this.#deps = deps;
+    this.#heartbeats = new HeartbeatThrottle(deps.state);
   }
 
   /** Starts the tick timer. */
@@ -89,9 +92,17 @@ export class Driver {
 
   #handle(event: Event): void {
     const { state, step: stepCore, execute } = this.#deps;
+    if (event.type === 'message' && event.message.type === 'heartbeatResponse') {
+      this.#heartbeats.observe(event.message);
+    }
     const effects = stepCore(state, event);
+    if (event.type === 'tick' || mayNeedOtherQuorum(event, effects)) {
+      this.#outgoing.push(...this.#heartbeats.release());
+    }
     for (const effect of effects) {
-      if (effect.type === 'send') this.#outgoing.push(effect.message);
+      if (effect.type === 'send' && this.#heartbeats.admits(effect.message)) {
+        this.#outgoing.push(effect.message);
+      }
     }
     // Send appends before the local write starts, so that both disks work in parallel.
     if (effects.some(({ type }) => type === 'persist')) this.#sendOutgoing(true);
@@ -136,4 +147,10 @@ export class Driver {
     this.#deps.onTick?.(lateByMs);
     this.#scheduleTick();
   }
+}
+
+function mayNeedOtherQuorum(event: Event, effects: readonly Effect[]): boolean {
+  return (
+    event.type === 'peerUnreachable' || effects.some(({ type }) => type === 'configurationChanged')
+  );
 }
