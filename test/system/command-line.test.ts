@@ -158,6 +158,12 @@ describe('invalid input', () => {
     expect(whole.stdout).toContain('110  timed out');
     expect(one.stdout).toContain('Exit codes:');
   });
+
+  it("--help shows the peers that an administrator's command needs", async () => {
+    const { stdout } = await atomic('admin', 'snapshot', '--help');
+    expect(stdout).toContain('the target member (required)');
+    expect(stdout).not.toContain('--new-peers');
+  });
 });
 
 describe('test', () => {

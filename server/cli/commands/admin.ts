@@ -1,4 +1,4 @@
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import {
   addAndConfirm,
@@ -257,8 +257,14 @@ function commandOf(
   const command = new Command(name)
     .description(description)
     .addOption(groupOption())
-    .option('--peer <peer>', 'the target member')
-    .option('--new-peers <peers>', 'comma-separated peers of the new configuration')
+    .option('--peer <peer>', `the target member${needs.includes('peer') ? ' (required)' : ''}`)
+    // As in braft_cli, every command accepts it.
+    .addOption(
+      new Option(
+        '--new-peers <peers>',
+        'comma-separated peers of the new configuration (required)',
+      ).hideHelp(!needs.includes('newPeers')),
+    )
     .option('--timeout-ms <ms>', 'timeout of each call; -1 disables it', wholeNumber(-1), -1)
     .option(
       '--max-retry <n>',
