@@ -2,7 +2,7 @@ import { run } from '../../../scripts/local-kubernetes/command.ts';
 import type { ModeOptions, Outcome } from '../modes/mode.ts';
 import { orderIn } from '../modes/alternation.ts';
 import { holds, type Goal } from '../report/verdict.ts';
-import { MemoryWatch } from '../systems/process-usage.ts';
+import { MemoryWatch, watchStealTime } from '../systems/process-usage.ts';
 import type { SlotLength } from '../systems/slot.ts';
 import { buildPeers } from '../systems/targets.ts';
 import { buildCommit, type CommitBuild } from '../../support/releases/commit-build.ts';
@@ -72,6 +72,7 @@ export async function measureComparison(
     baselineCommit === undefined ? undefined : await buildCommit(baselineCommit, print);
   const heading = await headingOf(options, baseline);
   const parts: Measurements[] = [];
+  const stealShare = watchStealTime();
   for (const part of PARTS) {
     const workloads = options.workloads.filter((one) => WORKLOADS[one].part === part);
     if (workloads.length === 0) continue;
@@ -82,7 +83,7 @@ export async function measureComparison(
   const goals = goalsOf(measurements);
   const data = { goals, results: resultsOf(slots), ...measurements };
   return {
-    table: `${heading}\n\n${markdownOf(measurements)}`,
+    table: `${heading} Steal time: ${Math.round(100 * stealShare())} %.\n\n${markdownOf(measurements)}`,
     data,
     chart: chartOf(measurements),
     failures: goals.filter((goal) => !holds(goal)).length,

@@ -14,6 +14,24 @@ export function cpuTimeUs(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) * MICROSECONDS_PER_TICK;
 }
 
+/** Returns a function that gives the share of CPU time, from now on, that a hypervisor has withheld. */
+export function watchStealTime(): () => number {
+  // The first line has eight totals in ticks, and then some that those include. Steal is the eighth.
+  const ticks = (): number[] =>
+    readFileSync('/proc/stat', 'utf8').split(/\s+/, 9).slice(1).map(Number);
+  const before = ticks();
+  return () => {
+    const passed = ticks().map((total, at) => total - (before[at] ?? 0));
+    return (
+      (passed.at(-1) ?? 0) /
+      Math.max(
+        1,
+        passed.reduce((sum, each) => sum + each),
+      )
+    );
+  };
+}
+
 /** Memory of a process in MiB. */
 export type MemoryUse = {
   /** Resident set size, including mapped files such as executables and etcd's database. */
