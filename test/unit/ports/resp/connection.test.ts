@@ -316,6 +316,21 @@ describe('merging', () => {
 });
 
 describe('many busy connections', () => {
+  it('leave the one that comes last its share of each round', async () => {
+    const server = new Server();
+    const others = Array.from({ length: 63 }, () => new Client(server));
+    const last = new Client(server);
+    const pipeline = Array.from({ length: 1_000 }, () => 'INCR a');
+    for (const client of [...others, last]) client.write(...pipeline);
+    await settled();
+    let replies: string[] = [];
+    while (replies.length === 0) {
+      await server.commit();
+      replies = last.lines();
+    }
+    expect(replies).toHaveLength(8_192 / 64);
+  });
+
   it('never makes a call larger than the leader accepts', async () => {
     const server = new Server(65_536);
     const commands = Array.from({ length: 200 }, () => `SET ${'k'.repeat(512)} 1 IFEQ 2 EX 3`);
