@@ -328,7 +328,7 @@ describe('many busy connections', () => {
       await server.commit();
       replies = last.lines();
     }
-    expect(replies).toHaveLength(8_192 / 64);
+    expect(replies).toHaveLength(4_096 / 64);
   });
 
   it('never makes a call larger than the leader accepts', async () => {
