@@ -63,6 +63,11 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
   const cluster = newCluster(3, FIRST_PORT, 'ports');
   await cluster.start();
   const redis = await redisAt(cluster, ((await cluster.leader()).number + 1) % 3);
+  // The leader loads Lua for its first script, which can miss its deadline on a busy machine.
+  await cluster.until(
+    'Lua is loaded',
+    async () => (await redis.call('EVAL', 'return 1', '0')) === ':1\r\n',
+  );
   expect(await redis.call('INCR', 'orders')).toMatch(EXHAUSTED);
   expect(await redis.call('INCR', 'other')).toBe(':1\r\n');
   expect(await admin(cluster, 'take_ranges', '--into=/backups')).toContain('give s3://');
