@@ -22,13 +22,9 @@ export function watchStealTime(): () => number {
   const before = ticks();
   return () => {
     const passed = ticks().map((total, at) => total - (before[at] ?? 0));
-    return (
-      (passed.at(-1) ?? 0) /
-      Math.max(
-        1,
-        passed.reduce((sum, each) => sum + each),
-      )
-    );
+    const steal = passed.at(-1) ?? 0;
+    const all = passed.reduce((sum, each) => sum + each);
+    return steal / Math.max(1, all);
   };
 }
 
