@@ -9,7 +9,7 @@ const BYTES_MAX = 8 << 20;
 type Entry = Pick<EvaluatedWrites, 'writeId' | 'outputs'>;
 
 /** The entries of one keyspace, oldest first, and the size of their outputs. */
-type Partition = { readonly entries: readonly Entry[]; readonly bytes: number };
+type Partition = { readonly entries: Entry[]; bytes: number };
 
 /**
  * The outputs of applied procedures whose batches may still be resent. Every member takes them from
@@ -22,43 +22,50 @@ export class RecentOutputs {
 
   /** Stores a copy of a batch's packed outputs, and drops those that its sender has received. */
   add({ keyspace, writeId, outputs }: Omit<EvaluatedWrites, 'rows'>): void {
-    const entries = this.#entriesOf(keyspace).filter(
-      (entry) =>
-        entry.writeId.sessionId !== writeId.sessionId ||
-        entry.writeId.sequence >= writeId.lowestPending,
-    );
-    entries.push({ writeId, outputs: new Uint8Array(outputs) });
-    if (entries.length > KEYSPACE_BATCHES_MAX) entries.shift();
-    this.#replace(keyspace, entries);
-    while (this.#bytes > BYTES_MAX) this.#evictFromLargest();
+    let partition = this.#partitions.get(keyspace);
+    if (partition === undefined)
+      this.#partitions.set(keyspace, (partition = { entries: [], bytes: 0 }));
+    const { entries } = partition;
+    let kept = 0;
+    for (const entry of entries) {
+      const { sessionId, sequence } = entry.writeId;
+      if (sessionId !== writeId.sessionId || sequence >= writeId.lowestPending)
+        entries[kept++] = entry;
+      else this.#count(partition, -entry.outputs.length);
+    }
+    entries[kept] = { writeId, outputs: new Uint8Array(outputs) };
+    entries.length = kept + 1;
+    this.#count(partition, outputs.length);
+    if (entries.length > KEYSPACE_BATCHES_MAX) this.#dropOldest(partition);
+    while (this.#bytes > BYTES_MAX) this.#dropOldest(this.#largest());
   }
 
   get(keyspace: string, { sessionId, sequence }: WriteId): Uint8Array | undefined {
-    return this.#entriesOf(keyspace).find(
-      ({ writeId }) => writeId.sessionId === sessionId && writeId.sequence === sequence,
-    )?.outputs;
+    return this.#partitions
+      .get(keyspace)
+      ?.entries.find(
+        ({ writeId }) => writeId.sessionId === sessionId && writeId.sequence === sequence,
+      )?.outputs;
   }
 
   /** Drops the outputs of a keyspace whose sessions have been deleted. */
   delete(keyspace: string): void {
-    this.#replace(keyspace, []);
+    this.#bytes -= this.#partitions.get(keyspace)?.bytes ?? 0;
+    this.#partitions.delete(keyspace);
   }
 
-  #entriesOf(keyspace: string): readonly Entry[] {
-    return this.#partitions.get(keyspace)?.entries ?? [];
+  #count(partition: Partition, bytes: number): void {
+    partition.bytes += bytes;
+    this.#bytes += bytes;
   }
 
-  #replace(keyspace: string, entries: readonly Entry[]): void {
-    const bytes = entries.reduce((sum, { outputs }) => sum + outputs.length, 0);
-    this.#bytes += bytes - (this.#partitions.get(keyspace)?.bytes ?? 0);
-    if (entries.length === 0) this.#partitions.delete(keyspace);
-    else this.#partitions.set(keyspace, { entries, bytes });
+  #dropOldest(partition: Partition): void {
+    this.#count(partition, -(partition.entries.shift()?.outputs.length ?? 0));
   }
 
-  #evictFromLargest(): void {
-    const [keyspace, { entries }] = [...this.#partitions].reduce((found, each) =>
-      each[1].bytes > found[1].bytes ? each : found,
+  #largest(): Partition {
+    return [...this.#partitions.values()].reduce((found, each) =>
+      each.bytes > found.bytes ? each : found,
     );
-    this.#replace(keyspace, entries.slice(1));
   }
 }

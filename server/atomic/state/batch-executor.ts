@@ -44,11 +44,12 @@ export function* executeBatch(keyspaces: Keyspaces, execution: Execution): Steps
   }
   const fingerprint = batch.fingerprint ?? fingerprintOf(batch);
   const numbered = { sequence: writeId.sequence, count: rows.count, fingerprint, results, at };
+  const memberBytes = keyspace.sessions.bytesOf(true);
   const session = keyspace.sessions.admit(writeId, numbered, index);
   if (session === undefined) return;
   yield* executeRequest(keyspaces, keyspace, execution);
   keyspace.sessions.record(session, numbered);
-  keyspaces.limitSessions(keyspace, session.isMember);
+  keyspaces.limitSessions(keyspace, session.isMember, memberBytes);
 }
 
 /**
@@ -65,16 +66,17 @@ export function executeEvaluated(
   const { counters, sessions } = keyspace;
   // The writes of a resent batch can differ, and only members send these, so none is compared.
   const numbered = { sequence: writeId.sequence, count: 1, fingerprint: 0, results, at };
+  const memberBytes = sessions.bytesOf(true);
   const session = sessions.admit(writeId, numbered, index);
   if (session === undefined) return undefined;
-  keyspaces.refreshQuota(keyspace);
+  keyspace.resetQuota();
   const written = WRITTEN.take(rows.count);
   const isDone = counters.executeAtomically(rows, written, 0, 'atRejection');
   results.set(at, isDone ? DONE : CANCELLED, 0, 0);
   if (!isDone) return undefined;
   keyspaces.limitSettlements(keyspace);
   sessions.record(session, numbered);
-  keyspaces.limitSessions(keyspace, session.isMember);
+  keyspaces.limitSessions(keyspace, session.isMember, memberBytes);
   return written;
 }
 
@@ -82,7 +84,7 @@ function* executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Ex
   const { counters, requests } = keyspace;
   const { batch, results, at } = execution;
   const { requestId, rows } = batch;
-  keyspaces.refreshQuota(keyspace);
+  keyspace.resetQuota();
   if (requestId !== undefined) {
     const request = { ...batch, openings: counters.openingsOf(rows) };
     if (!requests.admit(requestId, request, results, at)) return;

@@ -41,7 +41,7 @@ export type Environment = {
   readonly timeMs: number;
   readonly hasSecondFormat: boolean;
   readonly requestWindowMs: number;
-  readonly quota: Readonly<Pick<Quota, 'keyBytesMax'>>;
+  readonly quota: Pick<Quota, 'keyBytesMax'>;
   readonly sequences: readonly Sequence[];
 };
 

@@ -1,10 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { readUnsigned, readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
-import {
-  DEFAULT_KEYSPACE,
-  KEYSPACES_MAX,
-  checkKeyspaceName,
-} from '../../../proto/model/keyspace.ts';
+import { KEYSPACES_MAX, checkKeyspaceName } from '../../../proto/model/keyspace.ts';
 import type { Seed } from './hashing.ts';
 import type { Settings } from './settings.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
@@ -12,8 +8,8 @@ import type { WriteId } from '../../../proto/counters/write-id.ts';
 // Sequential access to the little-endian fields of log entries and snapshot blocks.
 
 export const WRITE_ID_BYTES = 24;
-/** Most entries name this keyspace, which then needs no decoding and no check. */
-const DEFAULT_NAME = Buffer.from(DEFAULT_KEYSPACE);
+/** Valid names of keyspaces, by a hash. Decoding and checking one costs more than applying a small batch. */
+const RECENT_NAMES = new Array<string | undefined>(8 * KEYSPACES_MAX).fill(undefined);
 
 /** Returns the size of a keyspace's name, given the one that the same data has named before. */
 export function keyspaceBytes(name: string, previous?: string): number {
@@ -148,12 +144,14 @@ export class FieldReader {
   keyspace(): string {
     const length = this.byte();
     if (length === 0 && this.#keyspace !== undefined) return this.#keyspace;
-    if (this.#skip(DEFAULT_NAME, length)) return (this.#keyspace = DEFAULT_KEYSPACE);
+    const slot = this.#hashOfNext(length) % RECENT_NAMES.length;
+    const recent = RECENT_NAMES[slot];
+    if (recent !== undefined && this.#skip(recent, length)) return (this.#keyspace = recent);
     const name = this.text(length);
     const problem = checkKeyspaceName(name);
     if (problem !== undefined) throw new this.#Failure(`the name of a keyspace ${problem}`);
-    this.#keyspace = name;
-    return name;
+    RECENT_NAMES[slot] = name;
+    return (this.#keyspace = name);
   }
 
   settings(): Settings {
@@ -175,10 +173,17 @@ export class FieldReader {
     if (this.#at !== length) throw new this.#Failure(`${length} bytes instead of ${this.#at}`);
   }
 
-  /** Advances past the next `length` bytes if they are the expected ones. */
-  #skip(expected: Uint8Array, length: number): boolean {
+  #hashOfNext(length: number): number {
+    let hash = 0;
+    for (let n = 0; n < length; n++) hash = (31 * hash + (this.#data[this.#at + n] ?? 0)) & 0xffff;
+    return hash;
+  }
+
+  /** Advances past the next `length` bytes if they are the expected ASCII text. */
+  #skip(expected: string, length: number): boolean {
     if (length !== expected.length) return false;
-    for (let n = 0; n < length; n++) if (this.#data[this.#at + n] !== expected[n]) return false;
+    for (let n = 0; n < length; n++)
+      if (this.#data[this.#at + n] !== expected.charCodeAt(n)) return false;
     this.#at += length;
     return true;
   }

@@ -7,7 +7,7 @@ import type { KeyspaceDigests, GroupScalars } from './digest.ts';
 import { KeyedHashing } from './hashing.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
 import { listCounters, listReservations } from './list.ts';
-import { Quota } from './quota.ts';
+import { Allotment, type Quota } from './quota.ts';
 import { Requests } from './requests.ts';
 import { dueReservations } from './reservations.ts';
 import { Sessions } from './sessions.ts';
@@ -50,7 +50,7 @@ export type KeyspaceGroup = GroupScalars & { readonly hasSecondFormat: boolean }
 /** The replicated state of one keyspace: its counters, reservations, settlements, request IDs and sessions. */
 export class Keyspace {
   readonly name: string;
-  readonly quota = new Quota();
+  readonly allotment = new Allotment();
   counters: Counters;
   requests: Requests;
   sessions = new Sessions();
@@ -58,14 +58,23 @@ export class Keyspace {
   /** Whether more reservations had expired at the last stamp than that entry could end. */
   hasReleasesPending = false;
   readonly #group: KeyspaceGroup;
+  readonly #quotaOf: (keyspace: Keyspace) => Quota;
+  #quota: Quota | undefined;
 
   /**
    * @param group - the state that contains the keyspace, whose fields change.
+   * @param quotaOf - see `Keyspaces.quotaOf`.
    * @param table - holds the counters, and is keyed with the group's seed.
    */
-  constructor(name: string, group: KeyspaceGroup, table?: KeyTable) {
+  constructor(
+    name: string,
+    group: KeyspaceGroup,
+    quotaOf: (keyspace: Keyspace) => Quota,
+    table?: KeyTable,
+  ) {
     this.name = name;
     this.#group = group;
+    this.#quotaOf = quotaOf;
     this.counters = this.#countersOf(table);
     this.requests = new Requests(group.seed, this);
   }
@@ -80,6 +89,11 @@ export class Keyspace {
 
   get requestWindowMs(): number {
     return this.#group.settings?.requestWindowMs ?? 0;
+  }
+
+  /** The quota of the current batch. It is computed on first use, because most batches need none. */
+  get quota(): Quota {
+    return (this.#quota ??= this.#quotaOf(this));
   }
 
   get keyBytes(): number {
@@ -101,6 +115,11 @@ export class Keyspace {
     return (
       this.keyBytes + this.requestBytes + sessions.bytesOf(false) + sessions.bytesOf(true) === 0
     );
+  }
+
+  /** Call it before each batch of writes, and never within one. */
+  resetQuota(): void {
+    this.#quota = undefined;
   }
 
   usage(): Usage {

@@ -3,7 +3,7 @@ import { fail } from '../../raft/index.ts';
 import { KeyedHashing } from './hashing.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
 import { Keyspace, type KeyspaceGroup } from './keyspace.ts';
-import { MemoryPlan, Quota, evictMemberSessions } from './quota.ts';
+import { MemoryPlan, evictMemberSessions, type Quota } from './quota.ts';
 import { ENTRY_HOLDS_MAX } from './reservations.ts';
 import type { Sequence } from './sequence.ts';
 import { forgetOldest } from './settlements.ts';
@@ -38,7 +38,7 @@ export class Keyspaces {
   constructor(group: KeyspaceGroup, capacity: number) {
     this.#group = group;
     this.#capacity = capacity;
-    this.#absent = new Keyspace('', group);
+    this.#absent = new Keyspace('', group, this.quotaOf);
   }
 
   /** Sorted by name, so that all members visit them in the same order. */
@@ -74,7 +74,7 @@ export class Keyspaces {
   /** Creates a keyspace. `table` holds its counters, and is keyed with the group's seed. */
   add(name: string, table: KeyTable): Keyspace {
     if (this.#byName.has(name)) fail(`cannot create the keyspace ${name} again`);
-    const keyspace = new Keyspace(name, this.#group, table);
+    const keyspace = new Keyspace(name, this.#group, this.quotaOf, table);
     this.#byName.set(name, keyspace);
     this.#reassign();
     return keyspace;
@@ -111,27 +111,26 @@ export class Keyspaces {
     this.#reassign();
   }
 
-  /** Updates a keyspace's quota. Call it before each batch of writes, and never within one. */
-  refreshQuota(keyspace: Keyspace): void {
-    this.#plan.refresh(keyspace, this.#all, keyspace.quota);
-  }
-
-  /** Returns the quota that a batch would have now. An interrupted batch keeps its own. */
-  quotaOf(keyspace: Keyspace): Readonly<Quota> {
-    const quota = Object.assign(new Quota(), keyspace.quota);
-    this.#plan.refresh(keyspace, this.#all, quota);
-    return quota;
-  }
+  /** Returns the quota that a batch would have now. It visits every keyspace. */
+  readonly quotaOf = (keyspace: Keyspace): Quota => this.#plan.quotaOf(keyspace, this.#all);
 
   /** Call it after each batch of writes. */
-  limitSettlements({ counters: { settlementTable }, quota, timeMs }: Keyspace): void {
-    this.forgottenSettlements += forgetOldest(settlementTable, quota.settlementBytesMax, timeMs);
+  limitSettlements({ counters: { settlementTable }, allotment, timeMs }: Keyspace): void {
+    this.forgottenSettlements += forgetOldest(
+      settlementTable,
+      allotment.settlementBytesMax,
+      timeMs,
+    );
   }
 
-  /** Evicts sessions after those of one kind have grown in `keyspace`. */
-  limitSessions(keyspace: Keyspace, isMember: boolean): void {
-    if (isMember) evictMemberSessions(this.#all);
-    else keyspace.sessions.evictBeyond(keyspace.quota.clientSessionBytesMax, false);
+  /**
+   * Evicts sessions after those of one kind have changed in a keyspace.
+   *
+   * @param memberBytes - the size of its members' sessions before. Only growth requires visiting all keyspaces.
+   */
+  limitSessions({ sessions, allotment }: Keyspace, isMember: boolean, memberBytes = 0): void {
+    if (!isMember) sessions.evictBeyond(allotment.clientSessionBytesMax, false);
+    else if (sessions.bytesOf(true) > memberBytes) evictMemberSessions(this.#all);
   }
 
   /** Returns how many holds an entry with this stamp ends in each keyspace that has expired ones. */

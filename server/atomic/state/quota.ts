@@ -17,25 +17,31 @@ const CAPACITY_PER_RESERVE_BYTE = 8;
 /** Bounds the time for forgetting settlements. It holds 65,000 that have a UUID and one amount. */
 const SETTLEMENT_BYTES_MAX = 8 << 20;
 
-/** The logical sizes, in bytes, up to which one keyspace may grow. They can be below its usage. */
-export class Quota {
+/** A keyspace's part of the memory in logical bytes, which depends only on which keyspaces exist. */
+export class Allotment {
   /** Undefined if the keyspace shares the remainder of the budget. */
   limitBytes: number | undefined = undefined;
   clientSessionBytesMax = CLIENT_BYTES_MAX;
   /** A reserve beside the limit, so that settlements never take the memory of other data. */
   settlementBytesMax = SETTLEMENT_BYTES_MAX;
-  // The other fields depend on what all keyspaces hold, so only `refresh` makes them valid.
-  /** For the keys and reservations. */
-  keyBytesMax = Infinity;
-  requestBytesMax = 0;
-  /** Replaces `requestBytesMax` for a batch that only deletes and settles. */
-  freeingRequestBytesMax = 0;
 }
+
+/**
+ * The logical sizes, in bytes, up to which one keyspace may grow, given what all keyspaces hold. They
+ * can be below its usage.
+ */
+export type Quota = {
+  /** For the keys and reservations. */
+  readonly keyBytesMax: number;
+  readonly requestBytesMax: number;
+  /** Replaces `requestBytesMax` for a batch that only deletes and settles. */
+  readonly freeingRequestBytesMax: number;
+};
 
 /** A keyspace, as far as its memory is concerned. */
 type Tenant = {
   readonly name: string;
-  readonly quota: Quota;
+  readonly allotment: Allotment;
   readonly keyBytes: number;
   readonly requestBytes: number;
   readonly sessions: Sessions;
@@ -64,31 +70,31 @@ export class MemoryPlan {
     this.sharedRequestBytes = Math.floor((settings?.requestBytesMax ?? 0) * share);
   }
 
-  /** Sets the quotas that depend only on which keyspaces exist, and evicts the sessions beyond them. */
+  /** Sets the allotments, and evicts the sessions beyond them. */
   assign(tenants: readonly Tenant[]): void {
     const sharing = tenants.filter(({ name }) => !this.limits.has(name)).length;
-    for (const { name, quota, sessions } of tenants) {
+    for (const { name, allotment, sessions } of tenants) {
       const limit = this.limits.get(name);
-      quota.limitBytes = limit;
+      allotment.limitBytes = limit;
       const reserveBytes = reserveOf(limit ?? this.remainderBytes / sharing);
-      quota.settlementBytesMax = Math.min(SETTLEMENT_BYTES_MAX, reserveBytes);
-      quota.clientSessionBytesMax =
+      allotment.settlementBytesMax = Math.min(SETTLEMENT_BYTES_MAX, reserveBytes);
+      allotment.clientSessionBytesMax =
         limit === undefined
           ? Math.floor(CLIENT_BYTES_MAX / sharing)
           : Math.min(CLIENT_BYTES_MAX, reserveOf(limit));
-      sessions.evictBeyond(quota.clientSessionBytesMax, false);
+      sessions.evictBeyond(allotment.clientSessionBytesMax, false);
     }
   }
 
-  /** Sets `quota` to that of one of `tenants`, from what they hold now. It allocates nothing. */
-  refresh(tenant: Tenant, tenants: readonly Tenant[], quota: Quota): void {
+  /** Returns the quota of one of `tenants`, from what they hold now. */
+  quotaOf(tenant: Tenant, tenants: readonly Tenant[]): Quota {
     let sharedKeyBytes = 0;
     let sharedRequestBytes = 0;
     let limitedBytes = 0;
     for (const other of tenants) {
       if (other === tenant) continue;
       const { keyBytes, requestBytes } = other;
-      const { limitBytes } = other.quota;
+      const { limitBytes } = other.allotment;
       if (limitBytes === undefined) {
         sharedKeyBytes += keyBytes;
         sharedRequestBytes += requestBytes;
@@ -99,19 +105,23 @@ export class MemoryPlan {
     }
     // It is below the keyspace's own part only while another still holds more than a lowered limit.
     const unusedBytes = this.#budgetBytes - sharedKeyBytes - limitedBytes;
-    if (quota.limitBytes === undefined) {
-      quota.keyBytesMax = Math.min(unusedBytes, this.remainderBytes - sharedKeyBytes);
-      quota.requestBytesMax = this.sharedRequestBytes - sharedRequestBytes;
-      const withReserve = quota.requestBytesMax + reserveOf(this.sharedRequestBytes);
-      quota.freeingRequestBytesMax = Math.max(RESERVE_BYTES_MIN, withReserve);
-      return;
+    const { limitBytes } = tenant.allotment;
+    if (limitBytes === undefined) {
+      const requestBytesMax = this.sharedRequestBytes - sharedRequestBytes;
+      const withReserve = requestBytesMax + reserveOf(this.sharedRequestBytes);
+      return {
+        keyBytesMax: Math.min(unusedBytes, this.remainderBytes - sharedKeyBytes),
+        requestBytesMax,
+        freeingRequestBytesMax: Math.max(RESERVE_BYTES_MIN, withReserve),
+      };
     }
-    const bytes = Math.min(unusedBytes, quota.limitBytes);
+    const bytes = Math.min(unusedBytes, limitBytes);
     const sessionBytes = tenant.sessions.bytesOf(false);
-    quota.keyBytesMax = bytes - tenant.requestBytes - sessionBytes;
-    quota.requestBytesMax = bytes - tenant.keyBytes - sessionBytes;
-    quota.freeingRequestBytesMax =
-      Math.max(0, bytes - tenant.keyBytes) + reserveOf(quota.limitBytes);
+    return {
+      keyBytesMax: bytes - tenant.requestBytes - sessionBytes,
+      requestBytesMax: bytes - tenant.keyBytes - sessionBytes,
+      freeingRequestBytesMax: Math.max(0, bytes - tenant.keyBytes) + reserveOf(limitBytes),
+    };
   }
 }
 

@@ -41,7 +41,7 @@ let packedRows = new Int32Array(0);
 type Environment = {
   readonly timeMs: number;
   readonly requestWindowMs: number;
-  readonly quota: Readonly<Quota>;
+  readonly quota: Quota;
 };
 
 /**
@@ -82,8 +82,9 @@ export class Requests {
       else results.reject(at, count, REQUEST_ID_REUSED);
       return false;
     }
-    table.remove();
+    // The batch's quota follows from the sizes before it, so its first use precedes the removal.
     const { quota } = this.#environment;
+    table.remove();
     if (this.#fits(quota.requestBytesMax) || this.#makeRoom(table.position)) return true;
     if (this.#fits(quota.freeingRequestBytesMax) && onlyFrees(batch.rows)) return true;
     results.reject(at, count, REQUEST_TABLE_FULL);

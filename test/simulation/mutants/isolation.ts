@@ -43,8 +43,8 @@ export const ISOLATION: readonly Mutant[] = [
   {
     name: 'ignores the limits of keyspaces',
     bug: {
-      machine: beforeStamp(({ quota }) => {
-        quota.limitBytes = undefined;
+      machine: beforeStamp(({ allotment }) => {
+        allotment.limitBytes = undefined;
       }),
     },
     settings: { ...SEVERAL, keyspaceLimits: new Map([['shop', 3_000]]) },

@@ -112,7 +112,7 @@ export class MemorySession {
 
   #startEntry(): void {
     this.state.applyStamp(this.state.timeMs);
-    this.state.keyspaces.refreshQuota(this.#keyspace);
+    this.#keyspace.resetQuota();
   }
 
   /** Alternates between the forms of a leader's own procedure and of a forwarded one. */

@@ -83,11 +83,10 @@ describe('an entry that takes several turns', () => {
     const applying = machine.onApply(new OneEntry(index + 1, { data }));
     let turns = 0;
     for (; machine.interruption !== undefined; await nextTurn(), turns++) {
-      const { quota } = state.keyspaces.view(DEFAULT_KEYSPACE);
-      // A draft would replace this with the true value if it shared the batch's quota.
-      const marked = (quota.requestBytesMax = -turns);
+      const keyspace = state.keyspaces.view(DEFAULT_KEYSPACE);
+      const { quota } = keyspace;
       new Draft(state, DEFAULT_KEYSPACE, { timeMs: 1, wallTimeMs: 0 }).execute(encodeRows(adds(1)));
-      expect(quota.requestBytesMax).toBe(marked);
+      expect(keyspace.quota).toBe(quota);
     }
     await applying;
     expect(turns).toBeGreaterThan(50);

@@ -90,6 +90,14 @@ describe('decodeCommand', () => {
     expect(() => decodeCommand(data.with(-rows.bytes.length, 99))).toThrow(/code 99 is unknown/);
   });
 
+  it('tells names with the same hash apart, and still checks them', () => {
+    for (const keyspace of ['an', 'c0', 'an', 'an', 'c0']) {
+      expect(decodeCommand(encodeDeleteKeyspace(keyspace))).toMatchObject({ keyspace });
+    }
+    const invalid = bytes(`3802${hex(Buffer.from('bO'))}`);
+    for (let n = 0; n < 2; n++) expect(() => decodeCommand(invalid)).toThrow(/not a valid name/);
+  });
+
   it.each(['default', 'defaulx', 'xefault', 'defaul', 'defaults'])(
     'tells the keyspace %s from similar ones, and rejects a part of it',
     (keyspace) => {
