@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
@@ -97,6 +98,21 @@ it('gives other connections their turn while one has a pipeline of slow scripts'
   const seen = await other.call('EVAL', 'return tonumber(redis.call("GET", "turns"))', '0');
   expect(Number(seen.slice(1))).toBeLessThan(90);
   await busy.replies(99);
+});
+
+it('sends a large reply to its caller, but keeps it out of the log', async () => {
+  const source = 'redis.call("INCR", KEYS[1]) return ARGV[1]:rep(ARGV[2])';
+  const [, large] = await pipeline((key) => [
+    ['EVAL', source, '1', key, 'small', '2'],
+    ['EVAL', source, '1', key, 'large', '100000'],
+  ]);
+  expect(large).toBe(`$500000\r\n${'large'.repeat(100_000)}\r\n`);
+  const { dataPath } = await cluster.leader();
+  const files = readdirSync(dataPath, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => readFileSync(join(parentPath, name)));
+  const isStored = (text: string): boolean => files.some((file) => file.includes(text));
+  expect([isStored('smallsmall'), isStored('largelarge')]).toEqual([true, false]);
 });
 
 it('counts and logs an unsupported command, without its arguments', async () => {

@@ -193,6 +193,15 @@ describe('the limit of a keyspace', () => {
     expect(group.fill('other')).toBe(100);
   });
 
+  it('includes an expired request ID for the batch that replaces it, as in 0.2.0', () => {
+    const group = new Group().limit(LIMITS, { requestWindowMs: 1_000 });
+    group.status('shop', ['a', 'b', 'c', 'd', 'e'].map(remove), { requestId: 'r' });
+    group.fill('shop');
+    group.nowMs = 2_000;
+    expect(group.status('shop', [increment('new')], { requestId: 'r' })).toBe(MEMORY_FULL);
+    expect(group.status('shop', [increment('new')])).toBe(DONE);
+  });
+
   it('excludes the sessions of members', () => {
     const group = new Group().limit(LIMITS);
     group.busySession('shop', 1_000, true);
