@@ -244,12 +244,14 @@ export function chartOf({ slots, memory }: Measurements): BarChart {
   );
   const throughputs = [...byPanel].map(([workload, results]) => ({
     title: `${WORKLOADS[workload].title}: operations a second`,
-    bars: withoutSlowerSynced(results).map((result) => ({
-      name: isSynced(result) ? 'Synced Valkey' : nameBeside(workload, result),
-      value: result.opsPerSecond,
-      text: `${result.opsPerSecond.toLocaleString('en-US')} (p99 ${milliseconds(result.p99Us)} ms)`,
-      colour: COLOURS[result.setup],
-    })),
+    bars: results
+      .filter((result) => !isSlowerSynced(result, slots))
+      .map((result) => ({
+        name: isSynced(result) ? 'Synced Valkey' : nameBeside(workload, result),
+        value: result.opsPerSecond,
+        text: `${result.opsPerSecond.toLocaleString('en-US')} (p99 ${milliseconds(result.p99Us)} ms)`,
+        colour: COLOURS[result.setup],
+      })),
   }));
   const peaks = memory.map(({ part, system, resident, anonymous }) => ({
     name: `${SYSTEM_NAMES[system]}: ${LOADS_OF_PART[part]}`,
@@ -273,9 +275,10 @@ export function chartOf({ slots, memory }: Measurements): BarChart {
 
 const isSynced = ({ setup }: Row): boolean => SYNCED.some((one) => one === setup);
 
-function withoutSlowerSynced(results: readonly RowResult[]): readonly RowResult[] {
-  const [fastest] = results.filter(isSynced).toSorted((a, b) => b.opsPerSecond - a.opsPerSecond);
-  return results.filter((result) => !isSynced(result) || result === fastest);
+/** The chart shows the same form of synced Valkey as the tables. */
+function isSlowerSynced(row: Row, slots: readonly CountingSlot[]): boolean {
+  const faster = compare({ workload: row.workload, others: SYNCED }, slots)?.other;
+  return isSynced(row) && faster !== undefined && !isRow(row, faster);
 }
 
 function milliseconds(microseconds: number): string {

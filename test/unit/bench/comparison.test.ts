@@ -136,6 +136,16 @@ it('lists a comparison as lost if the throughput is lower or the latency is high
   expect(wins).toContain('WAITAOF apart');
 });
 
+it('plots the form of synced Valkey that the tables name, even if its median rate is lower', () => {
+  const close = [
+    ...slotsOf('own', 'incr', [100, 200, 400]),
+    ...slotsOf('pipelined', 'incr', [50, 210, 300]),
+    ...slotsOf('apart', 'incr', [100, 190, 400]),
+  ];
+  const svg = svgOf(chartOf({ slots: close, memory: [] }));
+  expect([svg.includes('>190 (p99'), svg.includes('>210 (p99')]).toEqual([true, false]);
+});
+
 it('plots only what was measured, and only the faster form of synced Valkey', () => {
   const svg = svgOf(chartOf({ slots, memory: [] }));
   expect(svg).toContain('1,600 (p99 2.0 ms)');
