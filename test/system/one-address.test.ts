@@ -101,6 +101,8 @@ describe('administration through the address of one follower', () => {
       'it listens',
       async () => (await cluster.http(joiner, '/healthz'))?.ok === true,
     );
+    const waiting = await cluster.atomic('status', `--conf=${joiner.peer}`, withSecret);
+    expect(waiting.stdout).toMatch(/\bLOG\b.*\n.* empty /);
     for (const command of ['add_peer', 'remove_peer']) {
       const changed = await atomic('admin', command, `--peer=${joiner.peer}`, withSecret);
       expect(changed).toMatchObject({ code: 0, stdout: expect.stringContaining(joiner.peer) });
