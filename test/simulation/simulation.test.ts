@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { drawRecoverySettings } from './settings.ts';
 import { simulate } from './simulation.ts';
 
-// `npm run test:long -- simulation` runs 25 seeds of each kind.
-const SEEDS = [1, 3];
-const RECOVERIES = [1, 2, 3];
+// The `simulation` stages of .ci/run and `npm run test:long` run more seeds of each kind.
+const SEEDS = [1];
+const RECOVERIES = [1];
 
 describe('a simulated group', () => {
   it.each(SEEDS)('violates no invariant with seed %i', async (seed) => {
