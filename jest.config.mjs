@@ -52,6 +52,7 @@ function settingsOf(suite) {
           .filter((other) => !named.includes(other))
           .map((other) => `<rootDir>/test/${other}/`),
       },
+      runnerFor(named),
       ...named.map((folder) => OTHER_SUITES[folder]),
     );
   }
@@ -59,7 +60,14 @@ function settingsOf(suite) {
   if (foreign !== undefined) {
     throw new Error(`test/${foreign} is not in the suite "${suite}"; run it with npm test -- PATH`);
   }
-  return { testMatch: [`<rootDir>/test/${suite}/**/*.test.ts`], ...OTHER_SUITES[suite] };
+  const testMatch = [`<rootDir>/test/${suite}/**/*.test.ts`];
+  return { testMatch, ...runnerFor([suite]), ...OTHER_SUITES[suite] };
+}
+
+/** The fast tests and the system tests have many small files, which share their modules; see ADR 2. */
+function runnerFor(folders) {
+  const needsSandbox = folders.some((folder) => folder !== 'system' && folder in OTHER_SUITES);
+  return needsSandbox ? {} : { testRunner: '<rootDir>/scripts/jest-shared-modules.mjs' };
 }
 
 /** Returns the arguments below test/. Jest itself ignores a missing file if another one matches. */

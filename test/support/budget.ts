@@ -9,7 +9,7 @@ export function budget<T>(sizes: { readonly short: T; readonly long: T }): T {
 }
 
 /**
- * Selects the long budgets for the current test file (Jest reloads modules for each file).
+ * Selects the long budgets for the current test file (the long suite reloads modules for each file).
  * Call it before importing the tests, since they read their budgets while they load.
  */
 export function useLongBudget(): void {

@@ -44,14 +44,9 @@ export class SnapshotFolder implements SnapshotWriter, AsyncDisposable {
         configuration: { configuration, incarnations: new Map(), formatVersion: 1 } as never,
       },
       read: async (name, offset, bytesMax) => {
-        const file = await open(join(path, name));
-        const { buffer, bytesRead } = await file.read(
-          new Uint8Array(bytesMax),
-          0,
-          bytesMax,
-          offset,
-        );
-        await file.close();
+        await using file = await open(join(path, name));
+        const length = Math.min(bytesMax, (await file.stat()).size);
+        const { buffer, bytesRead } = await file.read(new Uint8Array(length), 0, length, offset);
         return buffer.subarray(0, bytesRead);
       },
       close: () => Promise.resolve(),
