@@ -1,10 +1,10 @@
-// Regenerates generated code, applies ESLint's automatic fixes and formats all files.
+// Regenerates generated code, applies the linter's automatic fixes and formats all files.
 import { spawnSync } from 'node:child_process';
 import { regenerate } from './generated-code.ts';
 
 await regenerate();
 const steps: [program: string, ...args: string[]][] = [
-  ['eslint', '--fix', '.'],
+  ['oxlint', '--fix'],
   ['prettier', '--write', '--log-level=warn', '.'],
 ];
 const failed = steps.filter(([program, ...args]) => {

@@ -14,6 +14,6 @@ export function transportTo(sink: LogSink): NonNullable<LoggerOptions['transport
     },
   });
   // winston's types give instances of transports a constructor, which confuses this rule.
-  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment
+  // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment
   return new transports.Stream({ stream });
 }

@@ -4,7 +4,7 @@ import type { Buffer } from 'node:buffer';
 export const SHORT_BYTES_MAX = 128;
 
 /** Copies a range of `source` to the offset `at`, and returns the offset after it. */
-// eslint-disable-next-line max-params -- V8 would store the offsets of a range object as doubles.
+// oxlint-disable-next-line max-params -- V8 would store the offsets of a range object as doubles.
 export function copyBytes(
   target: Uint8Array,
   at: number,

@@ -82,7 +82,7 @@ function unsealed(block: Uint8Array): Uint8Array {
 
 const budget = (): TurnBudget => new TurnBudget(systemClock);
 
-// eslint-disable-next-line @typescript-eslint/require-await -- a file arrives in chunks
+// oxlint-disable-next-line typescript/require-await -- a file arrives in chunks
 async function* only(chunk: Uint8Array): AsyncGenerator<Uint8Array> {
   yield chunk;
 }

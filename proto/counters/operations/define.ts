@@ -48,7 +48,7 @@ export type Arguments<Fields> = Properties<
 export type Presentation<Given, Help, Returned> = {
   /** Returns a field, and the cause and the remedy, if valid fields do not fit together. */
   check?(operation: Given): readonly [field: string, problem: string] | undefined;
-  // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- Callers pass it unbound.
+  // oxlint-disable-next-line typescript/no-invalid-void-type -- Callers pass it unbound.
   result(this: void, result: Result, operation: Given): Returned;
   /** The gRPC response, if it is not `result`. In either, `xMs` becomes the duration `x`. */
   readonly response?: (result: Result) => object;

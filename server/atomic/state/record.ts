@@ -142,7 +142,7 @@ export function textOf(words: Int32Array, at: number): string {
 }
 
 /** Copies a range of `bytes` to the words from `to`, and pads the last one with zeros. */
-// eslint-disable-next-line max-params -- As for `copyBytes`.
+// oxlint-disable-next-line max-params -- As for `copyBytes`.
 function pack(words: Int32Array, to: number, bytes: Uint8Array, from: number, end: number): void {
   if (end > bytes.length || end - from > (words.length - to) * WORD_BYTES) {
     fail(`cannot copy bytes ${from}..${end} of ${bytes.length} to ${to} in ${words.length} words`);

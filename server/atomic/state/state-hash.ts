@@ -41,7 +41,7 @@ export class StateHash {
   }
 
   /** As `countWords` for removing one item and adding another of `length` words. Their common start is hashed once. */
-  // eslint-disable-next-line max-params -- As for `copyBytes`.
+  // oxlint-disable-next-line max-params -- As for `copyBytes`.
   replaceWords(
     old: Int32Array,
     oldAt: number,

@@ -1,6 +1,4 @@
 // The status page: polls its own server once a second and renders the response.
-/* global document, fetch, getComputedStyle, history, location, matchMedia, setTimeout */
-/* global AbortSignal, Option, ResizeObserver, URLSearchParams, uPlot */
 
 const WINDOW_SECONDS = 300;
 const POLL_MS = 1000;

@@ -7,7 +7,7 @@ const ownPort = Number(process.argv.find((flag) => flag.startsWith('--port='))?.
 const ownNumber = ownPort % 10;
 const firstPort = ownPort - ownNumber;
 
-// eslint-disable-next-line @typescript-eslint/unbound-method -- The proxy passes `this` on.
+// oxlint-disable-next-line typescript/unbound-method -- The proxy passes `this` on.
 Socket.prototype.connect = new Proxy(Socket.prototype.connect, {
   apply(target, self, args: unknown[]): unknown {
     // net.connect passes its arguments as one array.

@@ -196,7 +196,7 @@ export class FaultyRun {
 
   /** A read must see everything committed before it was requested (dissertation §6.4). */
   #checkReads(): void {
-    const { results: results } = this.cluster;
+    const { results } = this.cluster;
     for (const { requestId, floor } of this.#reads) {
       const result = results.get(requestId);
       if (result?.type !== 'read' || result.index >= floor) continue;

@@ -84,7 +84,7 @@ describe('the examples', () => {
     ['recovery', 'AtomicClusterRecovery'],
   ] as const)('%s is a valid %s', (name, expected) => {
     const [document] = parseAllDocuments(read(`deploy/examples/${name}.yaml`));
-    const { kind, spec = {} } = document?.toJS() as {
+    const { kind, spec = {} } = (document?.toJS() ?? {}) as {
       readonly kind: string;
       readonly spec?: object;
     };

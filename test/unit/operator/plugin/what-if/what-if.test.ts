@@ -20,13 +20,7 @@ const scaled = (members: number, replicas: number, more: Partial<Observed> = {})
 const rolled = (members: number, more: Partial<Observed> = {}): Observed =>
   observed(members, { spec: spec({ replicas: members }), templateHash: 'hash-2', ...more });
 
-function text({
-  type,
-  message,
-  voters,
-  toleranceDuringStep: toleranceDuringStep,
-  tolerance,
-}: Step): string {
+function text({ type, message, voters, toleranceDuringStep, tolerance }: Step): string {
   const [low, end] = [toleranceDuringStep, tolerance].map((one) => String(one ?? '-'));
   const numbers = `${String(voters ?? '-')} voters, ${low ?? ''}/${end ?? ''}`;
   return `${type === 'wait' ? 'waits: ' : ''}${message} (${numbers})`;

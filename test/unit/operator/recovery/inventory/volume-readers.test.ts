@@ -63,7 +63,7 @@ const jobs = (): readonly JobObject[] => kubernetes.api.peekAll<JobObject>(JOBS)
 /** Reconciles once with member 1 as given, and returns the reading of its volume. */
 async function reconcile(
   member: Partial<ObservedMember>,
-  { afterMs = 5 * SECONDS, mayStart: mayStart = true } = {},
+  { afterMs = 5 * SECONDS, mayStart = true } = {},
 ) {
   nowMs += afterMs;
   const found = inventoryOf([diskReport(0), undefined]);
