@@ -4,7 +4,8 @@
 //
 // The last line is `N passed, N failed, N skipped`.
 import { readFileSync } from 'node:fs';
-import { parseArgs } from 'node:util';
+import { relative } from 'node:path';
+import { parseArgs, stripVTControlCharacters } from 'node:util';
 
 type JestReport = {
   readonly numPassedTests: number;
@@ -15,11 +16,20 @@ type JestReport = {
   readonly testResults: readonly {
     readonly testFilePath: string;
     readonly numPassingTests: number;
-    readonly testResults: readonly { readonly fullName: string; readonly status: string }[];
+    readonly testExecError?: { readonly message: string };
+    readonly testResults: readonly {
+      readonly fullName: string;
+      readonly status: string;
+      readonly failureMessages: readonly string[];
+    }[];
   }[];
 };
 
 type Totals = { passed: number; failed: number; skipped: number };
+
+/** The end of a long log should show what failed, without repeating the whole report. */
+const FAILURES_SHOWN_MAX = 10;
+const MESSAGE_CHARACTERS_MAX = 200;
 
 const { values, positionals } = parseArgs({
   options: {
@@ -50,6 +60,7 @@ for (const suite of values.suites.flatMap((list) => list.split(','))) {
   if (!ran) problems.push(`suite test/${suite} has no test that passed`);
 }
 problems.push(...reports.flatMap(skippedTests));
+problems.push(...reports.flatMap(failures).slice(0, FAILURES_SHOWN_MAX));
 
 for (const problem of problems) console.log(problem);
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
@@ -74,6 +85,20 @@ function add(sum: Totals, report: JestReport): Totals {
     failed: sum.failed + report.numFailedTests + report.numRuntimeErrorTestSuites,
     skipped: sum.skipped + report.numPendingTests + report.numTodoTests,
   };
+}
+
+function failures(report: JestReport): string[] {
+  return report.testResults.flatMap(({ testFilePath, testExecError, testResults }) => {
+    const messages = testResults
+      .filter(({ status }) => status === 'failed')
+      .map(({ fullName, failureMessages }) => `${fullName}: ${excerpt(failureMessages.join(' '))}`);
+    if (testExecError !== undefined) messages.push(excerpt(testExecError.message));
+    return messages.map((message) => `failed: ${relative('.', testFilePath)}: ${message}`);
+  });
+}
+
+function excerpt(message: string): string {
+  return stripVTControlCharacters(message).replace(/\s+/g, ' ').slice(0, MESSAGE_CHARACTERS_MAX);
 }
 
 function skippedTests(report: JestReport): string[] {
