@@ -47,13 +47,29 @@ function atomic(...args: string[]): Promise<Exit> {
 }
 
 function atomicIn(more: Readonly<Record<string, string>>, ...args: string[]): Promise<Exit> {
-  return new Promise((resolve) => {
-    const env = { ...process.env, ...more };
-    execFile(process.execPath, [MAIN, ...args], { env }, (error, stdout, stderr) => {
-      const code = error === null ? 0 : Number(error.code);
-      resolve({ code, stdout: stdout.trim(), stderr: stderr.trim() });
-    });
+  return start(more, args).exit;
+}
+
+/** Interrupts a load after a number of batches, which no `--duration` guarantees on a busy machine. */
+function atomicUntil(batches: number, ...args: string[]): Promise<Exit> {
+  const { child, exit } = start({}, [...args, '--duration=0']);
+  const { script } = server;
+  let left = batches;
+  server.script = (batch) => {
+    if (--left === 0) child.kill('SIGINT');
+    return script(batch);
+  };
+  return exit;
+}
+
+function start(more: Readonly<Record<string, string>>, args: readonly string[]) {
+  const { promise: exit, resolve } = Promise.withResolvers<Exit>();
+  const env = { ...process.env, ...more };
+  const child = execFile(process.execPath, [MAIN, ...args], { env }, (error, stdout, stderr) => {
+    const code = error === null ? 0 : Number(error.code);
+    resolve({ code, stdout: stdout.trim(), stderr: stderr.trim() });
   });
+  return { child, exit };
 }
 
 describe('get, exchange and cas', () => {
@@ -197,7 +213,7 @@ describe('test', () => {
 describe('count', () => {
   it('counts for --duration and ends with a summary', async () => {
     server.state.values.set(2n, 40n);
-    const exit = await atomic('count', CONF, '--thread_num=2', '--duration=1.2', '--json');
+    const exit = await atomic('count', CONF, '--thread_num=2', '--duration=3', '--json');
     expect(exit).toMatchObject({ code: 0, stderr: '' });
     const lines = exit.stdout.split('\n').map((line): unknown => JSON.parse(line));
     const summary = lines.at(-1);
@@ -226,7 +242,7 @@ describe('count', () => {
   });
 
   it('prints each response with --log_each_request', async () => {
-    const exit = await atomic('count', CONF, '--log_each_request', '--duration=0.3');
+    const exit = await atomicUntil(3, 'count', CONF, '--log_each_request');
     expect(exit.stdout).toMatch(
       /^Received response from 127\.0\.0\.1:23500:0:0 old_value=0 new_value=1 latency=\d+\nCounter client/,
     );
@@ -235,7 +251,7 @@ describe('count', () => {
   it('continues after a successful write whose response was lost', async () => {
     let batches = 0;
     server.script = () => ({ type: ++batches % 20 === 0 ? 'applyThenUnknown' : 'apply' });
-    const exit = await atomic('count', CONF, '--duration=1', '--json');
+    const exit = await atomicUntil(30, 'count', CONF, '--json');
     const summary: unknown = JSON.parse(exit.stdout.split('\n').at(-1) ?? '');
     expect(exit.code).toBe(0);
     expect(summary).toMatchObject({ broken: null });
@@ -248,7 +264,7 @@ describe('count', () => {
       if (++batches === 50) server.state.values.set(1n, 3n);
       return { type: 'apply' };
     };
-    const exit = await atomic('count', CONF, '--duration=20');
+    const exit = await atomicUntil(100, 'count', CONF);
     expect(exit.code).toBe(255);
     expect(exit.stderr).toContain('counter 1 holds 3, but must hold 49');
   });
@@ -257,15 +273,16 @@ describe('count', () => {
 describe('bench', () => {
   it('measures a load and checks its history', async () => {
     const file = join(folder, 'history.json');
-    const args = [
-      '-n',
-      '8',
-      '--keys=2',
-      '--duration=0.5',
-      '--warm_up=0.1',
-      '--mix=cas=2,get,exchange',
-    ];
-    const exit = await atomic('bench', CONF, ...args, '--verify', '--json', `--history=${file}`);
+    const args = ['-n', '8', '--keys=2', '--warm_up=0', '--mix=cas=2,get,exchange'];
+    const exit = await atomicUntil(
+      100,
+      'bench',
+      CONF,
+      ...args,
+      '--verify',
+      '--json',
+      `--history=${file}`,
+    );
     expect(exit).toMatchObject({ code: 0, stderr: '' });
     const report: unknown = JSON.parse(exit.stdout);
     expect(report).toMatchObject({ inFlight: 8, failures: 0, verdict: { ok: true, registers: 2 } });
@@ -278,7 +295,7 @@ describe('bench', () => {
       if (++batches % 30 === 0) server.state.values.clear();
       return { type: 'apply' };
     };
-    const exit = await atomic('bench', CONF, '-n=2', '--keys=1', '--duration=0.5', '--verify');
+    const exit = await atomicUntil(100, 'bench', CONF, '-n=2', '--keys=1', '--verify');
     expect(exit.code).toBe(6);
     expect(exit.stdout).toContain('NOT verified as linearizable');
   });

@@ -268,8 +268,7 @@ describe('the session table', () => {
     ['sessions that have acknowledged all but one result', 1_000, 200, 199],
   ])('needs no more memory than its logical size for %s', (_, sessions, writes, acknowledged) => {
     const rows = encodeRows([ADD]);
-    const log = newLog();
-    const fill = (): void => {
+    const fill = (log: StateLog): void => {
       for (let left = sessions; left > 0; left--) {
         const { sessionId } = new Sender(log);
         const batches = Array.from({ length: writes }, (_, at) => {
@@ -279,14 +278,20 @@ describe('the session table', () => {
         log.apply(encodeWrites(0, inDefault(batches)));
       }
     };
-    fill();
-    const { sessionBytes } = log.state.usage();
+    const measure = () => {
+      const log = newLog();
+      fill(log);
+      const { sessionBytes } = log.state.usage();
+      const withSessions = usedBytes();
+      log.machine = newLog().machine;
+      return { sessionBytes, freedBytes: withSessions - usedBytes() };
+    };
+    const first = measure();
+    // What earlier tests left in the heap can be freed along with the sessions, but only once.
+    const { sessionBytes, freedBytes } = first.freedBytes > first.sessionBytes ? measure() : first;
     expect(sessionBytes).toBeLessThanOrEqual(CLIENT_BYTES_MAX);
-    const withSessions = usedBytes();
-    log.machine = newLog().machine;
-    const sessionsUse = withSessions - usedBytes();
-    expect(sessionsUse).toBeLessThanOrEqual(sessionBytes + HEAP_NOISE_BYTES);
-    expect(sessionsUse).toBeGreaterThan(sessionBytes / 4);
+    expect(freedBytes).toBeLessThanOrEqual(sessionBytes + HEAP_NOISE_BYTES);
+    expect(freedBytes).toBeGreaterThan(sessionBytes / 4);
   });
 });
 
