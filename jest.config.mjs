@@ -6,6 +6,12 @@ import { argv, env } from 'node:process';
 /** The test files of these suites share a cluster or a build folder. */
 const ONE_AT_A_TIME = { maxWorkers: 1, testTimeout: 600_000 };
 
+/** A new worker must load and optimize all modules again, so it is replaced only if it leaks. */
+const SHARED_MODULES = {
+  testRunner: '<rootDir>/scripts/jest-shared-modules.mjs',
+  workerIdleMemoryLimit: '1500MB',
+};
+
 /** The folders of test/ that `npm test` leaves out, with their settings. */
 const OTHER_SUITES = {
   system: {},
@@ -67,7 +73,7 @@ function settingsOf(suite) {
 /** The fast tests and the system tests have many small files, which share their modules; see ADR 2. */
 function runnerFor(folders) {
   const needsSandbox = folders.some((folder) => folder !== 'system' && folder in OTHER_SUITES);
-  return needsSandbox ? {} : { testRunner: '<rootDir>/scripts/jest-shared-modules.mjs' };
+  return needsSandbox ? {} : SHARED_MODULES;
 }
 
 /** Returns the arguments below test/. Jest itself ignores a missing file if another one matches. */
@@ -111,7 +117,7 @@ export default {
   testSequencer: '<rootDir>/scripts/jest-sequencer.mjs',
   // Sized for two cores: tests with real servers spend much of their time waiting.
   maxWorkers: 3,
-  // Jest keeps every test file's ES modules in memory, and a large heap makes a worker slow.
+  // The sandbox keeps every test file's ES modules in memory, and a large heap makes a worker slow.
   workerIdleMemoryLimit: '400MB',
   // Half a second, the default, is too short for a worker to exit on a busy machine.
   workerGracefulExitTimeout: 10_000,
