@@ -3,10 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { regenerate } from './generated-code.ts';
 
 await regenerate();
-const steps: [program: string, ...args: string[]][] = [
-  ['oxlint', '--fix'],
-  ['prettier', '--write', '--log-level=warn', '.'],
-];
+const steps: [program: string, ...args: string[]][] = [['oxlint', '--fix'], ['oxfmt']];
 const failed = steps.filter(([program, ...args]) => {
   return spawnSync(program, args, { stdio: 'inherit' }).status !== 0;
 });

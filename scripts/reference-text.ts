@@ -150,7 +150,7 @@ function choices(field: Schema): string {
   return ` One of ${field.enum.map((one) => `\`${String(one)}\``).join(', ')}.`;
 }
 
-/** Renders a Markdown table in Prettier's format. */
+/** Renders a Markdown table as the formatter would. */
 export function table(
   head: readonly string[],
   rows: readonly (readonly string[])[],

@@ -13,11 +13,11 @@ const CODE = ['client', 'operator', 'proto', 'scripts', 'server', 'test'];
 
 // The slowest checks come first, so that the others run in parallel with them.
 const CHECKS: readonly Check[] = [
-  { name: 'format', command: ['prettier', '--check', '--log-level=warn', '.'] },
   { name: 'types and lint', command: ['oxlint'] },
   { name: 'purity of the core', command: ['tsc', '-p', 'server/raft/core'] },
   { name: 'layers', command: ['depcruise', ...CODE] },
   { name: 'unused code', command: ['knip', '--no-progress'] },
+  { name: 'format', command: ['oxfmt', '--check'] },
   { name: 'vocabulary', command: ['node', 'scripts/check-vocabulary.ts'] },
   { name: 'protocol files', command: ['buf', 'lint', 'proto'] },
   ...globSync('test/fixtures/releases/*').map((release): Check => ({

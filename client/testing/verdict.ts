@@ -15,7 +15,11 @@ import {
 export type Violation = {
   readonly key: Key;
   readonly rule:
-    'inventedValue' | 'lostUpdate' | 'inconsistentResult' | 'notLinearizable' | 'budget';
+    | 'inventedValue'
+    | 'lostUpdate'
+    | 'inconsistentResult'
+    | 'notLinearizable'
+    | 'budget';
   readonly reason: string;
   /** The operations involved, usually the offending one and its neighbours in time. */
   readonly operations: readonly HistoryOperation[];

@@ -60,7 +60,8 @@ export type Schedule = {
 };
 
 export type ParsedSchedule =
-  ({ readonly ok: true } & Schedule) | { readonly ok: false; readonly message: string };
+  | ({ readonly ok: true } & Schedule)
+  | { readonly ok: false; readonly message: string };
 
 /**
  * Parses the `schedule` and `timeZone` of a CronJob. As with a CronJob, a local time that daylight

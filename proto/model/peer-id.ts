@@ -4,7 +4,8 @@ import { RaftError } from './error.ts';
 
 /** A parsed peer id, or the reason why the text is invalid. */
 export type ParsedPeerId =
-  { readonly ok: true; readonly peer: PeerId } | { readonly ok: false; readonly reason: string };
+  | { readonly ok: true; readonly peer: PeerId }
+  | { readonly ok: false; readonly reason: string };
 
 /** The fields of a PeerId (braft PeerId: addr, idx, role). */
 export type PeerFields = {

@@ -63,7 +63,8 @@ it.concurrent('members ignore the proxy variables', async () => {
   });
   await until('the status page reaches every member', async () => {
     const view = (await (await cluster.http(follower, '/status.json'))?.json()) as
-      ClusterView | undefined;
+      | ClusterView
+      | undefined;
     return view?.members.every(({ reachable }) => reachable) === true;
   });
   expect(await relayStatus(follower, leader)).toBe(leader.peer);

@@ -53,7 +53,8 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
 export function adviceFor(observed: Observed, stalled: string | undefined): readonly string[] {
   const { spec, name, namespace } = observed;
   const forStalled = FOR_STALLED[stalled as StalledReason] as
-    ((observed: Observed) => string) | undefined;
+    | ((observed: Observed) => string)
+    | undefined;
   return [
     ...(spec.paused
       ? [`resume reconciliation: kubectl atomic resume ${name} -n ${namespace}`]

@@ -20,7 +20,8 @@ type Properties<Fields, Mandatory, Integer> = {
   >;
 } & {
   readonly [Name in keyof Fields as Fields[Name] extends Mandatory ? never : Name]?:
-    ValueOf<Fields[Name], Integer> | undefined;
+    | ValueOf<Fields[Name], Integer>
+    | undefined;
 };
 
 /** The fields that are not member-only. */

@@ -2,7 +2,7 @@
 export type Column = { readonly title: string; readonly isNumber?: boolean };
 export type Row = readonly string[];
 
-/** Formats a Markdown table as prettier would. */
+/** Formats a Markdown table as the formatter would. */
 export function markdownTable(columns: readonly Column[], rows: readonly Row[]): string {
   const titles = columns.map(({ title }) => title);
   const widths = titles.map((title, column) =>

@@ -21,7 +21,8 @@ const CHANNEL_OPTIONS = {
 
 /** A user, or an administrator who may select a keyspace and the member that executes the call. */
 export type Identity =
-  { readonly user: string } | { readonly keyspace?: string; readonly relayTo?: ServerProcess };
+  | { readonly user: string }
+  | { readonly keyspace?: string; readonly relayTo?: ServerProcess };
 
 /** Makes gRPC calls at one member, and never retries them. */
 export class MemberCaller implements Disposable {
