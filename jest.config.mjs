@@ -14,6 +14,9 @@ const SHARED_MODULES = {
 
 /** The folders of test/ that `npm test` leaves out, with their settings. */
 const OTHER_SUITES = {
+  model: {},
+  operator: {},
+  simulation: {},
   system: {},
   packages: ONE_AT_A_TIME,
   languages: ONE_AT_A_TIME,
@@ -70,9 +73,9 @@ function settingsOf(suite) {
   return { testMatch, ...runnerFor([suite]), ...OTHER_SUITES[suite] };
 }
 
-/** The fast tests and the system tests have many small files, which share their modules; see ADR 2. */
+/** The suites without settings have many small files, which share their modules; see ADR 2. */
 function runnerFor(folders) {
-  const needsSandbox = folders.some((folder) => folder !== 'system' && folder in OTHER_SUITES);
+  const needsSandbox = folders.some((folder) => Object.keys(OTHER_SUITES[folder] ?? {}).length > 0);
   return needsSandbox ? {} : SHARED_MODULES;
 }
 

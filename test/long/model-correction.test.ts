@@ -1,4 +1,4 @@
 import { useLongBudget } from '../support/budget.ts';
 
 useLongBudget();
-await import('../system/planner-correction.test.ts');
+await import('../model/correction.test.ts');

@@ -1,4 +1,4 @@
 import { useLongBudget } from '../support/budget.ts';
 
 useLongBudget();
-await import('../system/recovery-model.test.ts');
+await import('../model/recovery.test.ts');

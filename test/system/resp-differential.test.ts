@@ -337,7 +337,7 @@ describe('the counters behind the keys', () => {
   });
 });
 
-// test/integration/transaction-limits.test.ts expects the same reply from our server.
+// test/system/transaction-limits.test.ts expects the same reply from our server.
 requires('valkey')('Valkey discards a queued transaction once its memory is full', async () => {
   await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
   using client = await RawClient.connect(valkey.port);

@@ -26,7 +26,7 @@ it('repeats no number', async () => {
     issued += world.issued.size;
   }
   expect(issued).toBeGreaterThan(SEEDS * 100);
-}, 120_000);
+});
 
 type Method = (...parameters: never[]) => unknown;
 

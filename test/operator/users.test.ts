@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
-import { commonLabels } from '../../../../operator/api/names.ts';
-import { ApiError } from '../../../../operator/controller/api-error.ts';
-import { EVENTS } from '../../../../operator/controller/event-recorder.ts';
-import { PODS, SECRETS, STATEFUL_SETS } from '../../../../operator/resources/resource-types.ts';
-import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
-import type { FakeKubernetes } from '../../../support/operator/fake-kubernetes.ts';
-import { MEMBERS, UsersRig } from '../../../support/operator/users-rig.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { commonLabels } from '../../operator/api/names.ts';
+import { ApiError } from '../../operator/controller/api-error.ts';
+import { EVENTS } from '../../operator/controller/event-recorder.ts';
+import { PODS, SECRETS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { TestAuthority } from '../../scripts/certificate-authority.ts';
+import type { FakeKubernetes } from '../support/operator/fake-kubernetes.ts';
+import { MEMBERS, UsersRig } from '../support/operator/users-rig.ts';
 
 const MINUTE_MS = 60_000;
 const CLUSTER = { namespace: 'demo', name: 'c0' };

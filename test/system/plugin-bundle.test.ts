@@ -4,9 +4,9 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { env, execPath } from 'node:process';
-import { packageVersion } from '../../../../server/version.ts';
+import { packageVersion } from '../../server/version.ts';
 
-const PROJECT = resolve(import.meta.dirname, '../../../..');
+const PROJECT = resolve(import.meta.dirname, '../..');
 const BUILD_MS = 120_000;
 
 it(

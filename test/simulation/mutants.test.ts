@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { mutantOf } from '../simulation/mutants/all-mutants.ts';
-import { hunt } from '../simulation/mutants/hunt.ts';
+import { mutantOf } from './mutants/all-mutants.ts';
+import { hunt } from './mutants/hunt.ts';
 
 /** A sample of mutants that are detected quickly. `npm run mutants` runs all of them. */
 const FAST = [

@@ -1,19 +1,14 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { ATOMIC_BACKUP, backupStatusSchema } from '../../../../operator/api/atomic-backup.ts';
-import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
-import { BackupReconciler } from '../../../../operator/backup/backup-reconciler.ts';
-import { ApiError } from '../../../../operator/controller/api-error.ts';
-import { ClusterStores } from '../../../../operator/reconciler/cluster-stores.ts';
-import {
-  CORE_EVENTS,
-  JOBS,
-  PODS,
-  STATEFUL_SETS,
-} from '../../../../operator/resources/resource-types.ts';
-import { FAILURE_REASONS } from '../../../../proto/backup/job-result.ts';
-import { recordingLogger } from '../../../support/kubernetes/recording-logger.ts';
-import { BackupRig, BUCKET } from '../../../support/operator/backup-rig.ts';
-import { flagOf } from '../../../support/operator/fake-backup-jobs.ts';
+import { ATOMIC_BACKUP, backupStatusSchema } from '../../operator/api/atomic-backup.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { BackupReconciler } from '../../operator/backup/backup-reconciler.ts';
+import { ApiError } from '../../operator/controller/api-error.ts';
+import { ClusterStores } from '../../operator/reconciler/cluster-stores.ts';
+import { CORE_EVENTS, JOBS, PODS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { FAILURE_REASONS } from '../../proto/backup/job-result.ts';
+import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
+import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
+import { flagOf } from '../support/operator/fake-backup-jobs.ts';
 
 const MINUTES = 60_000;
 const C0 = { namespace: 'demo', name: 'c0' };

@@ -2,10 +2,10 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import {
   atomicClusterSpecSchema,
   type AtomicClusterStatus,
-} from '../../../../operator/api/atomic-cluster.ts';
-import { dueBackup } from '../../../../operator/backup/due-backup.ts';
-import { BackupRig, BUCKET } from '../../../support/operator/backup-rig.ts';
-import { flagOf, variableOf } from '../../../support/operator/fake-backup-jobs.ts';
+} from '../../operator/api/atomic-cluster.ts';
+import { dueBackup } from '../../operator/backup/due-backup.ts';
+import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
+import { flagOf, variableOf } from '../support/operator/fake-backup-jobs.ts';
 
 let rig: BackupRig;
 

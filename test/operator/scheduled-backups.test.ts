@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { basename } from 'node:path';
-import { keptOf } from '../../../../proto/backup/retention.ts';
-import { ATOMIC_BACKUP } from '../../../../operator/api/atomic-backup.ts';
-import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
-import { admit, keepOf } from '../../../../operator/backup/admission.ts';
-import { scheduledBackup } from '../../../../operator/backup/backup-object.ts';
-import type { ClusterBackups } from '../../../../operator/backup/backup-view.ts';
-import { BackupRig, BUCKET } from '../../../support/operator/backup-rig.ts';
+import { keptOf } from '../../proto/backup/retention.ts';
+import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
+import { admit, keepOf } from '../../operator/backup/admission.ts';
+import { scheduledBackup } from '../../operator/backup/backup-object.ts';
+import type { ClusterBackups } from '../../operator/backup/backup-view.ts';
+import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
 
 const C0 = { namespace: 'demo', name: 'c0' };
 const schedule = '*/2 * * * *';

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ApiError } from '../../../../operator/controller/api-error.ts';
-import { SECRETS } from '../../../../operator/resources/resource-types.ts';
-import type { FakeKubernetes } from '../../../support/operator/fake-kubernetes.ts';
-import { MEMBERS, UsersRig } from '../../../support/operator/users-rig.ts';
+import { ApiError } from '../../operator/controller/api-error.ts';
+import { SECRETS } from '../../operator/resources/resource-types.ts';
+import type { FakeKubernetes } from '../support/operator/fake-kubernetes.ts';
+import { MEMBERS, UsersRig } from '../support/operator/users-rig.ts';
 
 const SUPPLIED = { a: 'password-a', b: 'password-b', c: 'password-c', d: 'password-d' };
 const SOURCES = [

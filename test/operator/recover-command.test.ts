@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ATOMIC_CLUSTER } from '../../../../../operator/api/atomic-cluster.ts';
-import type { PodObject } from '../../../../../operator/observation/kubernetes-objects.ts';
-import { ApiError } from '../../../../../operator/controller/api-error.ts';
-import { PODS } from '../../../../../operator/resources/resource-types.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import type { PodObject } from '../../operator/observation/kubernetes-objects.ts';
+import { ApiError } from '../../operator/controller/api-error.ts';
+import { PODS } from '../../operator/resources/resource-types.ts';
 import {
   commandsIn,
   loseContact,
   loseDisks,
   recoveries,
   settleGuarded,
-} from '../../../../support/operator/lost-majority.ts';
-import { PluginRun, type PluginResult } from '../../../../support/operator/plugin-run.ts';
+} from '../support/operator/lost-majority.ts';
+import { PluginRun, type PluginResult } from '../support/operator/plugin-run.ts';
 
 const SECOND_MS = 1_000;
 

@@ -1,22 +1,22 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import type { ReplicaStatus } from '../../../../client/index.ts';
-import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
-import type { StatefulSetObject } from '../../../../operator/observation/kubernetes-objects.ts';
-import type { ConnectReplica } from '../../../../operator/observation/group/replicas.ts';
-import { ANNOTATIONS, commonLabels, LABELS, peerId } from '../../../../operator/api/names.ts';
+import type { ReplicaStatus } from '../../client/index.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import type { StatefulSetObject } from '../../operator/observation/kubernetes-objects.ts';
+import type { ConnectReplica } from '../../operator/observation/group/replicas.ts';
+import { ANNOTATIONS, commonLabels, LABELS, peerId } from '../../operator/api/names.ts';
 import {
   CLAIMS,
   JOBS,
   PODS,
   SERVICES,
   STATEFUL_SETS,
-} from '../../../../operator/resources/resource-types.ts';
-import type { GetReplicaResponse } from '../../../../proto/gen/raft/v1/cli.ts';
-import { FakeClock } from '../../../support/kubernetes/fake-clock.ts';
-import { recordingLogger } from '../../../support/kubernetes/recording-logger.ts';
-import { FakeKubernetes } from '../../../support/operator/fake-kubernetes.ts';
-import { RunningOperator } from '../../../support/operator/running-operator.ts';
-import { stepUntilSettled } from '../../../support/operator/settling.ts';
+} from '../../operator/resources/resource-types.ts';
+import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
+import { FakeClock } from '../support/kubernetes/fake-clock.ts';
+import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
+import { FakeKubernetes } from '../support/operator/fake-kubernetes.ts';
+import { RunningOperator } from '../support/operator/running-operator.ts';
+import { stepUntilSettled } from '../support/operator/settling.ts';
 
 const SECOND_MS = 1_000;
 const CLUSTER = { namespace: 'demo', name: 'c0' };

@@ -1,19 +1,15 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ATOMIC_BACKUP, type BackupStatus } from '../../../../../../operator/api/atomic-backup.ts';
-import { ATOMIC_CLUSTER } from '../../../../../../operator/api/atomic-cluster.ts';
-import { ANNOTATIONS } from '../../../../../../operator/api/names.ts';
+import { ATOMIC_BACKUP, type BackupStatus } from '../../operator/api/atomic-backup.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { ANNOTATIONS } from '../../operator/api/names.ts';
 import {
   CLAIMS,
   PODS,
   SERVICE_ACCOUNTS,
   STATEFUL_SETS,
-} from '../../../../../../operator/resources/resource-types.ts';
-import {
-  copiedDisk,
-  exitWith,
-  RESTORED_CLUSTER,
-} from '../../../../../support/operator/fake-restore-jobs.ts';
-import { RestoreRun } from '../../../../../support/operator/restore-run.ts';
+} from '../../operator/resources/resource-types.ts';
+import { copiedDisk, exitWith, RESTORED_CLUSTER } from '../support/operator/fake-restore-jobs.ts';
+import { RestoreRun } from '../support/operator/restore-run.ts';
 
 const location = { s3: { url: 's3://backups/counters', secretName: 's3' } };
 const NEWER = { lastLog: { term: 2, index: 11 } };

@@ -1,15 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ATOMIC_CLUSTER } from '../../../../../../operator/api/atomic-cluster.ts';
-import { ANNOTATIONS } from '../../../../../../operator/api/names.ts';
-import { ApiError } from '../../../../../../operator/controller/api-error.ts';
-import type { AtomicClusterObject } from '../../../../../../operator/observation/kubernetes-objects.ts';
-import {
-  CLAIMS,
-  PODS,
-  STATEFUL_SETS,
-} from '../../../../../../operator/resources/resource-types.ts';
-import { exitWith, RESTORED_CLUSTER } from '../../../../../support/operator/fake-restore-jobs.ts';
-import { RestoreRun } from '../../../../../support/operator/restore-run.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { ANNOTATIONS } from '../../operator/api/names.ts';
+import { ApiError } from '../../operator/controller/api-error.ts';
+import type { AtomicClusterObject } from '../../operator/observation/kubernetes-objects.ts';
+import { CLAIMS, PODS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { exitWith, RESTORED_CLUSTER } from '../support/operator/fake-restore-jobs.ts';
+import { RestoreRun } from '../support/operator/restore-run.ts';
 
 type Spec = NonNullable<AtomicClusterObject['spec']>;
 

@@ -1,18 +1,18 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
-import { identityFrom } from '../../../../client/index.ts';
-import { ForeignObject } from '../../../../operator/cluster/objects/ownership.ts';
-import { ApiError } from '../../../../operator/controller/api-error.ts';
-import type { TlsParts } from '../../../../proto/security/tls-identity.ts';
-import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
-import { chainOf } from '../../../support/network/certificate-chains.ts';
+import { identityFrom } from '../../client/index.ts';
+import { ForeignObject } from '../../operator/cluster/objects/ownership.ts';
+import { ApiError } from '../../operator/controller/api-error.ts';
+import type { TlsParts } from '../../proto/security/tls-identity.ts';
+import { TestAuthority } from '../../scripts/certificate-authority.ts';
+import { chainOf } from '../support/network/certificate-chains.ts';
 import {
   AUTHORITIES,
   authoritiesIn,
   DAY_MS,
   ISSUED,
   IssuerRig,
-} from '../../../support/operator/issuer-rig.ts';
+} from '../support/operator/issuer-rig.ts';
 
 const MEMBERS = '*.c-peer.demo.svc';
 const MINUTE_MS = 60_000;

@@ -1,17 +1,17 @@
 // The sequences and raises of a recovery, through the plugin and the operator.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import assert from 'node:assert/strict';
-import { ATOMIC_CLUSTER_RECOVERY } from '../../../../operator/api/atomic-cluster-recovery.ts';
-import { approvalsGuard } from '../../../../operator/api/guard-policy.ts';
+import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
+import { approvalsGuard } from '../../operator/api/guard-policy.ts';
 import {
   ADMISSION_POLICIES,
   ADMISSION_POLICY_BINDINGS,
-} from '../../../../operator/resources/resource-types.ts';
-import { BUCKET } from '../../../support/operator/backup-rig.ts';
-import { FakeBackupJobs } from '../../../support/operator/fake-backup-jobs.ts';
-import { recoveries } from '../../../support/operator/lost-majority.ts';
-import { PluginRun } from '../../../support/operator/plugin-run.ts';
-import { listed, ORDERS } from '../../../support/operator/sequence-rules.ts';
+} from '../../operator/resources/resource-types.ts';
+import { BUCKET } from '../support/operator/backup-rig.ts';
+import { FakeBackupJobs } from '../support/operator/fake-backup-jobs.ts';
+import { recoveries } from '../support/operator/lost-majority.ts';
+import { PluginRun } from '../support/operator/plugin-run.ts';
+import { listed, ORDERS } from '../support/operator/sequence-rules.ts';
 
 const SECOND_MS = 1_000;
 const CLUSTER = { namespace: 'demo', name: 'c0' };

@@ -1,15 +1,15 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
-import type { ConditionType } from '../../../../operator/api/condition-reasons.ts';
-import { ANNOTATIONS, LABELS } from '../../../../operator/api/names.ts';
-import { ApiError } from '../../../../operator/controller/api-error.ts';
-import { rulesSchema } from '../../../../operator/observation/group/member-reports.ts';
-import { JOBS, STATEFUL_SETS } from '../../../../operator/resources/resource-types.ts';
-import { ORPHANED_RULES_MAX, type SequenceStatus } from '../../../../proto/counters/sequences.ts';
-import { BackupRig, BUCKET } from '../../../support/operator/backup-rig.ts';
-import { flagOf } from '../../../support/operator/fake-backup-jobs.ts';
-import { FakeRestoreJobs } from '../../../support/operator/fake-restore-jobs.ts';
-import { listed, ORDERS } from '../../../support/operator/sequence-rules.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import type { ConditionType } from '../../operator/api/condition-reasons.ts';
+import { ANNOTATIONS, LABELS } from '../../operator/api/names.ts';
+import { ApiError } from '../../operator/controller/api-error.ts';
+import { rulesSchema } from '../../operator/observation/group/member-reports.ts';
+import { JOBS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { ORPHANED_RULES_MAX, type SequenceStatus } from '../../proto/counters/sequences.ts';
+import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
+import { flagOf } from '../support/operator/fake-backup-jobs.ts';
+import { FakeRestoreJobs } from '../support/operator/fake-restore-jobs.ts';
+import { listed, ORDERS } from '../support/operator/sequence-rules.ts';
 
 const SECOND_MS = 1_000;
 const CLUSTER = { namespace: 'demo', name: 'c0' };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { MUTANTS } from '../model/mutants.ts';
-import { runSeed } from '../model/random-schedule.ts';
+import { MUTANTS } from './mutants.ts';
+import { runSeed } from './random-schedule.ts';
 
 const SEEDS_MAX = 600;
 
