@@ -97,17 +97,20 @@ function cached<T>(build: () => Promise<T>): () => Promise<T> {
   return () => (result ??= build());
 }
 
+/** With the same flags, all builds and `go generate` share their compiled packages. */
+const GO = { CGO_ENABLED: '0', GOFLAGS: '-trimpath -buildvcs=false', GOGC: '400' };
+
 async function buildGoModule(cwd: string, name: string): Promise<string> {
   const program = join(FOLDER, name);
-  const env = { ...process.env, CGO_ENABLED: '0' };
-  await run('go', ['build', '-trimpath', '-buildvcs=false', '-o', program, '.'], { cwd, env });
+  const env = { ...process.env, ...GO };
+  await run('go', ['build', '-o', program, '.'], { cwd, env });
   return program;
 }
 
 /** Builds a public program with the dependency versions that its own module pins. */
 async function installGoProgram(path: string, version: string): Promise<string> {
-  const env = { ...process.env, CGO_ENABLED: '0', GOBIN: FOLDER };
-  await run('go', ['install', '-trimpath', `${path}@${version}`], { env });
+  const env = { ...process.env, ...GO, GOBIN: FOLDER };
+  await run('go', ['install', `${path}@${version}`], { env });
   return join(FOLDER, basename(path));
 }
 
@@ -126,9 +129,9 @@ async function installPackages(
 async function buildGo(): Promise<Programs> {
   const cwd = copyExample('go');
   const PATH = [resolve('node_modules/.bin'), process.env['PATH']].join(delimiter);
-  const options = { cwd, env: { ...process.env, PATH, CGO_ENABLED: '0' } };
+  const options = { cwd, env: { ...process.env, PATH, ...GO } };
   await run('go', ['generate', './...'], options);
-  await run('go', ['build', '-trimpath', '-o', 'bin/', '.', './load'], options);
+  await run('go', ['build', '-o', 'bin/', '.', './load'], options);
   return { example: [join(cwd, 'bin/go')], load: [join(cwd, 'bin/load')] };
 }
 
