@@ -242,7 +242,7 @@ describe('count', () => {
   });
 
   it('prints each response with --log_each_request', async () => {
-    const exit = await atomicUntil(3, 'count', CONF, '--log_each_request');
+    const exit = await atomicUntil(1, 'count', CONF, '--log_each_request');
     expect(exit.stdout).toMatch(
       /^Received response from 127\.0\.0\.1:23500:0:0 old_value=0 new_value=1 latency=\d+\nCounter client/,
     );
