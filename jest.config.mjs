@@ -14,6 +14,7 @@ const SHARED_MODULES = {
 
 /** The folders of test/ that `npm test` leaves out, with their settings. */
 const OTHER_SUITES = {
+  fuzz: {},
   model: {},
   operator: {},
   simulation: {},

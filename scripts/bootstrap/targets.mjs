@@ -22,7 +22,7 @@ const TARGETS = {
   'bench:operator': { program: 'node', args: ['--expose-gc', 'test/bench/operator/main.ts'] },
   'test:simulated': {
     program: 'jest',
-    args: ['test/model/', 'test/operator/', 'test/simulation/'],
+    args: ['test/fuzz/', 'test/model/', 'test/operator/', 'test/simulation/'],
   },
   'test:system': { program: 'jest', args: [], suite: 'system' },
   'test:languages': { program: 'jest', args: [], suite: 'languages' },

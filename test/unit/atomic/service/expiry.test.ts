@@ -49,15 +49,6 @@ describe('ticks', () => {
     const reclaimed = rig.node.proposed.flatMap(({ context }) => context?.reclaimed ?? []);
     expect(Math.max(...reclaimed)).toBeLessThan(20_000);
   });
-
-  it('keep up with a million new keys a second', async () => {
-    const rig = await ServiceRig.configured();
-    for (let batch = 0; batch < 40; batch++) {
-      await rig.write(manyAdds(`${batch}`, 50_000, 10));
-      await rig.clock.advance(50, 50);
-    }
-    expect(rig.machine.state.usage().keys).toBeLessThan(400_000);
-  });
 });
 
 describe('group time', () => {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
-import { commonLabels } from '../../../operator/api/names.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { commonLabels } from '../../operator/api/names.ts';
 import {
   CLAIMS,
   NETWORK_POLICIES,
@@ -8,18 +8,18 @@ import {
   SERVICE_MONITORS,
   SERVICES,
   STATEFUL_SETS,
-} from '../../../operator/resources/resource-types.ts';
+} from '../../operator/resources/resource-types.ts';
 import type {
   ClaimObject,
   StatefulSetObject,
-} from '../../../operator/observation/kubernetes-objects.ts';
-import { EVENTS, type EventObject } from '../../../operator/controller/event-recorder.ts';
-import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
-import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
-import { FakeClock } from '../../support/kubernetes/fake-clock.ts';
-import { FakeKubernetes } from '../../support/operator/fake-kubernetes.ts';
-import { RunningOperator } from '../../support/operator/running-operator.ts';
-import { stepUntilSettled } from '../../support/operator/settling.ts';
+} from '../../operator/observation/kubernetes-objects.ts';
+import { EVENTS, type EventObject } from '../../operator/controller/event-recorder.ts';
+import type { KubernetesObject } from '../../operator/controller/kubernetes-object.ts';
+import { createControllerMetrics } from '../../operator/controller/metrics.ts';
+import { FakeClock } from '../support/kubernetes/fake-clock.ts';
+import { FakeKubernetes } from '../support/operator/fake-kubernetes.ts';
+import { RunningOperator } from '../support/operator/running-operator.ts';
+import { stepUntilSettled } from '../support/operator/settling.ts';
 
 type ServiceObject = KubernetesObject & {
   readonly spec?: { readonly selector?: Readonly<Record<string, string>> };

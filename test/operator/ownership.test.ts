@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ATOMIC_CLUSTER } from '../../../../../operator/api/atomic-cluster.ts';
-import { ownershipOf } from '../../../../../operator/cluster/objects/ownership.ts';
-import type { KubernetesApi } from '../../../../../operator/controller/api-client.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { ownershipOf } from '../../operator/cluster/objects/ownership.ts';
+import type { KubernetesApi } from '../../operator/controller/api-client.ts';
 import type {
   KubernetesObject,
   ObjectMeta,
   OwnerReference,
   ResourceType,
-} from '../../../../../operator/controller/kubernetes-object.ts';
-import { ANNOTATIONS, commonLabels, LABELS } from '../../../../../operator/api/names.ts';
+} from '../../operator/controller/kubernetes-object.ts';
+import { ANNOTATIONS, commonLabels, LABELS } from '../../operator/api/names.ts';
 import {
   DISRUPTION_BUDGETS,
   NETWORK_POLICIES,
@@ -19,11 +19,11 @@ import {
   SERVICE_MONITORS,
   SERVICES,
   STATEFUL_SETS,
-} from '../../../../../operator/resources/resource-types.ts';
-import { FakeClock } from '../../../../support/kubernetes/fake-clock.ts';
-import { FakeKubernetes } from '../../../../support/operator/fake-kubernetes.ts';
-import { RunningOperator } from '../../../../support/operator/running-operator.ts';
-import { stepUntilSettled } from '../../../../support/operator/settling.ts';
+} from '../../operator/resources/resource-types.ts';
+import { FakeClock } from '../support/kubernetes/fake-clock.ts';
+import { FakeKubernetes } from '../support/operator/fake-kubernetes.ts';
+import { RunningOperator } from '../support/operator/running-operator.ts';
+import { stepUntilSettled } from '../support/operator/settling.ts';
 
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;

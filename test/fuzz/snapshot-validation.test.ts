@@ -2,20 +2,20 @@ import { describe, expect, it } from '@jest/globals';
 import { createReadStream } from 'node:fs';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { validateSnapshotStreams } from '../../../../server/atomic/snapshot/files.ts';
+import { validateSnapshotStreams } from '../../server/atomic/snapshot/files.ts';
 import {
   TABLE_BLOCKS,
   SESSION_BLOCK,
   SnapshotFormatError,
   decodeBlock,
   encodeBlock,
-} from '../../../../server/atomic/snapshot/format.ts';
-import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
-import { encodeWrites } from '../../../../server/atomic/state/command.ts';
-import { writes } from '../../../support/counters/atomic-writes.ts';
-import { SnapshotFolder } from '../../../support/counters/snapshot-folder.ts';
-import { StateLog, increment } from '../../../support/counters/state-log.ts';
-import { inDefault } from '../../../support/counters/default-keyspace.ts';
+} from '../../server/atomic/snapshot/format.ts';
+import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
+import { encodeWrites } from '../../server/atomic/state/command.ts';
+import { writes } from '../support/counters/atomic-writes.ts';
+import { SnapshotFolder } from '../support/counters/snapshot-folder.ts';
+import { StateLog, increment } from '../support/counters/state-log.ts';
+import { inDefault } from '../support/counters/default-keyspace.ts';
 
 type Block = { readonly type: number; readonly payload: Uint8Array };
 
