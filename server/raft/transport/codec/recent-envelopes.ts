@@ -1,4 +1,4 @@
-import * as wire from '../../../../proto/gen/raft/v1/raft.ts';
+import { PeerBatch } from '../../../../proto/gen/raft/v1/raft.ts';
 import type { BatchEnvelope } from './wire.ts';
 
 /** The protobuf tags of `PeerFrame.batches` and `PeerBatch.messages`. */
@@ -24,7 +24,7 @@ export class RecentEnvelopes {
     for (const known of this.#recent) if (isSameEnvelope(known.envelope, envelope)) return known;
     const added = {
       envelope,
-      bytes: wire.PeerBatch.encode({ ...envelope, messages: [] }).finish(),
+      bytes: PeerBatch.encode({ ...envelope, messages: [] }).finish(),
     };
     if (this.#recent.unshift(added) > ENVELOPES_MAX) this.#recent.pop();
     return added;
