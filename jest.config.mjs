@@ -12,12 +12,12 @@ const SHARED_MODULES = {
   workerIdleMemoryLimit: '1500MB',
 };
 
+/** The folders of the suite `simulated`. Every other suite is one folder. */
+const SIMULATED = ['fuzz', 'model', 'operator', 'simulation'];
+
 /** The folders of test/ that `npm test` leaves out, with their settings. */
 const OTHER_SUITES = {
-  fuzz: {},
-  model: {},
-  operator: {},
-  simulation: {},
+  ...Object.fromEntries(SIMULATED.map((folder) => [folder, {}])),
   system: {},
   packages: ONE_AT_A_TIME,
   languages: ONE_AT_A_TIME,
@@ -66,12 +66,13 @@ function settingsOf(suite) {
       ...named.map((folder) => OTHER_SUITES[folder]),
     );
   }
-  const foreign = named.find((folder) => folder !== suite);
+  const folders = suite === 'simulated' ? SIMULATED : [suite];
+  const foreign = named.find((folder) => !folders.includes(folder));
   if (foreign !== undefined) {
     throw new Error(`test/${foreign} is not in the suite "${suite}"; run it with npm test -- PATH`);
   }
-  const testMatch = [`<rootDir>/test/${suite}/**/*.test.ts`];
-  return { testMatch, ...runnerFor([suite]), ...OTHER_SUITES[suite] };
+  const testMatch = folders.map((folder) => `<rootDir>/test/${folder}/**/*.test.ts`);
+  return { testMatch, ...runnerFor(folders), ...OTHER_SUITES[suite] };
 }
 
 /** The suites without settings have many small files, which share their modules; see ADR 2. */

@@ -20,10 +20,7 @@ const TARGETS = {
   fuzz: { program: 'node', args: ['--expose-gc', 'test/fuzz/main.ts'] },
   bench: { program: 'node', args: ['test/bench/main.ts'] },
   'bench:operator': { program: 'node', args: ['--expose-gc', 'test/bench/operator/main.ts'] },
-  'test:simulated': {
-    program: 'jest',
-    args: ['test/fuzz/', 'test/model/', 'test/operator/', 'test/simulation/'],
-  },
+  'test:simulated': { program: 'jest', args: [], suite: 'simulated' },
   'test:system': { program: 'jest', args: [], suite: 'system' },
   'test:languages': { program: 'jest', args: [], suite: 'languages' },
   'test:packages': { program: 'jest', args: [], suite: 'packages' },
