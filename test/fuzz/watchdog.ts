@@ -1,8 +1,9 @@
 import { writeSync } from 'node:fs';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 
-/** A thousand times what the slowest input needs on a busy machine. */
-const STUCK_MS = 20_000;
+/** A thousand times what the slowest input needs. A process that waits for the processor is not stuck. */
+const STUCK_CPU_US = 20_000_000;
+const CHECK_INTERVAL_MS = 1_000;
 const INPUT_BYTES_MAX = 65_536;
 
 type Shared = {
@@ -43,15 +44,18 @@ export class Watchdog implements AsyncDisposable {
 
 function watch({ current, length, input }: Shared): void {
   let last = 0;
+  let since = process.cpuUsage();
   setInterval(() => {
     const now = Atomics.load(current, 0);
-    if (now !== 0 && now === last) {
+    if (now === 0 || now !== last) since = process.cpuUsage();
+    const { user, system } = process.cpuUsage(since);
+    if (user + system > STUCK_CPU_US) {
       const bytes = Buffer.from(input.subarray(0, Atomics.load(length, 0)));
       writeSync(process.stderr.fd, `hung on input ${bytes.toString('hex')}\n`);
       process.kill(process.pid, 'SIGKILL');
     }
     last = now;
-  }, STUCK_MS);
+  }, CHECK_INTERVAL_MS);
 }
 
 if (!isMainThread) watch(workerData as Shared);

@@ -114,5 +114,5 @@ describe.each([
       isKilled = wasKilled;
     }
     expect(fatal).toBeGreaterThan(8);
-  }, 300_000);
+  });
 });

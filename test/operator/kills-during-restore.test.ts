@@ -59,7 +59,6 @@ it.each(SCENARIOS)(
     };
     for (const request of await restore(Infinity)) await restore(request);
   },
-  120_000,
 );
 
 it.each(SCENARIOS)(

@@ -15,6 +15,8 @@ const PORT = 23_500;
 const CONF = `--conf=127.0.0.1:${PORT}`;
 /** An address on which no server listens. */
 const UNREACHABLE_CONF = '--conf=127.0.0.1:23990';
+/** The first call of a load includes the connection, which is slow on a busy machine. */
+const PATIENT = '--timeout_ms=60000';
 
 type Exit = { readonly code: number; readonly stdout: string; readonly stderr: string };
 
@@ -52,7 +54,7 @@ function atomicIn(more: Readonly<Record<string, string>>, ...args: string[]): Pr
 
 /** Interrupts a load after a number of batches, which no `--duration` guarantees on a busy machine. */
 function atomicUntil(batches: number, ...args: string[]): Promise<Exit> {
-  const { child, exit } = start({}, [...args, '--duration=0']);
+  const { child, exit } = start({}, [...args, '--duration=0', PATIENT]);
   const { script } = server;
   let left = batches;
   server.script = (batch) => {
@@ -213,7 +215,7 @@ describe('test', () => {
 describe('count', () => {
   it('counts for --duration and ends with a summary', async () => {
     server.state.values.set(2n, 40n);
-    const exit = await atomic('count', CONF, '--thread_num=2', '--duration=3', '--json');
+    const exit = await atomic('count', CONF, '--thread_num=2', '--duration=3', '--json', PATIENT);
     expect(exit).toMatchObject({ code: 0, stderr: '' });
     const lines = exit.stdout.split('\n').map((line): unknown => JSON.parse(line));
     const summary = lines.at(-1);
@@ -225,7 +227,7 @@ describe('count', () => {
   });
 
   it('prints one line per second, and a summary when interrupted', async () => {
-    const child = spawn(process.execPath, [MAIN, 'count', CONF]);
+    const child = spawn(process.execPath, [MAIN, 'count', CONF, PATIENT]);
     let stdout = '';
     const code = await new Promise((resolve) => {
       child.stdout.on('data', (chunk: Buffer) => {

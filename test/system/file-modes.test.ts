@@ -7,7 +7,7 @@ import { MembershipClient } from '../../client/index.ts';
 import { startNode } from '../../server/library/index.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
-const FIRST_PORT = 23_410;
+const FIRST_PORT = 22_700;
 const cluster = new ClusterProcess({ size: 3, firstPort: FIRST_PORT, electionTimeoutMs: 500 });
 const restored = new ClusterProcess({ size: 1, firstPort: FIRST_PORT + 5 });
 let umask: number;

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
+import { connect } from '../../client/index.ts';
 import {
   ClusterProcess,
   runProgram,
@@ -38,17 +39,18 @@ let intact: string;
 beforeAll(async () => {
   await cluster.start();
   const leader = await cluster.leader();
-  const load = [
-    'bench',
-    `--conf=${cluster.conf}`,
-    '--duration=2',
-    '--warm-up=0',
-    '--timeout-ms=20000',
-  ];
-  expect(await cluster.atomic(...load)).toMatchObject({ code: 0 });
+  await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
+  const fillSegments = async (): Promise<void> => {
+    for (let id = 1n; id <= 200n; id++) await client.exchange(id, id);
+  };
+  await fillSegments();
   target = cluster.servers.find((server) => server !== leader) ?? leader;
   await admin.snapshot(target.peer);
-  expect(await cluster.atomic(...load)).toMatchObject({ code: 0 });
+  await fillSegments();
+  const committed = await cluster.metric(leader, 'raft_committed_index');
+  await cluster.until('the follower has all writes', async () => {
+    return (await cluster.metric(target, 'raft_applied_index')) >= committed;
+  });
   await cluster.kill(target);
   intact = join(cluster.folder, 'intact');
   cpSync(target.dataPath, intact, { recursive: true });

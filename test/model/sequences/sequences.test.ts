@@ -178,19 +178,15 @@ const MUTANTS: Record<string, { all?: () => void; each?: (world: World) => void 
 };
 
 describe('finds a repeated number if the product', () => {
-  it.each(Object.entries(MUTANTS))(
-    '%s',
-    async (_, { all, each }) => {
-      all?.();
-      let repeated: string | undefined;
-      for (let seed = 1; seed <= MUTANT_SEEDS && repeated === undefined; seed++) {
-        const world = new World(seed);
-        each?.(world);
-        await world.run();
-        ({ repeated } = world);
-      }
-      expect(repeated).toBeDefined();
-    },
-    120_000,
-  );
+  it.each(Object.entries(MUTANTS))('%s', async (_, { all, each }) => {
+    all?.();
+    let repeated: string | undefined;
+    for (let seed = 1; seed <= MUTANT_SEEDS && repeated === undefined; seed++) {
+      const world = new World(seed);
+      each?.(world);
+      await world.run();
+      ({ repeated } = world);
+    }
+    expect(repeated).toBeDefined();
+  });
 });

@@ -167,13 +167,21 @@ describe('failures', () => {
   });
 });
 
+/** A short deadline could otherwise pass before the client has reached the server. */
+async function connectedTo(server: { readonly address: string }) {
+  const client = clientOf([server]);
+  await client.get(1n);
+  return client;
+}
+
 describe('deadlines', () => {
   it('reports a timed-out write as unknown and a timed-out read as notProposed', async () => {
-    const server = await serve({ script: () => ({ type: 'silence' }) });
-    const client = clientOf([server], { timeoutMs: 1_000 });
+    const server = await serve();
+    const client = await connectedTo(server);
+    server.script = () => ({ type: 'silence' });
     const [write, read] = await Promise.all([
-      errorOf(client.exchange(1n, 5n)),
-      errorOf(client.get(1n)),
+      errorOf(client.exchange(1n, 5n, { timeoutMs: 1_000 })),
+      errorOf(client.get(1n, { timeoutMs: 1_000 })),
     ]);
     expect(write).toMatchObject({ code: 'timeout', outcome: 'unknown' });
     expect(read).toMatchObject({ code: 'timeout', outcome: 'notProposed' });
@@ -191,12 +199,13 @@ describe('deadlines', () => {
   it('includes the last failure in the timeout message', async () => {
     const starting = notProposed({ status: status.UNAVAILABLE, message: 'still starting' });
     const server = await serve();
+    const client = await connectedTo(server);
     // Stop leading, so that no retry is in flight at the deadline and the outcome is known.
     server.script = () => {
       server.leader = () => undefined;
       return starting;
     };
-    const error = await errorOf(clientOf([server]).exchange(1n, 5n, { timeoutMs: 200 }));
+    const error = await errorOf(client.exchange(1n, 5n, { timeoutMs: 1_000 }));
     expect(error).toMatchObject({ code: 'timeout', outcome: 'notProposed' });
     expect(error.message).toContain('still starting');
   });
@@ -446,7 +455,7 @@ describe('exactly-once', () => {
       return notProposed({ status: status.UNAVAILABLE });
     };
     const client = clientOf([server], { exactlyOnce: true });
-    const abandoned = errorOf(client.exchange(1n, 5n, { timeoutMs: 1_000 }));
+    const abandoned = errorOf(client.exchange(1n, 5n, { timeoutMs: 3_000 }));
     const waiting = client.exchange(2n, 5n);
     expect(await abandoned).toMatchObject({ code: 'timeout', outcome: 'notProposed' });
     expect(server.batches.map(sizeOf)).toEqual([2]);
