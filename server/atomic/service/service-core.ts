@@ -65,7 +65,7 @@ import { PositionCheck } from './position-check.ts';
 import type { ServiceNode } from './service-node.ts';
 import { ReadBatcher } from './reads.ts';
 import { SettingsSync } from './settings-sync.ts';
-import { WriteBatcher } from './writes.ts';
+import { WriteBatcher, type WriteBatcherDependencies } from './writes.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { SequenceSync, type SequenceOptions } from './sequence-sync.ts';
 
@@ -370,13 +370,15 @@ export class AtomicServiceCore implements GroupService {
     this.#cancelPoll = this.clock.after(Math.min(POLL_MS, this.#expiry.poll()), this.#poll);
   };
 
-  /** Proposes a caller's entry. No such entry precedes the group's settings or the lineage's opening. */
-  readonly #apply: ServiceNode['apply'] = (task) => {
+  readonly #apply: WriteBatcherDependencies['apply'] = (taskOf) => {
     const { node, stateMachine, checkTerm = true } = this.#options;
     const expectedTerm = stateMachine.leaderTerm;
-    const checked = checkTerm && expectedTerm !== undefined ? { ...task, expectedTerm } : task;
+    const propose = () =>
+      node.apply(
+        checkTerm && expectedTerm !== undefined ? { ...taskOf(), expectedTerm } : taskOf(),
+      );
     const preparing = this.sequences.opening() ?? this.#settings.configuring();
-    return preparing?.then(() => node.apply(checked)) ?? node.apply(checked);
+    return preparing?.then(propose) ?? propose();
   };
 
   #lacksSeen({ seen }: Call<never>): boolean {
@@ -426,7 +428,7 @@ export class AtomicServiceCore implements GroupService {
       else call.failed(failure);
     };
     const proposal: Proposal = { applied: false };
-    this.#apply({ data, context: proposal }).then(
+    this.#apply(() => ({ data, context: proposal })).then(
       () => {
         finish(proposal.applied ? REGISTRATION_FAILURES.get(proposal.registration) : RESULT_LOST);
       },

@@ -52,6 +52,16 @@ describe('ticks', () => {
 });
 
 describe('group time', () => {
+  it('stamps a write that waits for the settings only when it is proposed', async () => {
+    const rig = new ServiceRig();
+    rig.node.held = true;
+    const writing = rig.write([add('window', 5_000)]);
+    await rig.clock.advance(1_000);
+    rig.node.release();
+    await writing;
+    expect(rig.machine.state.timeMs).toBeGreaterThan(500);
+  });
+
   it('stands still between two leaders', async () => {
     const rig = await ServiceRig.configured();
     await rig.write([add('window', 5_000)]);
