@@ -3,9 +3,9 @@ import { globSync, readFileSync } from 'node:fs';
 import { flipBits } from '../fuzz/bit-flips.ts';
 
 /**
- * Flips every 23rd bit, which takes seconds and varies the bit position. `npm run fuzz` flips all.
+ * Flips every 7th bit, which takes seconds and varies the bit position. `npm run fuzz` flips all.
  */
-const ONE_IN = 23;
+const ONE_IN = 7;
 
 /**
  * The server modules that write files. A new module may write a new kind of file, which must be
