@@ -4,6 +4,8 @@ import { isMainThread, Worker, workerData } from 'node:worker_threads';
 /** A thousand times what the slowest input needs. A process that waits for the processor is not stuck. */
 const STUCK_CPU_US = 20_000_000;
 const CHECK_INTERVAL_MS = 1_000;
+/** A decoder whose promise never settles uses no processor time. */
+const STUCK_CHECKS = 600;
 const INPUT_BYTES_MAX = 65_536;
 
 type Shared = {
@@ -44,12 +46,14 @@ export class Watchdog implements AsyncDisposable {
 
 function watch({ current, length, input }: Shared): void {
   let last = 0;
+  let checks = 0;
   let since = process.cpuUsage();
   setInterval(() => {
     const now = Atomics.load(current, 0);
-    if (now === 0 || now !== last) since = process.cpuUsage();
+    checks = now !== 0 && now === last ? checks + 1 : 0;
+    if (checks === 0) since = process.cpuUsage();
     const { user, system } = process.cpuUsage(since);
-    if (user + system > STUCK_CPU_US) {
+    if (user + system > STUCK_CPU_US || checks > STUCK_CHECKS) {
       const bytes = Buffer.from(input.subarray(0, Atomics.load(length, 0)));
       writeSync(process.stderr.fd, `hung on input ${bytes.toString('hex')}\n`);
       process.kill(process.pid, 'SIGKILL');
