@@ -3,8 +3,8 @@ import { MUTANT_SETTINGS, type Mutant } from './mutant.ts';
 
 /** The result of searching for one mutant. */
 export type Hunt = {
-  /** The number of seeds that were run. */
-  readonly seeds: number;
+  /** The last seed that was run. */
+  readonly seed: number;
   readonly cpuSeconds: number;
   /** The checker that detected the mutant, or undefined if none did. */
   readonly foundBy: string | undefined;
@@ -14,20 +14,34 @@ export type Hunt = {
 
 const RUN_MS = 30_000;
 
-/** Runs consecutive seeds until one detects the mutant or the CPU time limit is reached. */
-export async function hunt({ bug, settings }: Mutant, cpuSecondsMax: number): Promise<Hunt> {
+function* seedsAfter(first: number): Generator<number, never> {
+  yield first;
+  for (let seed = 1; ; seed++) if (seed !== first) yield seed;
+}
+
+/**
+ * Runs `firstSeed` and then consecutive seeds from 1, until one detects the mutant or the CPU time
+ * limit is reached.
+ */
+export async function hunt(
+  { bug, settings }: Mutant,
+  cpuSecondsMax: number,
+  firstSeed = 1,
+): Promise<Hunt> {
   const world = { forMs: RUN_MS, settings: { ...MUTANT_SETTINGS, ...settings } };
   const startedAt = process.cpuUsage();
   const cpuSeconds = (): number => {
     const { user, system } = process.cpuUsage(startedAt);
     return (user + system) / 1_000_000;
   };
+  const seeds = seedsAfter(firstSeed);
   let seed = 0;
   const ended = (foundBy: string | undefined, reason: string): Hunt => {
-    return { seeds: seed, cpuSeconds: cpuSeconds(), foundBy, reason };
+    return { seed, cpuSeconds: cpuSeconds(), foundBy, reason };
   };
   while (cpuSeconds() < cpuSecondsMax) {
-    const { violation, foundBy } = await simulate({ ...world, seed: ++seed, bug });
+    seed = seeds.next().value;
+    const { violation, foundBy } = await simulate({ ...world, seed, bug });
     if (violation === undefined) continue;
     const found = ended(foundBy, violation);
     // The violation counts only if the same seed passes without the injected bug.

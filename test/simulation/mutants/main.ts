@@ -2,7 +2,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import { wholeNumber } from '../../../server/cli/commands/arguments.ts';
 import { MUTANTS } from './all-mutants.ts';
 import { hunt, type Hunt } from './hunt.ts';
-import { updatePage } from './table.ts';
+import { recordedSeeds, updatePage } from './table.ts';
 
 type Flags = {
   readonly only: readonly string[];
@@ -13,9 +13,8 @@ type Flags = {
 const NAMES = MUTANTS.map(({ name }) => name);
 const WIDTH = Math.max(...NAMES.map(({ length }) => length));
 
-function lineOf(name: string, { seeds, cpuSeconds, foundBy = 'NOT FOUND' }: Hunt): string {
-  const unit = seeds === 1 ? 'seed ' : 'seeds';
-  const figures = `${String(seeds).padStart(5)} ${unit} ${cpuSeconds.toFixed(1).padStart(6)} s`;
+function lineOf(name: string, { seed, cpuSeconds, foundBy = 'NOT FOUND' }: Hunt): string {
+  const figures = `seed ${String(seed).padStart(4)} ${cpuSeconds.toFixed(1).padStart(6)} s`;
   return `${name.padEnd(WIDTH)} ${figures}  ${foundBy}`;
 }
 
@@ -27,7 +26,7 @@ function names(part: string, before: readonly string[]): readonly string[] {
 
 function commandLine(): Command {
   return new Command('npm run mutants --')
-    .description('Injects bugs one at a time and reports how quickly the simulation detects each.')
+    .description('Injects bugs one at a time and reports which seed and checker detect each.')
     .option(
       '--only <text>',
       'run only mutants whose names contain this text; can be repeated',
@@ -44,9 +43,10 @@ async function main(): Promise<void> {
   const chosen = MUTANTS.filter(({ name }) => isChosen(name));
   // The library creates an error for every rejection, and capturing its stack is expensive.
   Error.stackTraceLimit = 0;
+  const seeds = recordedSeeds();
   let found = 0;
   for (const mutant of chosen) {
-    const ended = await hunt(mutant, cpuMinutes * 60);
+    const ended = await hunt(mutant, cpuMinutes * 60, seeds.get(mutant.name));
     const isFound = ended.foundBy !== undefined;
     if (isFound) found++;
     console.log(lineOf(mutant.name, ended));

@@ -1,13 +1,17 @@
-import { updateTable } from '../report/proof-page.ts';
+import { readTable, updateTable } from '../report/proof-page.ts';
 import type { Column, Row } from '../../support/documents/markdown-table.ts';
 import type { Hunt } from './hunt.ts';
 
 const COLUMNS: readonly Column[] = [
   { title: 'Mutant' },
-  { title: 'Seeds', isNumber: true },
-  { title: 'CPU s', isNumber: true },
+  { title: 'Seed', isNumber: true },
   { title: 'Found by' },
 ];
+
+/** Returns the seed with which each mutant's last search ended. */
+export function recordedSeeds(): ReadonlyMap<string, number> {
+  return new Map(readTable('mutants').map(([name = '', seed]) => [name, Number(seed)]));
+}
 
 /** Updates the rows for `hunts` in the mutant table. `names` lists all mutants. */
 export function updatePage(names: readonly string[], hunts: ReadonlyMap<string, Hunt>): void {
@@ -21,6 +25,6 @@ export function updatePage(names: readonly string[], hunts: ReadonlyMap<string, 
   });
 }
 
-function rowOf(name: string, { seeds, cpuSeconds, foundBy = '**not found**' }: Hunt): Row {
-  return [name, String(seeds), cpuSeconds.toFixed(1), foundBy];
+function rowOf(name: string, { seed, foundBy = '**not found**' }: Hunt): Row {
+  return [name, String(seed), foundBy];
 }

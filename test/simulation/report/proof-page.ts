@@ -4,21 +4,27 @@ import { markdownTable, type Column, type Row } from '../../support/documents/ma
 
 const PAGE = fileURLToPath(new URL('../../../docs/reference/proof.md', import.meta.url));
 
-/** Updates the table between the comments `name` and `/name` in docs/reference/proof.md. */
+/** Returns the rows of the table between the comments `name` and `/name` in docs/reference/proof.md. */
+export function readTable(name: string): readonly Row[] {
+  return rowsOf(findTable(name).table);
+}
+
+/** Updates the table that `readTable` reads. */
 export function updateTable(
   name: string,
   columns: readonly Column[],
   change: (rows: readonly Row[]) => readonly Row[],
 ): void {
-  const page = readFileSync(PAGE, 'utf8');
-  const found = new RegExp(`(<!-- ${name}: .*? -->)(.*)(<!-- /${name} -->)`, 's').exec(page);
-  const [whole, begin = '', table = '', end = ''] = found ?? [];
-  if (whole === undefined) throw new Error(`${PAGE} has no markers for the table "${name}"`);
+  const { before, table, after } = findTable(name);
   const rows = change(rowsOf(table));
-  writeFileSync(
-    PAGE,
-    page.replace(whole, () => `${begin}\n\n${markdownTable(columns, rows)}\n\n${end}`),
-  );
+  writeFileSync(PAGE, `${before}\n\n${markdownTable(columns, rows)}\n\n${after}`);
+}
+
+function findTable(name: string): Readonly<Record<'before' | 'table' | 'after', string>> {
+  const parts = new RegExp(`^(.*<!-- ${name}: .*? -->)(.*)(<!-- /${name} -->.*)$`, 's');
+  const [whole, before = '', table = '', after = ''] = parts.exec(readFileSync(PAGE, 'utf8')) ?? [];
+  if (whole === undefined) throw new Error(`${PAGE} has no markers for the table "${name}"`);
+  return { before, table, after };
 }
 
 function rowsOf(table: string): readonly Row[] {
