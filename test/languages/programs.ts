@@ -82,7 +82,9 @@ export const javaWithLibraries = cached(async (): Promise<Command> => {
   const file = join(FOLDER, 'java-class-path');
   const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${file}`];
   await run('mvn', ['--batch-mode', '--quiet', '--file', `${LIMITERS}/java/pom.xml`, ...goal]);
-  return ['java', '--class-path', readFileSync(file, 'utf8')];
+  // These programs run for seconds, so optimizing them would cost more than it saves.
+  const flags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
+  return ['java', ...flags, '--class-path', readFileSync(file, 'utf8')];
 });
 
 /** Returns the command that serves `script` with PHP's web server and Debian's libraries. */

@@ -38,9 +38,8 @@ export function program(name: string): string {
 export async function runInCluster(command: readonly string[], input?: string): Promise<string> {
   const { command: wrapped, env } = withClusterAccess(command);
   const [first = '', ...args] = wrapped;
-  // kubectl and Helm would spend much of their short lives collecting garbage.
   const output = await run(first, args, {
-    env: { ...env, GOGC: '800' },
+    env,
     ...(input === undefined ? {} : { input }),
   });
   return output.trim();
