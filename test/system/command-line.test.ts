@@ -291,6 +291,16 @@ describe('bench', () => {
     expect(JSON.parse(await readFile(file, 'utf8'))).toMatchObject({ version: 1 });
   });
 
+  it('ends by itself, and measures its duration without the warm-up', async () => {
+    const startMs = performance.now();
+    const { stdout } = await atomic('bench', CONF, '--warm_up=2', '--duration=0.5', '--json');
+    const elapsedSeconds = (performance.now() - startMs) / 1_000;
+    // A slow machine cannot violate these bounds.
+    const { seconds } = JSON.parse(stdout) as { readonly seconds: number };
+    expect(seconds).toBeGreaterThan(0.4);
+    expect(elapsedSeconds - seconds).toBeGreaterThan(1.9);
+  });
+
   it('exits with 6 when the history is not linearizable', async () => {
     let batches = 0;
     server.script = () => {
