@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
 import { installCrds } from '../../support/install.ts';
 import { apply, restrictedNamespace } from '../../support/kubectl.ts';
-import { OperatorProcess } from '../../support/operator-process.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 import { applyMemberCertificate, RedisClient } from '../../support/redis-client.ts';
 
 const NAMESPACE = 'redis-test';
@@ -14,7 +14,7 @@ const USER = { name: 'shop', passwordSecretName: 'passwords' };
 
 const cluster = new ClusterUnderTest(NAMESPACE);
 const redis = new RedisClient(cluster, USER.name);
-const operator = new OperatorProcess('redis', [`--namespace=${NAMESPACE}`, '--no-leader-elect']);
+const operator = new OperatorProcess('redis', [...confinedTo(NAMESPACE), '--no-leader-elect']);
 
 /** Returns each pod's UID and restart count, which change when a pod is replaced or restarted. */
 async function podInstances(): Promise<readonly unknown[]> {

@@ -4,12 +4,12 @@ import { requires } from '../../../support/requires.ts';
 import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
 import { installCrds } from '../../support/install.ts';
 import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
-import { OperatorProcess } from '../../support/operator-process.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'spread';
 const MINUTES = 60_000;
 
-const operator = new OperatorProcess('spread', [`--namespace=${NAMESPACE}`, '--no-leader-elect']);
+const operator = new OperatorProcess('spread', [...confinedTo(NAMESPACE), '--no-leader-elect']);
 const it = requires('expendableNodes');
 
 const spread = (policies: object) => ({ disruption: { spread: policies } });

@@ -6,13 +6,13 @@ import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
 import { CLUSTER_CHART, helm } from '../../support/helm.ts';
 import { installCrds } from '../../support/install.ts';
 import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
-import { OperatorProcess } from '../../support/operator-process.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 import { NODE_LABELS, SmallVolume } from '../../support/small-volume.ts';
 
 const NAMESPACE = 'status';
 const MINUTES = 60_000;
 
-const operator = new OperatorProcess('status', [`--namespace=${NAMESPACE}`, '--no-leader-elect']);
+const operator = new OperatorProcess('status', [...confinedTo(NAMESPACE), '--no-leader-elect']);
 /** These tests reach into the nodes, so they need the project's own cluster. */
 const onOwnNodes = requires('expendableNodes');
 

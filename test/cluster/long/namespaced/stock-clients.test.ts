@@ -9,7 +9,7 @@ import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
 import { installCrds } from '../../support/install.ts';
 import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
 import { LOAD_POD, startLoadPod } from '../../support/load.ts';
-import { OperatorProcess } from '../../support/operator-process.ts';
+import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
 
 const NAMESPACE = 'stock-clients';
 const MINUTES = 60_000;
@@ -33,7 +33,7 @@ process.stdout.write([...codes].join());
 `;
 
 const operator = new OperatorProcess('stock-clients', [
-  `--namespace=${NAMESPACE}`,
+  ...confinedTo(NAMESPACE),
   '--no-leader-elect',
 ]);
 
