@@ -6,6 +6,8 @@ const FOLDER = '.cache';
 
 /** Bundles the programs that tests start hundreds of times; see test/support/processes/programs.ts. */
 export default async function bundleProgramsForTests() {
+  // Go programs, such as esbuild, the compiler and the API server, then trade memory for CPU time.
+  env['GOGC'] ??= '400';
   env['TEST_BUNDLES'] = JSON.stringify({
     'server/main.ts': await bundleProgram('atomic-server', FOLDER),
     'server/cli/main.ts': await bundleProgram('atomic', FOLDER),

@@ -14,7 +14,7 @@ readonly STAGES=(local cluster namespaced jest faults coverage fuzz simulation m
 readonly NAMESPACED_TESTS=test/cluster/long/namespaced/
 readonly QUIET_TESTS=(test/long/reservation-expiry.test.ts test/long/envoy-redis.test.ts)
 # .ci/run has the seeds below these.
-readonly SIMULATION_FLAGS=(--seeds 4..10)
+readonly SIMULATION_FLAGS=(--seeds 3..9)
 readonly LIBRARY_PACKAGES=(
   default-jdk-headless=javac maven=mvn
   php-cli=php php-redis php-symfony-cache php-symfony-rate-limiter php-illuminate-cache php-illuminate-redis

@@ -39,6 +39,8 @@ const closed: ClusterProcess = new ClusterProcess({
 const PASSWORD = 'a b@:/é';
 
 beforeAll(async () => {
+  // Idle servers would slow the builds down. A failed build is reported by the test that needs it.
+  await Promise.allSettled(LANGUAGES.map(({ programs }) => programs()));
   const authority = await TestAuthority.create('authority');
   const server = await authority.issue({ names: ['127.0.0.1'] });
   writeTlsFolder(join(closed.folder, 'tls'), { ...server, ca: authority.cert });

@@ -1,7 +1,7 @@
 // Builds the programs that the tests run; those in examples/ with the commands that their
 // documentation gives.
 import { execFile } from 'node:child_process';
-import { cpSync, globSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, globSync, readFileSync, rmSync } from 'node:fs';
 import { basename, delimiter, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { strictPython } from '../support/requires.ts';
@@ -52,7 +52,7 @@ export const limitersInterpreter = cached(() =>
 
 /** Returns a Python interpreter with LiteLLM. */
 export const litellmInterpreter = cached(() =>
-  installPackages('litellm-venv', ['--no-compile', '-r', 'test/long/litellm/requirements.txt']),
+  installPackages('litellm-venv', ['-r', 'test/long/litellm/requirements.txt']),
 );
 
 /** Builds the application of the Go limiters and returns its path. */
@@ -99,8 +99,14 @@ function cached<T>(build: () => Promise<T>): () => Promise<T> {
   return () => (result ??= build());
 }
 
-/** With the same flags, all builds and `go generate` share their compiled packages. */
-const GO = { CGO_ENABLED: '0', GOFLAGS: '-trimpath -buildvcs=false', GOGC: '400' };
+/**
+ * With the same flags, all builds and `go generate` share their compiled packages. The programs run
+ * for seconds, so optimizations and debugging information would only slow down their builds.
+ */
+const GO = {
+  CGO_ENABLED: '0',
+  GOFLAGS: "-trimpath -buildvcs=false '-gcflags=all=-N -l -dwarf=false' -ldflags=-w",
+};
 
 async function buildGoModule(cwd: string, name: string): Promise<string> {
   const program = join(FOLDER, name);
@@ -123,8 +129,10 @@ async function installPackages(
   python = 'python3',
 ): Promise<string> {
   const interpreter = join(FOLDER, name, 'bin/python');
-  await run(python, ['-m', 'venv', join(FOLDER, name)]);
-  await run(interpreter, ['-m', 'pip', 'install', '--quiet', ...packages]);
+  // Several test files share an environment, and creating it again would take seconds.
+  const isCreated = [interpreter, join(FOLDER, name, 'bin/pip')].every((file) => existsSync(file));
+  if (!isCreated) await run(python, ['-m', 'venv', join(FOLDER, name)]);
+  await run(interpreter, ['-m', 'pip', 'install', '--quiet', '--no-compile', ...packages]);
   return interpreter;
 }
 

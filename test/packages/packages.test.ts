@@ -218,21 +218,6 @@ describe.each([
     });
   });
 
-  for (const { location, packageName, extension, code, expectedLines } of SNIPPETS) {
-    test(`the snippet at ${location} runs`, async () => {
-      const project = packageName === 'atomicraft' ? root : client;
-      // The documents use the ports of `npm start`, which may be running on this machine.
-      const onTestPorts = code.replaceAll(/:830(\d)\b/g, (_, n) => `:${FIRST_PORT + Number(n)}`);
-      project.write(`snippet.${extension}`, onTestPorts);
-      if (extension === 'ts') await project.compile('snippet.ts');
-      await withServers(node, async () => {
-        const file = extension === 'cjs' ? 'snippet.cjs' : 'snippet.js';
-        const { stdout } = await project.run(node, file);
-        if (expectedLines.length > 0) expect(stdout.trimEnd().split('\n')).toEqual(expectedLines);
-      });
-    });
-  }
-
   test('the recipes run from a copy of the installed examples', async () => {
     // Node does not run TypeScript inside node_modules.
     const examples = join(root.folder, 'examples');
@@ -254,4 +239,24 @@ describe.each([
       expect(stdout.match(/runs=.*/g)).toEqual([runs, runs, runs]);
     }
   });
+});
+
+// The rest of the tests use the client on the current Node.
+describe('the oldest Node, with the snippets of the documents,', () => {
+  const node = process.platform === 'linux' ? oldNode.bin('node') : process.execPath;
+
+  for (const { location, packageName, extension, code, expectedLines } of SNIPPETS) {
+    it(`runs the one at ${location}`, async () => {
+      const project = packageName === 'atomicraft' ? root : client;
+      // The documents use the ports of `npm start`, which may be running on this machine.
+      const onTestPorts = code.replaceAll(/:830(\d)\b/g, (_, n) => `:${FIRST_PORT + Number(n)}`);
+      project.write(`snippet.${extension}`, onTestPorts);
+      if (extension === 'ts') await project.compile('snippet.ts');
+      await withServers(node, async () => {
+        const file = extension === 'cjs' ? 'snippet.cjs' : 'snippet.js';
+        const { stdout } = await project.run(node, file);
+        if (expectedLines.length > 0) expect(stdout.trimEnd().split('\n')).toEqual(expectedLines);
+      });
+    });
+  }
 });

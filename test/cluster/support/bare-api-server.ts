@@ -145,9 +145,9 @@ export class BareApiServer implements AsyncDisposable {
     const program = join(this.#programs, name);
     const log = openSync(join(this.#folder, `${name}.log`), 'w');
     const command = ['--pdeathsig=KILL', program, ...flags];
-    // Trade memory for CPU time, because the process only runs for minutes.
-    const env = { ...process.env, GOGC: '400' };
-    this.#children.push(spawn('setpriv', command, { stdio: ['ignore', log, log], env }));
+    this.#children.push(
+      spawn('setpriv', command, { stdio: ['ignore', log, log], env: process.env }),
+    );
     closeSync(log);
   }
 

@@ -10,7 +10,7 @@ import {
 } from '../../support/documents/recipes.ts';
 import { requires } from '../../support/requires.ts';
 import { referenceFolder } from '../../support/resp/reference-programs.ts';
-import { djangoInterpreter, run } from '../programs.ts';
+import { djangoInterpreter, goRedisDriver, run } from '../programs.ts';
 import { MODES } from './driver.ts';
 import { RespGroup } from './group.ts';
 import { LIBRARIES } from './libraries.ts';
@@ -20,7 +20,11 @@ const LONG_PIPELINE = 2_500;
 
 const group = new RespGroup(22_100);
 
-beforeAll(() => group.start());
+beforeAll(async () => {
+  // Idle servers would slow the builds down. A failed build is reported by the test that needs it.
+  await Promise.allSettled([djangoInterpreter(), goRedisDriver()]);
+  await group.start();
+});
 afterAll(() => group[Symbol.asyncDispose]());
 
 /** Returns the port of every member, so that a test covers the leader and the followers. */
