@@ -378,7 +378,12 @@ export class AtomicServiceCore implements GroupService {
         checkTerm && expectedTerm !== undefined ? { ...taskOf(), expectedTerm } : taskOf(),
       );
     const preparing = this.sequences.opening() ?? this.#settings.configuring();
-    return preparing?.then(propose) ?? propose();
+    if (preparing === undefined) return propose();
+    return preparing.then(() => {
+      // An aborted transfer keeps the term, but the group clock stands still until `onLeaderStart`.
+      if (stateMachine.leaderTerm === undefined) throw new RaftError('EPERM', 'not the leader');
+      return propose();
+    });
   };
 
   #lacksSeen({ seen }: Call<never>): boolean {

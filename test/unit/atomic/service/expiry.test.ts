@@ -62,6 +62,16 @@ describe('group time', () => {
     expect(rig.machine.state.timeMs).toBeGreaterThan(500);
   });
 
+  it('rejects a waiting write if it stands still by then', async () => {
+    const rig = new ServiceRig();
+    rig.node.held = true;
+    const writing = rig.write([add('window', 5_000)]);
+    await rig.clock.advance(1_000);
+    rig.node.stepDown(rig.node.peer);
+    rig.node.release();
+    expect(await writing).toMatchObject({ reason: 'EPERM', outcome: 'notProposed' });
+  });
+
   it('stands still between two leaders', async () => {
     const rig = await ServiceRig.configured();
     await rig.write([add('window', 5_000)]);
