@@ -100,11 +100,13 @@ function cached<T>(build: () => Promise<T>): () => Promise<T> {
 }
 
 /**
- * With the same flags, all builds and `go generate` share their compiled packages. The programs run
+ * With the same flags, all builds share their compiled packages. The programs run
  * for seconds, so optimizations and debugging information would only slow down their builds.
  */
 const GO = {
   CGO_ENABLED: '0',
+  // The cluster tests set this to 1.
+  GOMAXPROCS: '',
   GOFLAGS: "-trimpath -buildvcs=false '-gcflags=all=-N -l -dwarf=false' -ldflags=-w",
 };
 

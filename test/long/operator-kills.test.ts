@@ -7,8 +7,8 @@ import { AcceleratedTime } from '../cluster/support/accelerated-time.ts';
 
 const MINUTES = 60_000;
 /**
- * One run for each kill would take three times as long. A later kill cannot hide a fault, because an
- * operator that is stuck does not reach the next kill point.
+ * One run for each kill would take three times as long. The price is that a later kill can heal an
+ * operator that is stuck because of its memory alone, and still repeats a call.
  */
 const KILLS_PER_STAGE = 6;
 /** Short stages also get this many runs, so that an operator makes some calls between kills. */

@@ -293,10 +293,12 @@ describe('bench', () => {
 
   it('ends by itself, and measures its duration without the warm-up', async () => {
     const startMs = performance.now();
-    const { stdout } = await atomic('bench', CONF, '--warm_up=2', '--duration=0.5', '--json');
+    const flags = ['--warm_up=2', '--duration=0.5', PATIENT, '--json'];
+    const { stdout } = await atomic('bench', CONF, ...flags);
     const elapsedSeconds = (performance.now() - startMs) / 1_000;
     // A slow machine cannot violate these bounds.
-    const { seconds } = JSON.parse(stdout) as { readonly seconds: number };
+    const { seconds, failures } = JSON.parse(stdout) as Record<'seconds' | 'failures', number>;
+    expect(failures).toBe(0);
     expect(seconds).toBeGreaterThan(0.4);
     expect(elapsedSeconds - seconds).toBeGreaterThan(1.9);
   });
