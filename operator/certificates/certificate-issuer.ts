@@ -101,7 +101,8 @@ export class CertificateIssuer {
         message: `no certificate has been issued: ${note ?? 'the operator is about to do so'}`,
       };
     }
-    return { ...view, message: `${view.message}; ${note ?? 'the operator renews it'}` };
+    const next = note ?? "the operator renews the members' certificate";
+    return { ...view, message: `${view.message}; ${next}` };
   }
 
   async #issue(goal: IssuingGoal, mounts: Mounts, deps: SecretDependencies): Promise<boolean> {

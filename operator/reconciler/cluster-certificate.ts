@@ -8,7 +8,7 @@ import type { KubernetesApi } from '../controller/api-client.ts';
 import { tlsPartsIn, type SecretObject } from '../resources/secret-content.ts';
 import { clientHost, type ClusterName } from '../api/names.ts';
 import { SECRETS } from '../resources/resource-types.ts';
-import { memberCertificateName } from '../resources/tls.ts';
+import { memberCertificateName, PUBLIC_TLS_VOLUME } from '../resources/tls.ts';
 import { mayRespond, type PodObject } from '../observation/kubernetes-objects.ts';
 import {
   currentTls,
@@ -28,6 +28,8 @@ const HANDSHAKE_TIMEOUT_MS = 1_000;
 const TRIAL_TIMEOUT_MS = 5_000;
 const CANNOT_REJOIN =
   'Running members keep their certificate, but a restarted pod cannot rejoin, so rolling updates are paused';
+const LOSES_PUBLIC =
+  'A restarted pod would have no public certificate, so rolling updates are paused until that Secret is usable or tls.publicSecretName is removed';
 /**
  * A certificate is expiring in the last quarter of its life, but at most this long. cert-manager
  * renews before that. The alert AtomicCertificateExpiring has the same thresholds.
@@ -47,6 +49,8 @@ export class ClusterCertificate {
   #identity: TlsIdentity | undefined;
   /** The last `#identity` that no running member rejected. The operator connects with it. */
   #accepted: TlsIdentity | undefined;
+  /** The last `#identity` that no responding member had yet to load. */
+  #presented: TlsIdentity | undefined;
   /** The public certificate, or why it is unusable. */
   #public: { readonly secretName: string; readonly content: TlsIdentity | string } | undefined;
   /** True if the last comparison followed a read. */
@@ -75,7 +79,8 @@ export class ClusterCertificate {
   get authority(): string {
     if (this.#accepted === undefined) return '';
     // Clients need both while the members still present the previous CA's certificate.
-    return [...new Set([this.#accepted.pem.ca, this.#identity?.pem.ca])].join('\n');
+    const identities = [this.#presented, this.#accepted, this.#identity];
+    return [...new Set(identities.flatMap((one) => one?.pem.ca ?? []))].join('\n');
   }
 
   /** Result of the last check; undefined before the first. */
@@ -145,9 +150,13 @@ export class ClusterCertificate {
     const isMounted = members.some(
       ({ pod }) => currentTls(pod.spec)?.secretName === this.#secretName,
     );
-    const message =
-      isMounted && !isUsable(view) ? `${view.message}. ${CANNOT_REJOIN}` : view.message;
-    this.#view = this.#withExpiry({ ...view, message }, members);
+    const risksPublic = typeof this.#public?.content === 'string' && allMountPublic(members);
+    const message = [
+      view.message,
+      ...(isMounted && !isUsable(view) ? [CANNOT_REJOIN] : []),
+      ...(risksPublic ? [LOSES_PUBLIC] : []),
+    ].join('. ');
+    this.#view = { ...this.#withExpiry({ ...view, message }, members), risksPublic };
     this.#isCompared = true;
   }
 
@@ -180,7 +189,9 @@ export class ClusterCertificate {
       return { reason: 'CertificateInvalid', message };
     }
     this.#accepted = identity;
-    return this.#withClients(compareCertificates(identity, members), identity);
+    const view = compareCertificates(identity, members);
+    if (view.reason !== 'Renewing') this.#presented = identity;
+    return this.#withClients(view, identity);
   }
 
   /** Returns whether a member that requires TLS has another certificate, which is still valid. */
@@ -292,6 +303,13 @@ export class ClusterCertificate {
       return { reason: 'CertificateInvalid', message: `${what} cannot be used: ${why}` };
     }
   }
+}
+
+/** The rolling update that adds the volume can lose no public certificate, and need not wait. */
+function allMountPublic(members: readonly Member[]): boolean {
+  const mounts = ({ pod }: Member) =>
+    pod.spec?.volumes?.some(({ name }) => name === PUBLIC_TLS_VOLUME);
+  return members.length > 0 && members.every(mounts);
 }
 
 function compareCertificates(identity: TlsIdentity, members: readonly Member[]): CertificateView {

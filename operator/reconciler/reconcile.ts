@@ -591,12 +591,17 @@ function confirmed(next: Plan, { spec }: Observed, { certificate }: Memory): Pla
 }
 
 /**
- * Pods must not run with the ServiceAccount of another owner, nor with a users file that is foreign
- * or whose limits may exceed their memory. The write failure gives the cause.
+ * Pods must not run with the ServiceAccount or the certificate of another owner, nor with a users file
+ * that is foreign or whose limits may exceed their memory. The write failure gives the cause.
  */
 function mayStartPods({ memory, objects, attempts }: Reconciliation): boolean {
-  const account = `${SERVICE_ACCOUNTS.kind} ${objects.cluster.metadata.name}`;
-  return !attempts.failures.has(account) && memory.users.view !== undefined;
+  const { name } = objects.cluster.metadata;
+  const issuing = attempts.failures.get(`Secret ${issuedAuthoritySecretName(name)}`);
+  return (
+    !attempts.failures.has(`${SERVICE_ACCOUNTS.kind} ${name}`) &&
+    issuing?.reason !== 'ForeignObject' &&
+    memory.users.view !== undefined
+  );
 }
 
 /**

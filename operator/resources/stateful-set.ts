@@ -22,7 +22,13 @@ import { literal, type EnvironmentVariable, type PodAccess } from './job-pod.ts'
 import { RESTRICTED_CONTAINER, restrictedPod, SECRET_FILE_MODE } from './pod-security.ts';
 import { affinityOf, spreadConstraints } from './spread.ts';
 import { serverLimitsOf, withOverride } from './template-override.ts';
-import { memberCertificateName, TLS_FOLDER, TLS_VOLUME, type PodTls } from './tls.ts';
+import {
+  memberCertificateName,
+  PUBLIC_TLS_VOLUME,
+  TLS_FOLDER,
+  TLS_VOLUME,
+  type PodTls,
+} from './tls.ts';
 
 const SECONDS = 1_000;
 /** Termination grace period in addition to the drain timeout. */
@@ -35,8 +41,6 @@ const STARTUP_PROBES_MAX = 600;
 const CATCH_UP_TIMEOUT_MS = 45_000;
 /** Enough for an idle server. Without requests, the kubelet would evict members first. */
 const DEFAULT_REQUESTS = { cpu: '100m', memory: '128Mi' };
-/** The prefix avoids the volumes that older manifests may add. */
-const PUBLIC_TLS_VOLUME = 'atomicraft-public-tls';
 const PUBLIC_TLS_FOLDER = '/etc/atomicraft/public-tls';
 const USERS_VOLUME = 'users';
 const USERS_FOLDER = '/etc/atomicraft/users';

@@ -4,6 +4,8 @@ import type { TlsSpec } from '../api/tls.ts';
 /** Name and mount path of the certificate volume. */
 export const TLS_VOLUME = 'tls';
 export const TLS_FOLDER = '/etc/atomicraft/tls';
+/** The volume of the public certificate. The prefix avoids those that older manifests may add. */
+export const PUBLIC_TLS_VOLUME = 'atomicraft-public-tls';
 
 /** TLS settings of a cluster's pods. */
 export type PodTls = {

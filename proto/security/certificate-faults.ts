@@ -45,6 +45,11 @@ export function chainFault(identity: TlsIdentity, use: CertificateUse): string |
     const issuer = oneLine((issuers.at(-1) ?? certificate).issuer);
     return `tls.crt and ca.crt have no CA "${issuer}" that may sign certificates and has signed this chain; put the intermediate CAs into tls.crt and the root into ca.crt`;
   }
+  // Public CAs say where their intermediate is. Browsers fetch it there, but libraries do not.
+  const namesIssuer = certificate.infoAccess?.includes('CA Issuers') === true;
+  if (namesIssuer && issuers.length === 0 && !isSelfIssued(certificate)) {
+    return `tls.crt lacks the CA "${oneLine(certificate.issuer)}"; append it, as in fullchain.pem`;
+  }
   const purposes = purposesOf(use);
   for (const one of chain) {
     const what = nameOf(one, certificate);

@@ -56,7 +56,7 @@ describe('a new cluster', () => {
       rig.parts(AUTHORITIES).key.split('\n')[1],
     );
     expect(leaf().ca).toBe(false);
-    expect(rig.note()).toContain('the operator renews it');
+    expect(rig.note()).toContain("the operator renews the members' certificate");
     expect(rig.note(true)).toContain('spec.paused');
   });
 

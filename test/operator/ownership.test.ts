@@ -101,6 +101,16 @@ const FOREIGN: readonly (readonly [string, ResourceType, Changed<KubernetesObjec
   ['NetworkPolicy', NETWORK_POLICIES, { metadata: CLUSTER, spec: { podSelector: {} } }],
 ];
 
+it('starts no pod with a foreign Secret that has the name of the issued one', async () => {
+  kubernetes.api.put(SECRETS, { metadata: { ...CLUSTER, name: 'c0-issued-tls' } });
+  start();
+  kubernetes.applyClusters(1, { tls: {} });
+  // The operator creates its CA in real time.
+  while (kubernetes.condition('Stalled')?.reason !== 'ForeignObject') await clock.advance(100);
+  await clock.advance(MINUTE_MS);
+  expect(kubernetes.api.peek(STATEFUL_SETS, CLUSTER)).toBeUndefined();
+});
+
 describe.each(FOREIGN)('a foreign %s', (kind, type, object) => {
   it('is reported, left unchanged, and not deleted with the cluster', async () => {
     const before = kubernetes.api.put(type, object);

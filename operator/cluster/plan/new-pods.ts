@@ -29,6 +29,7 @@ export function leadsToNewPods(
 /** Returns why the successor of a working pod would not start; undefined if no reason is known. */
 export function restartObstacle({ podRejection, spec, certificate }: Observed): string | undefined {
   if (podRejection?.cause === 'template') return 'its new pod would be rejected';
-  const lacksCertificate = spec.tls !== undefined && !isUsable(certificate);
-  return lacksCertificate ? 'its new pod would have no usable certificate' : undefined;
+  if (spec.tls === undefined) return undefined;
+  if (!isUsable(certificate)) return 'its new pod would have no usable certificate';
+  return certificate?.risksPublic ? 'its new pod would have no public certificate' : undefined;
 }

@@ -14,6 +14,8 @@ export type CertificateView = {
   readonly message: string;
   /** Set if every member requires TLS and has an expired certificate: the cause and the remedy. */
   readonly outage?: string | undefined;
+  /** Whether the members may have a public certificate that a restarted pod could not load. */
+  readonly risksPublic?: boolean;
 };
 
 type TlsState = {

@@ -5,6 +5,7 @@ import type { PodObject } from '../../../../operator/observation/kubernetes-obje
 import type { Replica } from '../../../../operator/observation/group/replicas.ts';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
 import type { SecretObject } from '../../../../operator/resources/secret-content.ts';
+import { PUBLIC_TLS_VOLUME } from '../../../../operator/resources/tls.ts';
 import type { TlsParts } from '../../../../proto/security/tls-identity.ts';
 import { chainOf, purposes, type Link } from '../../../support/network/certificate-chains.ts';
 import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
@@ -172,7 +173,20 @@ describe('a renewal', () => {
     nowMs += MINUTE_MS;
     expect(await check(...pods)).toBe('Renewing');
     expect(certificate.current().certificate.subject).toBe('CN=leaf');
+    expect(certificate.authority).toContain(ca.cert);
+    shown = certificate.current().certificate;
+    nowMs += MINUTE_MS;
+    await check(...pods);
     expect(certificate.authority).not.toContain(ca.cert);
+  });
+
+  it('leaves clients the old CA while a member that also accepts plaintext presents it', async () => {
+    shown = await certify([MEMBERS]);
+    await check(pod(0, 'prefer'));
+    secret = secretOf(await chainOf([MEMBERS, HOST], [{}, {}]));
+    nowMs += MINUTE_MS;
+    expect(await check(pod(0, 'prefer'))).toBe('Renewing');
+    expect(certificate.authority).toContain(ca.cert);
   });
 
   it("does not replace the clients' CA if a new operator finds that the members reject it", async () => {
@@ -220,6 +234,24 @@ describe('the public certificate', () => {
     await certificate.readPublic(api, 'public');
     await certificate.compare([pod(0, 'require')], replicas);
     expect(certificate.view).toMatchObject({ reason, message: expect.stringContaining('public') });
+  });
+
+  it.each([
+    ['every member has its volume', 2, true],
+    ['its volume is being added', 1, false],
+  ])('pauses rolls when it is unusable, or does not, if %s', async (_, mounting, risksPublic) => {
+    await certify([MEMBERS]);
+    await certificate.read(api, 'members', nowMs);
+    secret = undefined;
+    await certificate.readPublic(api, 'public');
+    const pods = [0, 1].map((ordinal) => {
+      const one = pod(ordinal, 'require');
+      const added = ordinal < mounting ? [{ name: PUBLIC_TLS_VOLUME }] : [];
+      return { ...one, spec: { ...one.spec, volumes: [...(one.spec?.volumes ?? []), ...added] } };
+    });
+    await certificate.compare(pods, replicas);
+    expect(certificate.view?.risksPublic).toBe(risksPublic);
+    expect(certificate.view?.message.includes('rolling updates are paused')).toBe(risksPublic);
   });
 });
 

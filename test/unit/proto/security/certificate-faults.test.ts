@@ -1,6 +1,7 @@
 import 'reflect-metadata';
 import { describe, expect, it } from '@jest/globals';
 import {
+  AuthorityInfoAccessExtension,
   BasicConstraintsExtension,
   Extension,
   KeyUsageFlags,
@@ -112,6 +113,14 @@ describe('a public certificate', () => {
   it('needs neither its root nor clientAuth', async () => {
     expect(await faultFor(OK, SERVER_ONLY)).toBeUndefined();
     expect(await faultFor(OK, SERVER_ONLY, SERVER_ONLY)).toBeUndefined();
+  });
+
+  it('needs its intermediate CA, if it says where to fetch that', async () => {
+    const access = new AuthorityInfoAccessExtension({ caIssuers: ['http://ca.example.com/ca1'] });
+    const parts = await chainOf(['counters.example.com'], [OK, OK, having({ access })]);
+    expect(await faultOf(publicIdentityOf(parts), 'public')).toBeUndefined();
+    const [cert = ''] = certificateTexts(parts.cert);
+    expect(await faultOf(publicIdentityOf({ ...parts, cert }), 'public')).toContain('"CN=ca1"');
   });
 
   it('must be able to serve', async () => {

@@ -57,6 +57,29 @@ describe('planRoll', () => {
     },
   );
 
+  it('restarts no working member that would lose its public certificate', () => {
+    const certificate = { reason: 'Renewing', message: '', risksPublic: true } as const;
+    const next = plan(observed(3, { ...applied, spec: spec({ tls: {} }), certificate }));
+    expect(next.action).toBeUndefined();
+    expect(next.operation?.message).toContain('no public certificate');
+  });
+
+  it('does not blame a template for a pod that has no usable certificate', () => {
+    const factsWith = (reason: 'SecretMissing' | 'CertificateActive') =>
+      observedFacts(
+        observed(3, {
+          ...applied,
+          spec: spec({ tls: { secretName: 'members' } }),
+          transport: 'tls',
+          certificate: { reason, message: '' },
+          pods: [pod(0), pod(1), brokenPod(2, { revision: NEW })],
+          group: group([0, 1, silent(2)]),
+        }),
+      );
+    expect(factsWith('CertificateActive')).toContain(canaryFact(NEW));
+    expect(factsWith('SecretMissing')).not.toContain(canaryFact(NEW));
+  });
+
   it('restarts unreachable members only if the Secret is usable, whatever the public one is', () => {
     const secured = { ...applied, spec: spec({ tls: {} }) };
     const planFor = (reason: 'CertificateInvalid' | 'PublicCertificateInvalid') =>
