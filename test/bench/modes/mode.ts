@@ -8,7 +8,7 @@ import {
   type TargetOptions,
 } from '../systems/targets.ts';
 import type { SlotLength } from '../systems/slot.ts';
-import { QUICK_FILL_IN_FLIGHT, type FillableTarget } from '../systems/target.ts';
+import { HANG_GUARD_MS, QUICK_FILL_IN_FLIGHT, type FillableTarget } from '../systems/target.ts';
 
 /** Options common to all measurement modes. */
 export type ModeOptions = TargetOptions & {
@@ -50,7 +50,9 @@ export async function startWithLog(
   const { stop, print } = options;
   const own = await atomicraft(running, { ...options, flags: [...NO_SNAPSHOTS, ENTRY_PER_BATCH] });
   print(`${own.system}: writing ${String(entries)} log entries`);
-  await using client = benchClient(own.servers.cluster.conf, { operationsPerBatchMax: 1 });
+  // Each write waits for the thousands of batches before it.
+  const settings = { operationsPerBatchMax: 1, timeoutMs: HANG_GUARD_MS };
+  await using client = benchClient(own.servers.cluster.conf, settings);
   await fillBy(client, { counters, writes: entries, inFlight: QUICK_FILL_IN_FLIGHT, stop });
   return own;
 }
