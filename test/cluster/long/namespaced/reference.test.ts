@@ -6,6 +6,7 @@ import { helm, OPERATOR_CHART } from '../../support/helm.ts';
 import { installCrds } from '../../support/install.ts';
 import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
 import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
+import { stepsOf } from '../../support/steps.ts';
 
 const NAMESPACE = 'reference-test';
 const OPERATOR_NAMESPACE = 'reference-test-operator';
@@ -246,6 +247,7 @@ describe('a deleted cluster', () => {
 });
 
 describe('a cluster of three', () => {
+  const step = stepsOf(it);
   const message = async (): Promise<string> => (await trio.status()).operation?.message ?? '';
 
   async function wipeDisk(pod: string): Promise<void> {
@@ -255,11 +257,12 @@ describe('a cluster of three', () => {
 
   beforeAll(() => trio.ready(3), 10 * MINUTES);
 
-  it('updates only the pods that are deleted if the strategy is OnDelete', async () => {
+  step('updates only the pods that are deleted if the strategy is OnDelete', async () => {
     const before = await podUids();
     await change(trio, { updateStrategy: { type: 'OnDelete' }, pod: { labels: { run: 'two' } } });
     await trio.conditionIs('Ready', 'False/Rolling');
-    expect(await trio.condition('MembersUpToDate')).toBe('False/Outdated');
+    // It is unknown until the StatefulSet controller has seen the new template.
+    await trio.conditionIs('MembersUpToDate', 'False/Outdated');
     await trio.kubectl('delete', 'pod/trio-2');
     await trio.eventually('only the other pods are outdated', async () => {
       const { conditions = [] } = await trio.status();
@@ -270,7 +273,7 @@ describe('a cluster of three', () => {
     expect((await podUids()).slice(0, 2)).toEqual(before.slice(0, 2));
   });
 
-  it('waits for minReadySeconds before it restarts the next member', async () => {
+  step('waits for minReadySeconds before it restarts the next member', async () => {
     const before = await podUids();
     await change(trio, { updateStrategy: { type: 'LeaderLast', minReadySeconds: 3600 } });
     await trio.eventually('the update waits', async () => /long enough/.test(await message()));
@@ -279,7 +282,7 @@ describe('a cluster of three', () => {
     await trio.ready(3);
   });
 
-  it('only reports a lost disk while onMemberDiskLoss is Manual', async () => {
+  step('only reports a lost disk while onMemberDiskLoss is Manual', async () => {
     await change(trio, { storage: { onMemberDiskLoss: 'Manual' } });
     await wipeDisk('trio-2');
     await trio.eventually('the loss is reported', async () => /is Manual/.test(await message()));
@@ -291,7 +294,7 @@ describe('a cluster of three', () => {
     await trio.ready(2);
   });
 
-  it('deletes the volume of a removed member after quarantineTTL', async () => {
+  step('deletes the volume of a removed member after quarantineTTL', async () => {
     await trio.eventually('the volume is quarantined', async () => {
       return (await field('pvc/data-trio-2', '.metadata.annotations')).includes('quarantined-at');
     });
@@ -300,7 +303,7 @@ describe('a cluster of three', () => {
     expect(await uid('pvc/data-trio-1')).not.toBe('');
   });
 
-  it('only reports a lost majority while disasterRecovery.mode is Disabled', async () => {
+  step('only reports a lost majority while disasterRecovery.mode is Disabled', async () => {
     const recoveries = () => trio.kubectl('get', 'acr', '-o=name');
     await change(trio, { disasterRecovery: { mode: 'Disabled', quorumLossGracePeriod: '1s' } });
     await wipeDisk('trio-1');
