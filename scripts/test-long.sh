@@ -86,7 +86,7 @@ stage_cluster() {
 
 # By now the other stages have mostly ended, so these tests can use both cores.
 stage_namespaced() {
-  install_language_tools &&
+  install_language_tools && install_s3_server &&
     run_tests cluster/long/namespaced npm run --silent test:cluster -- "$NAMESPACED_TESTS" --maxWorkers=3
 }
 

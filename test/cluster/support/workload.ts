@@ -42,7 +42,7 @@ export class Timeline {
   }
 }
 
-/** An application in a namespace of its own, so that it outlives the clusters that it writes to. */
+/** An application in a pod. In a namespace of its own, it outlives the clusters that it writes to. */
 export class Workload {
   readonly #namespace: string;
 

@@ -35,7 +35,8 @@ beforeAll(async () => {
 afterAll(async () => {
   if (externalKubeconfig !== undefined) return;
   for (const namespace of namespaces) await uninstallOperator(namespace);
-  await kubectl('delete', 'namespace', SYSTEM, ...namespaces, '--ignore-not-found');
+  // Another file may still have its operator in SYSTEM.
+  await kubectl('delete', 'namespace', ...namespaces, '--ignore-not-found');
 }, 5 * MINUTES);
 
 /** Registers a test that starts before all tests, with a new cluster in a namespace of its own. */

@@ -1,23 +1,30 @@
 // Bad input and faults during backups and restores.
 import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
-import { describe, expect } from '@jest/globals';
-import type { BackupLocation } from '../../../operator/api/backup-spec.ts';
+import { afterAll, beforeAll, describe, expect } from '@jest/globals';
+import type { BackupLocation } from '../../../../operator/api/backup-spec.ts';
 import {
   applyCredentials,
   createNamespace,
   it,
   MINUTES,
   s3Location,
-  setUpBackupTests,
+  startStorage,
+  stopStorage,
   storage,
   storedKeys,
-  workload,
-} from '../support/backup-fixture.ts';
-import { BackupsUnderTest } from '../support/backups-under-test.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { killOperator } from '../support/installed-operator.ts';
-import { killContainers } from '../support/kill-containers.ts';
-import { kubectlError } from '../support/kubectl.ts';
+} from '../../support/backup-fixture.ts';
+import { BackupsUnderTest } from '../../support/backups-under-test.ts';
+import { externalKubeconfig } from '../../support/cluster-access.ts';
+import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
+import {
+  installOperator,
+  killOperator,
+  SYSTEM,
+  uninstallOperator,
+} from '../../support/installed-operator.ts';
+import { killContainers } from '../../support/kill-containers.ts';
+import { apply, kubectl, kubectlError, restrictedNamespace } from '../../support/kubectl.ts';
+import { Workload } from '../../support/workload.ts';
 
 const NAMESPACE = 'backup-faults';
 const DATA = { created: 3_000, total: 0 };
@@ -27,13 +34,26 @@ const WRONG_CREDENTIALS = { AWS_ACCESS_KEY_ID: 'admin', AWS_SECRET_ACCESS_KEY: '
 
 const cluster = new ClusterUnderTest(NAMESPACE);
 const backups = new BackupsUnderTest(cluster);
+const workload = new Workload(NAMESPACE);
 
-setUpBackupTests(async () => {
+beforeAll(async () => {
+  if (externalKubeconfig !== undefined) return;
+  await Promise.all([apply(restrictedNamespace(SYSTEM)), startStorage()]);
   await createNamespace(cluster);
+  // Only one release can install the guard policies, and another file runs at the same time.
+  await installOperator(NAMESPACE, '--set=guardPolicies.enabled=false');
+  await workload.start();
   await cluster.apply({ replicas: 3 });
   await cluster.ready(3);
   await workload.fill(cluster, DATA.created);
-});
+}, 5 * MINUTES);
+
+afterAll(async () => {
+  if (externalKubeconfig !== undefined) return;
+  await stopStorage();
+  await uninstallOperator(NAMESPACE);
+  await kubectl('delete', 'namespace', NAMESPACE);
+}, 5 * MINUTES);
 
 /** Runs `start`, and then `fault` while a Job waits for the response to a request. */
 async function interrupt(
@@ -123,7 +143,7 @@ describe('a backup', () => {
       await interrupt(
         READ_DATA,
         () => backups.create('orphan', s3Location('orphan')),
-        killOperator,
+        () => killOperator(NAMESPACE),
       );
       await backups.waitForPhase('orphan', 'Complete');
       expect(await manifestsIn('orphan')).toHaveLength(1);
@@ -243,7 +263,7 @@ describe('a restore', () => {
         () => restore(target, location),
         async () => {
           await killJob();
-          await killOperator();
+          await killOperator(NAMESPACE);
         },
       );
       await expectRestored(target);
