@@ -39,17 +39,10 @@ export async function faultOf(
 
 /** Like `faultOf`, for the faults that need no handshake, which would not name their cause. */
 export function chainFault(identity: TlsIdentity, use: CertificateUse): string | undefined {
-  const { certificate, issuers, isTrusted } = identity;
+  const { certificate, issuers } = identity;
   const chain = [certificate, ...issuers];
-  if (use === 'member' && !isTrusted) {
-    const issuer = oneLine((issuers.at(-1) ?? certificate).issuer);
-    return `tls.crt and ca.crt have no CA "${issuer}" that may sign certificates and has signed this chain; put the intermediate CAs into tls.crt and the root into ca.crt`;
-  }
-  // Public CAs say where their intermediate is. Browsers fetch it there, but libraries do not.
-  const namesIssuer = certificate.infoAccess?.includes('CA Issuers') === true;
-  if (namesIssuer && issuers.length === 0 && !isSelfIssued(certificate)) {
-    return `tls.crt lacks the CA "${oneLine(certificate.issuer)}"; append it, as in fullchain.pem`;
-  }
+  const missing = missingIssuer(identity, use);
+  if (missing !== undefined) return missing;
   const purposes = purposesOf(use);
   for (const one of chain) {
     const what = nameOf(one, certificate);
@@ -68,6 +61,19 @@ export function chainFault(identity: TlsIdentity, use: CertificateUse): string |
   }
   return hasKeyUsage(certificate, 'digitalSignature') === false
     ? 'the certificate lacks the key usage digitalSignature; issue it with that usage'
+    : undefined;
+}
+
+function missingIssuer(identity: TlsIdentity, use: CertificateUse): string | undefined {
+  const { certificate, issuers, isTrusted } = identity;
+  const issuer = oneLine((issuers.at(-1) ?? certificate).issuer);
+  if (use === 'member' && !isTrusted) {
+    return `tls.crt and ca.crt have no CA "${issuer}" that may sign certificates and has signed this chain; put the intermediate CAs into tls.crt and the root into ca.crt`;
+  }
+  // Public CAs say where their intermediate is. Browsers fetch it there, but libraries do not.
+  const locatesIssuer = certificate.infoAccess?.includes('CA Issuers') === true;
+  return locatesIssuer && issuers.length === 0 && !isSelfIssued(certificate)
+    ? `tls.crt lacks the CA "${issuer}"; append it, as in fullchain.pem`
     : undefined;
 }
 
