@@ -90,8 +90,8 @@ const TEXT_FOUND = notProposed({
   code: 'invalid',
   reason: 'NOT_A_COUNTER',
   message:
-    'the key holds a text, which gRPC can only list, expire and delete; use another key, or the ' +
-    'Redis protocol port',
+    'the key holds a text, which gRPC can only list, expire and delete unconditionally; use ' +
+    'another key, or the Redis protocol port',
 });
 
 /** The failures of the statuses for which `isRejection` holds, and of those for a text. */
