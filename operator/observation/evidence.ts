@@ -10,7 +10,7 @@ import {
   voterOf,
   votersNeededFirst,
 } from './group/membership.ts';
-import { isUsable, tlsOutage } from './pods/pod-tls.ts';
+import { tlsOutage, lacksUsableCertificate } from './pods/pod-tls.ts';
 import { isAtRest } from './pods/placement.ts';
 import { isInConflict } from './group/problems.ts';
 import { isTemplatePending, missingPods } from './template/template-state.ts';
@@ -178,11 +178,11 @@ function hasOtherRevision({ pods, status }: Observed, revision: string): boolean
 
 /** Returns the canary fact if pods of the newest revision exist and none of them participates. */
 function rollFacts(observed: Observed): readonly string[] {
-  const { statefulSet, spec, pods, group, transport, certificate } = observed;
+  const { statefulSet, spec, pods, group } = observed;
   const revision = statefulSet?.updateRevision;
   if (revision === undefined || spec.hibernate) return [];
   // Without a usable certificate, no template would work.
-  if (spec.tls && transport !== 'plaintext' && certificate && !isUsable(certificate)) return [];
+  if (lacksUsableCertificate(observed)) return [];
   // Non-voters count as canaries only if there is no leader or the group is waiting for them.
   const countsNonVoters = group === undefined || needsVotersFirst(observed);
   const updated = pods.filter(

@@ -7,6 +7,7 @@ import { isRestart } from './new-pods.ts';
 import { isOverdue } from './pod-repair.ts';
 import { STORAGE_REMEDY } from './volumes.ts';
 import { QUOTA_DELAY_MS, REQUEUE_IDLE_MS, REQUEUE_LATER_MS } from './waiting.ts';
+import { lacksUsableCertificate } from '../../observation/pods/pod-tls.ts';
 
 type Stall = NonNullable<Plan['stalled']>;
 
@@ -116,8 +117,8 @@ function stopsServer(observed: Observed, { action }: Plan): boolean {
 }
 
 function secretProblem(observed: Observed): string | undefined {
-  const { spec, status, transport, certificate } = observed;
-  if (spec.tls === undefined || transport === 'plaintext' || isInactive(observed)) return undefined;
+  const { status, certificate } = observed;
+  if (!lacksUsableCertificate(observed) || isInactive(observed)) return undefined;
   const { reason, message } = certificate ?? {};
   // A new cluster waits for its Secret.
   const isMissing = reason === 'SecretMissing' && status.lineage !== undefined;

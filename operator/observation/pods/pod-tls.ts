@@ -20,6 +20,7 @@ export type CertificateView = {
 
 type TlsState = {
   readonly spec: Pick<AtomicClusterSpec, 'tls' | 'hibernate'>;
+  readonly transport?: Transport;
   readonly certificate?: CertificateView | undefined;
 };
 
@@ -31,6 +32,12 @@ export function tlsOutage({ spec, certificate }: TlsState): string | undefined {
 /** Returns whether the members' certificate has expired, and the Secret has no usable one. */
 export function awaitsRenewal({ spec, certificate }: TlsState): boolean {
   return spec.tls !== undefined && certificate?.reason === 'CertificateExpired';
+}
+
+/** Returns whether pods use TLS, and the last check found no certificate that a new one could use. */
+export function lacksUsableCertificate({ spec, transport, certificate }: TlsState): boolean {
+  const usesTls = spec.tls !== undefined && transport !== 'plaintext';
+  return usesTls && certificate !== undefined && !isUsable(certificate);
 }
 
 export function isCertificateReason(reason: string): reason is CertificateView['reason'] {
