@@ -320,7 +320,7 @@ export class ClusterReconciler {
     if (isIssued && !paused) {
       const goal = { tls, objects, usersBundle: users.publishedAuthority };
       const deps = secretDependencies(objects, { api, owner });
-      await attempts.write(`Secret ${issuedAuthoritySecretName(name)}`, async () => {
+      await attempts.write(issuerWriteKey(name), async () => {
         if (await issuer.reconcile(goal, clock.now(), deps)) certificate.invalidate();
       });
     }
@@ -583,6 +583,11 @@ export class ClusterReconciler {
   }
 }
 
+/** Returns the key under which `WriteAttempts` records a failure of the certificate issuer. */
+function issuerWriteKey(cluster: string): string {
+  return `Secret ${issuedAuthoritySecretName(cluster)}`;
+}
+
 /** Postpones the restart of a pod until the certificate's Secret has just been read. */
 function confirmed(next: Plan, { spec }: Observed, { certificate }: Memory): Plan {
   const { action, ...rest } = next;
@@ -596,7 +601,7 @@ function confirmed(next: Plan, { spec }: Observed, { certificate }: Memory): Pla
  */
 function mayStartPods({ memory, objects, attempts }: Reconciliation): boolean {
   const { name } = objects.cluster.metadata;
-  const issuing = attempts.failures.get(`Secret ${issuedAuthoritySecretName(name)}`);
+  const issuing = attempts.failures.get(issuerWriteKey(name));
   return (
     !attempts.failures.has(`${SERVICE_ACCOUNTS.kind} ${name}`) &&
     issuing?.reason !== 'ForeignObject' &&
