@@ -3,14 +3,9 @@ import { messageOf } from '../../proto/model/error.ts';
 import { expiryMs, firstToExpire } from '../../proto/security/certificate-expiry.ts';
 import type { TlsParts } from '../../proto/security/tls-identity.ts';
 import { durationMs } from '../api/duration.ts';
-import {
-  CONTAINERS,
-  issuedAuthoritySecretName,
-  issuedSecretName,
-  type ClusterName,
-} from '../api/names.ts';
+import { issuedAuthoritySecretName, issuedSecretName, type ClusterName } from '../api/names.ts';
 import { AUTHORITY_LIFETIME, CERTIFICATE_LIFETIME, type TlsSpec } from '../api/tls.ts';
-import { containerStatusOf, type ClusterObjects } from '../observation/kubernetes-objects.ts';
+import { isServerRunning, type ClusterObjects } from '../observation/kubernetes-objects.ts';
 import { currentTls, memberPods, type CertificateView } from '../observation/pods/pod-tls.ts';
 import { SECRETS } from '../resources/resource-types.ts';
 import { tlsPartsIn, type SecretObject } from '../resources/secret-content.ts';
@@ -195,7 +190,7 @@ function usable(parts: TlsParts, cluster: ClusterName): Usable | undefined {
 
 function mountsOf(objects: IssuingGoal['objects'], issued: string): Mounts {
   const inUse = memberPods(objects)
-    .filter((pod) => containerStatusOf(pod, CONTAINERS.server)?.state?.running !== undefined)
+    .filter(isServerRunning)
     .flatMap(({ spec }) => currentTls(spec)?.secretName ?? []);
   const others = [...memberPods(objects), objects.statefulSet?.spec?.template].flatMap(
     (pod) => currentTls(pod?.spec)?.secretName ?? [],

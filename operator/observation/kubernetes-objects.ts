@@ -179,8 +179,11 @@ export function containerStatusOf(
  */
 export function mayRespond(pod: PodObject): boolean {
   const { phase } = pod.status ?? {};
-  const server = containerStatusOf(pod, CONTAINERS.server);
-  return phase === 'Running' || (phase === 'Pending' && server?.state?.running !== undefined);
+  return phase === 'Running' || (phase === 'Pending' && isServerRunning(pod));
+}
+
+export function isServerRunning(pod: PodObject): boolean {
+  return containerStatusOf(pod, CONTAINERS.server)?.state?.running !== undefined;
 }
 
 /** The hostname labels of the existing nodes, by which volumes refer to them. */

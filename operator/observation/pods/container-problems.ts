@@ -2,6 +2,7 @@ import { CONTAINERS } from '../../api/names.ts';
 import {
   containerStatusOf,
   isReady,
+  isServerRunning,
   type ContainerExit,
   type ContainerStatus,
   type PodObject,
@@ -15,7 +16,7 @@ const NORMAL_WAITS = new Set(['ContainerCreating', 'PodInitializing']);
 /** Returns the failure of an init container that keeps the server from starting, if any. */
 export function initProblemOf(pod: PodObject): string | undefined {
   // Native sidecars are listed as init containers, and can fail after the server has started.
-  if (containerStatusOf(pod, CONTAINERS.server)?.state?.running !== undefined) return undefined;
+  if (isServerRunning(pod)) return undefined;
   return firstFailure('init container', pod.status?.initContainerStatuses ?? []);
 }
 

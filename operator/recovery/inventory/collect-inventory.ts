@@ -1,6 +1,7 @@
 import {
   containerStatusOf,
   isReady,
+  isServerRunning,
   type ClusterObjects,
   type NodeObject,
   type PodObject,
@@ -104,17 +105,13 @@ function observedPod(
     error,
     nodeGone: nodesByName !== undefined && node !== undefined && isGone(known),
     nodeReady: isReady(known),
-    running: live !== undefined && runs(live),
+    running: live !== undefined && isServerRunning(live),
     hasRun: live === undefined || hasRun(live),
   };
 }
 
 function isGone(node: NodeObject | undefined): boolean {
   return node?.spec?.taints?.some(({ key }) => key === OUT_OF_SERVICE) ?? node === undefined;
-}
-
-function runs(pod: PodObject): boolean {
-  return containerStatusOf(pod, CONTAINERS.server)?.state?.running !== undefined;
 }
 
 function hasRun(pod: PodObject): boolean {
