@@ -105,11 +105,7 @@ export class CertificateIssuer {
     // Read first: its version then keeps a superseded operator from publishing older CAs.
     const members = await OwnedSecret.read(issuedSecretName(cluster.name), deps);
     const state = await OwnedSecret.read(issuedAuthoritySecretName(cluster.name), deps);
-    const issued = {
-      cert: members.text('tls.crt'),
-      key: members.text('tls.key'),
-      ca: members.text('ca.crt'),
-    };
+    const issued = tlsPartsIn(members.own());
     const stored = parseAuthorities((key) => state.text(key), issued.ca);
     const start = await startingPoint(stored, issued, mounts, deps);
     if (typeof start === 'string') {

@@ -74,7 +74,7 @@ export class OwnedSecret {
 
   /** Returns the value of a key, or an empty string if it is missing or the Secret is foreign. */
   text(key: string): string {
-    return textIn(this.#own(), key);
+    return textIn(this.own(), key);
   }
 
   /**
@@ -118,14 +118,15 @@ export class OwnedSecret {
 
   /** Deletes the Secret if it is the cluster's own. @throws ApiError */
   async delete(): Promise<void> {
-    const metadata = this.#own()?.metadata;
+    const metadata = this.own()?.metadata;
     if (metadata === undefined) return;
     const { uid = '', resourceVersion = '' } = metadata;
     await this.#deps.api.delete(SECRETS, metadata, { preconditions: { uid, resourceVersion } });
     this.#live = undefined;
   }
 
-  #own(): SecretObject | undefined {
+  /** Returns the Secret, or undefined if it is missing or foreign. */
+  own(): SecretObject | undefined {
     const live = this.#live;
     if (live?.type !== USERS_SECRET_TYPE || this.#isLeftToOtherClaims(live)) return undefined;
     const ownership = ownershipOf(live, this.#deps.owner);
