@@ -117,6 +117,15 @@ export function locationText({ s3, volume }: BackupLocation): string {
   return volume.path === undefined ? claim : `${claim}, path ${volume.path}`;
 }
 
+/**
+ * Returns a text that identifies the store and folder of a destination, but not its credentials. The
+ * same bucket name at another endpoint is another destination.
+ */
+export function destinationText(destination: BackupLocation = {}): string {
+  const { endpoint } = destination.s3 ?? {};
+  return `${locationText(destination)}${endpoint === undefined ? '' : ` at ${endpoint}`}`;
+}
+
 function s3Access({ url, endpoint, region, secretName }: S3Location): LocationAccess {
   const credentials = secretName === undefined ? {} : secretAccess(secretName);
   return {

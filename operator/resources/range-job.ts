@@ -1,8 +1,7 @@
-import type { BackupLocation } from '../api/backup-spec.ts';
 import { ANNOTATIONS, CONTAINERS, jobLabels } from '../api/names.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import type { BackupTask } from './backup-job.ts';
-import { destinationAccess, locationText } from './backup-location.ts';
+import { destinationAccess, destinationText } from './backup-location.ts';
 import { jobAddress, jobMetadata, jobPodTemplate, type JobSource } from './job-pod.ts';
 import { clientAccess } from './stateful-set.ts';
 
@@ -11,12 +10,6 @@ const DEADLINE_SECONDS = 300;
 const KEPT_SECONDS = 3_600;
 
 type RangeTask = Pick<BackupTask, 'job' | 'owner' | 'image' | 'tls' | 'clusterId' | 'destination'>;
-
-/** Returns a text that identifies the store and folder of a destination, but not its credentials. */
-export function destinationText(destination: BackupLocation = {}): string {
-  const { endpoint } = destination.s3 ?? {};
-  return `${locationText(destination)}${endpoint === undefined ? '' : ` at ${endpoint}`}`;
-}
 
 /**
  * Returns a Job that takes the ranges that are due. It has one attempt, because Kubernetes would

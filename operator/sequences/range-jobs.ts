@@ -9,8 +9,9 @@ import { serviceAccountProblem } from '../observation/jobs/service-account.ts';
 import { serverContainerOf, type ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
 import { currentTls } from '../observation/pods/pod-tls.ts';
-import { destinationText, rangeJob } from '../resources/range-job.ts';
+import { rangeJob } from '../resources/range-job.ts';
 import { JOBS } from '../resources/resource-types.ts';
+import { destinationText } from '../resources/backup-location.ts';
 
 /** Delay after a Job that failed or could not be created. */
 const RETRY_MS = 10_000;

@@ -7,7 +7,7 @@ import {
 } from '../../proto/counters/sequences.ts';
 import { ruleName, type RuleStatus, type SequencesStatus } from '../api/sequences.ts';
 import type { Observation } from '../observation/observe.ts';
-import { destinationText } from '../resources/range-job.ts';
+import { destinationText } from '../resources/backup-location.ts';
 import type { JobReport } from './range-jobs.ts';
 
 /** A Job starts at half a step, and has normally finished before a quarter is reached. */

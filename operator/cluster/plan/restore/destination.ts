@@ -7,6 +7,7 @@ import {
   locationRejection,
   locationText,
   reportedLocation,
+  destinationText,
 } from '../../../resources/backup-location.ts';
 import type { Plan } from '../action.ts';
 import {
@@ -32,7 +33,7 @@ export function uncheckedDestination(observed: Observed): BackupLocation | undef
   const { spec, status, statefulSet } = observed;
   const destination = spec.backup?.destination;
   const check = status.restore?.check;
-  if (destination === undefined || check?.destination !== identityOf(destination)) {
+  if (destination === undefined || check?.destination !== destinationText(destination)) {
     return destination;
   }
   const isRevoked =
@@ -100,7 +101,7 @@ export function planCheckBeforeBootstrap(observed: Observed): Plan | undefined {
 }
 
 export function recordCheck(destination: BackupLocation, result: DestinationCheck['result']): Plan {
-  const check = { destination: identityOf(destination), result };
+  const check = { destination: destinationText(destination), result };
   const message = `${locationText(destination)} ${FINDINGS[result]}`;
   return step({ type: 'recordRestore', restore: { check } }, message);
 }
@@ -139,10 +140,4 @@ function sourceWithin(
 ): BackupLocation | undefined {
   const source = spec.bootstrap?.restoreFrom?.location ?? restore.backup?.location;
   return source !== undefined && isWithin(source, destination) ? source : undefined;
-}
-
-/** The same bucket name at another endpoint is another destination. */
-function identityOf(destination: BackupLocation): string {
-  const endpoint = destination.s3?.endpoint;
-  return `${locationText(destination)}${endpoint === undefined ? '' : ` at ${endpoint}`}`;
 }
