@@ -3,10 +3,9 @@ import type { Logger } from '../proto/model/logger.ts';
 import { ATOMIC_BACKUP } from './api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from './api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from './api/atomic-cluster-recovery.ts';
-import { clusterKeyOfBackup } from './backup/backup-object.ts';
 import { BackupReconciler } from './backup/backup-reconciler.ts';
 import { ClusterMetrics } from './reconciler/cluster-metrics.ts';
-import { ClusterStores, clusterKeyOf, clusterKeyOfRecovery } from './reconciler/cluster-stores.ts';
+import { ClusterStores, clusterKeyOf, clusterKeyInSpec } from './reconciler/cluster-stores.ts';
 import { ClusterReconciler, type ReconcilerOptions } from './reconciler/reconcile.ts';
 import type { ConnectReplica } from './observation/group/replicas.ts';
 import type { KubernetesApi } from './controller/api-client.ts';
@@ -151,14 +150,14 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
       ...inNamespace,
       onChange: (_, change) => {
         const recovery = change.current ?? change.old;
-        const key = recovery === undefined ? undefined : clusterKeyOfRecovery(recovery);
+        const key = recovery === undefined ? undefined : clusterKeyInSpec(recovery);
         if (key !== undefined && needsReconcile(change)) queue.add(key);
       },
     }),
     reflect(ATOMIC_BACKUP, stores.backups, {
       ...inNamespace,
       onChange: (_, { old, current = old }) => {
-        const key = current && clusterKeyOfBackup(current);
+        const key = current && clusterKeyInSpec(current);
         if (key === undefined) return;
         backupQueue.add(key);
         // The cluster's status summarizes its backups.

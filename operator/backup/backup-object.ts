@@ -1,16 +1,11 @@
 import { createHash } from 'node:crypto';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
-import { keyText, type KubernetesObject } from '../controller/kubernetes-object.ts';
+import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import type { Condition } from '../controller/status-writer.ts';
 import { ANNOTATIONS, LABELS, OPERATOR } from '../api/names.ts';
 
 const NAME_HASH_LENGTH = 10;
-
-/** Returns `namespace/name` of the cluster that a backup refers to. */
-export function clusterKeyOfBackup({ metadata, spec }: AtomicBackupObject): string | undefined {
-  return spec === undefined ? undefined : keyText({ ...metadata, name: spec.clusterName });
-}
 
 /** Returns whether a backup has not started. A new backup has no phase yet. */
 export function isPending({ status }: AtomicBackupObject): boolean {

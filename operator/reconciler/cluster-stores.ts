@@ -1,6 +1,5 @@
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from '../api/atomic-cluster.ts';
-import { clusterKeyOfBackup } from '../backup/backup-object.ts';
 import {
   keyText,
   type KubernetesObject,
@@ -42,16 +41,17 @@ export function clusterKeyOf({ metadata }: KubernetesObject): string | undefined
   return name === undefined ? undefined : keyText({ ...metadata, name });
 }
 
-/** Returns `namespace/name` of the cluster that a recovery refers to. */
-export function clusterKeyOfRecovery({ metadata, spec }: RecoveryObject): string | undefined {
+/** Returns `namespace/name` of the cluster that a backup or a recovery refers to. */
+export function clusterKeyInSpec(object: AtomicBackupObject | RecoveryObject): string | undefined {
+  const { metadata, spec } = object;
   return spec === undefined ? undefined : keyText({ ...metadata, name: spec.clusterName });
 }
 
 /** The operator's caches of Kubernetes objects. Reflectors keep them up to date. */
 export class ClusterStores {
   readonly clusters = new ObjectStore<AtomicClusterObject>();
-  readonly recoveries = new ObjectStore(clusterKeyOfRecovery);
-  readonly backups = new ObjectStore(clusterKeyOfBackup);
+  readonly recoveries = new ObjectStore<RecoveryObject>(clusterKeyInSpec);
+  readonly backups = new ObjectStore<AtomicBackupObject>(clusterKeyInSpec);
   readonly statefulSets = new ObjectStore<StatefulSetObject>(clusterKeyOf);
   readonly pods = new ObjectStore<PodObject>(clusterKeyOf);
   readonly #terminatedPods = new ObjectStore<PodObject>(clusterKeyOf);
