@@ -268,12 +268,12 @@ async function recordStep(
     ...(alternative !== undefined && { backupAlternative: alternative }),
     conditions: [...recoveryConditions(recovery, step, now)],
   };
-  return writeStatus(api, {
-    type: ATOMIC_CLUSTER_RECOVERY,
-    object: recovery,
-    status: withinLimits(status),
-    fieldManager: `${OPERATOR}-status`,
-  });
+  return recordStatus(api, recovery, withinLimits(status));
+}
+
+function recordStatus(api: KubernetesApi, object: RecoveryObject, status: RecoveryStatus) {
+  const fieldManager = `${OPERATOR}-status`;
+  return writeStatus(api, { type: ATOMIC_CLUSTER_RECOVERY, object, status, fieldManager });
 }
 
 /** A grant after the reopening does not protect the numbers that were lost. */
@@ -290,12 +290,7 @@ async function recordGeneration(recovery: RecoveryObject, { api }: RecoveryConte
   const { generation: observedGeneration = 0 } = recovery.metadata;
   if (recovery.status?.observedGeneration === observedGeneration) return;
   const conditions = recovery.status?.conditions?.map((one) => ({ ...one, observedGeneration }));
-  await writeStatus(api, {
-    type: ATOMIC_CLUSTER_RECOVERY,
-    object: recovery,
-    status: { ...recovery.status, observedGeneration, conditions },
-    fieldManager: `${OPERATOR}-status`,
-  });
+  await recordStatus(api, recovery, { ...recovery.status, observedGeneration, conditions });
 }
 
 /** Leaves a recovery in its state until its spec is corrected; the cluster is still reconciled. */
@@ -305,12 +300,8 @@ async function recordInvalidSpec(
   { api }: RecoveryContext,
 ): Promise<RecoveryOutcome> {
   const { generation: observedGeneration = 0 } = recovery.metadata;
-  const written = await writeStatus(api, {
-    type: ATOMIC_CLUSTER_RECOVERY,
-    object: recovery,
-    status: withinLimits({ ...recovery.status, observedGeneration, message }),
-    fieldManager: `${OPERATOR}-status`,
-  });
+  const status = withinLimits({ ...recovery.status, observedGeneration, message });
+  const written = await recordStatus(api, recovery, status);
   return { view: viewOf(written), requeueAfterMs: undefined };
 }
 
