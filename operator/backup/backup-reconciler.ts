@@ -10,7 +10,7 @@ import { ApiError } from '../controller/api-error.ts';
 import type { Clock } from '../controller/clock.ts';
 import type { ReconcileContext, ReconcileResult } from '../controller/controller.ts';
 import type { EventRecorder } from '../controller/event-recorder.ts';
-import { byAge, apiVersionOf, referenceTo } from '../controller/kubernetes-object.ts';
+import { byAge, referenceTo, typeMetaOf } from '../controller/kubernetes-object.ts';
 import type { ObjectStore } from '../controller/object-store.ts';
 import { writeStatus } from '../controller/status-writer.ts';
 import { observeJob } from '../observation/jobs/job-outcome.ts';
@@ -203,11 +203,7 @@ export class BackupReconciler {
       // The backup exists, but the cache does not show it yet.
       if (error.isConflict) return;
       this.#options.recorder.event({
-        regarding: {
-          apiVersion: apiVersionOf(ATOMIC_CLUSTER),
-          kind: ATOMIC_CLUSTER.kind,
-          metadata,
-        },
+        regarding: { ...typeMetaOf(ATOMIC_CLUSTER), metadata },
         type: 'Warning',
         reason: 'BackupNotCreated',
         action: 'Schedule',

@@ -1,7 +1,7 @@
 import { ATOMIC_BACKUP, type AtomicBackupObject, type BackupStatus } from '../api/atomic-backup.ts';
 import type { BACKUP_CONDITIONS } from '../api/condition-reasons.ts';
 import type { RecordedEvent } from '../controller/event-recorder.ts';
-import { apiVersionOf } from '../controller/kubernetes-object.ts';
+import { typeMetaOf } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, type NewCondition } from '../controller/status-writer.ts';
 import { completionOf } from './backup-object.ts';
@@ -60,7 +60,7 @@ export function backupEvent(
 ): RecordedEvent | undefined {
   if (backup.status?.phase === phase && completionOf(backup)?.reason === reason) return undefined;
   return {
-    regarding: { ...backup, apiVersion: apiVersionOf(ATOMIC_BACKUP), kind: ATOMIC_BACKUP.kind },
+    regarding: { ...backup, ...typeMetaOf(ATOMIC_BACKUP) },
     type: phase === 'Failed' || WARNINGS.includes(reason) ? 'Warning' : 'Normal',
     reason: `Backup${phase === 'Running' ? reason : phase}`,
     action: 'Backup',

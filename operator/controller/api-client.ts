@@ -3,8 +3,8 @@ import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { Agent, request as requestHttps, type RequestOptions } from 'node:https';
 import { ApiError } from './api-error.ts';
 import {
-  apiVersionOf,
   pathOf,
+  typeMetaOf,
   type KubernetesObject,
   type ObjectKey,
   type ResourceType,
@@ -104,7 +104,7 @@ export class ApiClient {
       readonly items: readonly T[];
       readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
     };
-    const typed = { apiVersion: apiVersionOf(type), kind: type.kind };
+    const typed = typeMetaOf(type);
     const items: T[] = [];
     let next: string | undefined;
     for (;;) {
@@ -127,7 +127,7 @@ export class ApiClient {
     object: T,
     { dryRun = false }: CreateOptions = {},
   ): Promise<T> {
-    const body = { apiVersion: apiVersionOf(type), kind: type.kind, ...object };
+    const body = { ...typeMetaOf(type), ...object };
     return this.request({
       method: 'POST',
       path: pathOf(type, object.metadata.namespace),
@@ -148,7 +148,7 @@ export class ApiClient {
       path: pathOf(type, namespace, name),
       query: { fieldManager, force: 'true' },
       contentType: 'application/apply-patch+yaml',
-      body: { ...object, apiVersion: apiVersionOf(type), kind: type.kind },
+      body: { ...object, ...typeMetaOf(type) },
     });
   }
 

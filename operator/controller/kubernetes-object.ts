@@ -49,6 +49,11 @@ export function apiVersionOf({ group, version }: ResourceType): string {
   return group === '' ? version : `${group}/${version}`;
 }
 
+/** Returns the fields by which an object names its type. */
+export function typeMetaOf(type: ResourceType): Pick<OwnerReference, 'apiVersion' | 'kind'> {
+  return { apiVersion: apiVersionOf(type), kind: type.kind };
+}
+
 /** Returns the URL path of a collection, in one or all namespaces, or of a single object. */
 export function pathOf(type: ResourceType, namespace?: string, name?: string): string {
   const base = type.group === '' ? `/api/${type.version}` : `/apis/${apiVersionOf(type)}`;
@@ -72,5 +77,5 @@ export function controllerOf({ metadata }: KubernetesObject): OwnerReference | u
 
 /** Returns a reference that makes Kubernetes delete an object together with `owner`. */
 export function referenceTo(type: ResourceType, { name, uid = '' }: ObjectMeta): OwnerReference {
-  return { apiVersion: apiVersionOf(type), kind: type.kind, name, uid };
+  return { ...typeMetaOf(type), name, uid };
 }

@@ -16,8 +16,8 @@ import type { ReconcileContext, ReconcileResult } from '../controller/controller
 import type { EventRecorder, RecordedEvent } from '../controller/event-recorder.ts';
 import {
   controllerOf,
-  apiVersionOf,
   keyText,
+  typeMetaOf,
   type OwnerReference,
   type KubernetesObject,
   type ResourceType,
@@ -492,8 +492,7 @@ export class ClusterReconciler {
     event: Omit<RecordedEvent, 'regarding'>,
     type: ResourceType = ATOMIC_CLUSTER,
   ): void {
-    const kind = { apiVersion: apiVersionOf(type), kind: type.kind };
-    this.#options.recorder.event({ regarding: { ...kind, ...object }, ...event });
+    this.#options.recorder.event({ regarding: { ...typeMetaOf(type), ...object }, ...event });
   }
 
   async #updateStatus(cluster: AtomicClusterObject, observed: Observed, next: Plan): Promise<void> {

@@ -3,7 +3,7 @@ import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import type { RestoreSource } from '../../api/backup-spec.ts';
 import { conditionOf } from '../../api/condition.ts';
-import { apiVersionOf } from '../../controller/kubernetes-object.ts';
+import { typeMetaOf } from '../../controller/kubernetes-object.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
@@ -31,8 +31,7 @@ export async function restoreCluster(
 ): Promise<void> {
   const { deps, terminal } = context;
   const desired: AtomicClusterObject = {
-    apiVersion: apiVersionOf(ATOMIC_CLUSTER),
-    kind: ATOMIC_CLUSTER.kind,
+    ...typeMetaOf(ATOMIC_CLUSTER),
     metadata: { namespace: deps.namespace, name },
     spec: { ...settings, bootstrap: { restoreFrom } },
   };
