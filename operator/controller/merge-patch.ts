@@ -13,6 +13,7 @@ export function replacementPatch(desired: unknown, live: unknown): unknown {
   };
 }
 
-function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
+/** Returns whether a JSON value is an object, and not a list. */
+export function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

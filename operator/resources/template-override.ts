@@ -1,6 +1,7 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { CONTAINERS } from '../api/names.ts';
 import { RESTRICTED_CONTAINER } from './pod-security.ts';
+import { isMap } from '../controller/merge-patch.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 type Override = AtomicClusterSpec['podTemplate'];
@@ -26,7 +27,7 @@ export function withOverride<Template extends Fields>(
 export function serverLimitsOf(override: Override): Fields {
   const server = override?.spec?.containers?.find(({ name }) => name === CONTAINERS.server);
   const resources = server?.['resources'];
-  return isObject(resources) && isObject(resources['limits']) ? resources['limits'] : {};
+  return isMap(resources) && isMap(resources['limits']) ? resources['limits'] : {};
 }
 
 /**
@@ -44,11 +45,11 @@ function merged<Base extends Fields>(base: Base, override: Fields = {}): Base {
 }
 
 function mergedField(name: string, base: unknown, override: unknown): unknown {
-  if (isObject(override)) return merged(isObject(base) ? base : {}, override);
+  if (isMap(override)) return merged(isMap(base) ? base : {}, override);
   if (!isList(override)) return override;
   const result = isList(base) ? [...base] : [];
   for (const element of override) {
-    const isKeyed = KEYED_LISTS.has(name) && isObject(element);
+    const isKeyed = KEYED_LISTS.has(name) && isMap(element);
     const at = isKeyed ? result.findIndex((one) => hasName(one, element['name'])) : -1;
     if (at === -1) result.push(mergedField('', undefined, element));
     else result[at] = mergedField('', result[at], element);
@@ -57,13 +58,9 @@ function mergedField(name: string, base: unknown, override: unknown): unknown {
 }
 
 function hasName(value: unknown, name: unknown): boolean {
-  return isObject(value) && value['name'] === name;
+  return isMap(value) && value['name'] === name;
 }
 
 function isList(value: unknown): value is readonly unknown[] {
   return Array.isArray(value);
-}
-
-function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !isList(value);
 }
