@@ -127,9 +127,14 @@ export function isRunning(pod: PodObject): boolean {
 /** Returns the result in a pod's termination message, unless the exit code contradicts it. */
 function resultOf(pod: PodObject): JobResult | undefined {
   const { exitCode, message = '' } = exitOf(pod) ?? {};
+  const result = parseMessage(jobResultSchema, message);
+  return result?.ok === true && exitCode !== 0 ? undefined : result;
+}
+
+/** Parses the JSON in a termination message. Returns undefined unless it matches the schema. */
+export function parseMessage<T>(schema: z.ZodType<T>, message: string): T | undefined {
   try {
-    const result = jobResultSchema.parse(JSON.parse(message));
-    return result.ok && exitCode !== 0 ? undefined : result;
+    return schema.parse(JSON.parse(message));
   } catch (error) {
     if (error instanceof SyntaxError || error instanceof z.ZodError) return undefined;
     throw error;

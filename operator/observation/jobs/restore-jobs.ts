@@ -4,7 +4,7 @@ import type { KubernetesApi } from '../../controller/api-client.ts';
 import { CONTAINERS, LABELS, type ClusterName } from '../../api/names.ts';
 import { JOBS } from '../../resources/resource-types.ts';
 import { RESTORE_COMPONENT } from '../../resources/restore-job.ts';
-import { observeJob, type JobOutcome } from './job-outcome.ts';
+import { observeJob, parseMessage, type JobOutcome } from './job-outcome.ts';
 import { containerStatusOf, type ContainerExit } from '../kubernetes-objects.ts';
 import { diskSchema } from '../group/member-reports.ts';
 
@@ -57,11 +57,6 @@ function readingOf({ exitCode, message = '' }: ContainerExit): CopyReading | und
     const error = INSPECT_ERROR.exec(message)?.[1];
     return error === undefined ? undefined : { error };
   }
-  try {
-    const [disk] = z.tuple([diskSchema]).parse(JSON.parse(message));
-    return { disk };
-  } catch (error) {
-    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
-    return { error: 'it does not hold the data of exactly one group' };
-  }
+  const [disk] = parseMessage(z.tuple([diskSchema]), message) ?? [];
+  return disk ? { disk } : { error: 'it does not hold the data of exactly one group' };
 }

@@ -4,6 +4,7 @@ import { checkReport, diskSchema } from '../../observation/group/member-reports.
 import { CONTAINERS, ordinalOfPeer, podName, type ClusterName } from '../../api/names.ts';
 import { diskReport } from './disk-report.ts';
 import type { VolumeReading } from './inventory.ts';
+import { parseMessage } from '../../observation/jobs/job-outcome.ts';
 
 /** Parses the termination message of the pod that read the volume of member `ordinal`. */
 export function readingOf(cluster: ClusterName, ordinal: number, pod: PodObject): VolumeReading {
@@ -24,7 +25,8 @@ function ofEnd(
     const why = message.trim().split('\n').at(-1) ?? '';
     return failed(why === '' ? `the reader exited with code ${exitCode}` : why);
   }
-  const group = onlyGroupOf(message);
+  // This is the output of `atomic admin inspect --json` for a member, which has exactly one group.
+  const [group] = parseMessage(z.tuple([z.looseObject({})]), message) ?? [];
   if (group === undefined) return failed('the reader produced no valid report');
   const checked = checkReport(cluster, diskSchema, group);
   if ('rejection' in checked)
@@ -35,16 +37,6 @@ function ofEnd(
     return { type: 'read', report: diskReport(cluster, replica) };
   }
   return failed(`the volume holds the data of ${peerId}, not of ${podName(cluster.name, ordinal)}`);
-}
-
-/** Parses the output of `atomic admin inspect --json` for a member, which has exactly one group. */
-function onlyGroupOf(message: string): unknown {
-  try {
-    return z.tuple([z.looseObject({})]).parse(JSON.parse(message))[0];
-  } catch (error) {
-    if (error instanceof SyntaxError || error instanceof z.ZodError) return undefined;
-    throw error;
-  }
 }
 
 function failed(message: string): VolumeReading {
