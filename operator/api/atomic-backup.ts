@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { keptSchema } from '../../proto/backup/retention.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
-import { conditionSchema } from './atomic-cluster.ts';
 import { backupLocationSchema, backupOriginFields } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
+import { conditionsSchema, observedGenerationSchema, optionalTime } from './common-fields.ts';
 
 /** API group, version and names of the AtomicBackup resource. */
 export const ATOMIC_BACKUP = {
@@ -32,16 +32,10 @@ export const backupSpecSchema = z
     ],
   });
 
-const time = (description: string) =>
-  z.string().optional().meta({ description, format: 'date-time' });
-
 /** Schema of `status`. */
 export const backupStatusSchema = z
   .object({
-    observedGeneration: z
-      .int()
-      .optional()
-      .meta({ description: 'Most recent generation that the operator has reconciled.' }),
+    observedGeneration: observedGenerationSchema,
     phase: z.enum(['Pending', 'Running', 'Complete', 'Failed', 'Expired']).optional().meta({
       description:
         'Complete: the backup was read back and verified. Expired: retention has deleted it.',
@@ -58,23 +52,15 @@ export const backupStatusSchema = z
     sizeBytes: z.int().optional().meta({ description: 'Size of the backup.' }),
     index: z.int().optional().meta({ description: 'Index of the last log entry in the backup.' }),
     counters: z.int().optional().meta({ description: 'Number of counters in the backup.' }),
-    startedAt: time('The backup holds every write that was acknowledged before this time.'),
-    completedAt: time('Time at which the backup was verified.'),
+    startedAt: optionalTime('The backup holds every write that was acknowledged before this time.'),
+    completedAt: optionalTime('Time at which the backup was verified.'),
     oldestKept: z.string().max(255).optional().meta({
       description: 'Name of the oldest backup in the same folder that retention kept afterwards.',
     }),
     kept: keptSchema.optional().meta({
       description: 'The oldest backups in the same folder that retention kept afterwards.',
     }),
-    conditions: z
-      .array(conditionSchema)
-      .max(8)
-      .optional()
-      .meta({
-        description: 'Standard Kubernetes conditions.',
-        'x-kubernetes-list-type': 'map',
-        'x-kubernetes-list-map-keys': ['type'],
-      }),
+    conditions: conditionsSchema(8),
   })
   .meta({ description: 'Progress and result of the backup.' });
 

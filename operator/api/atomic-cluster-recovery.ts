@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { conditionSchema } from './atomic-cluster.ts';
 import { raiseListSchema } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
+import { conditionsSchema, observedGenerationSchema, optionalTime } from './common-fields.ts';
 
 /** API group, version and names of the AtomicClusterRecovery resource. */
 export const ATOMIC_CLUSTER_RECOVERY = {
@@ -178,10 +178,9 @@ const keptSchema = z
       .int()
       .optional()
       .meta({ description: 'All acknowledged writes up to this index are kept.' }),
-    seenAt: z.string().optional().meta({
-      description: "All writes acknowledged before this time, by the operator's clock, are kept.",
-      format: 'date-time',
-    }),
+    seenAt: optionalTime(
+      "All writes acknowledged before this time, by the operator's clock, are kept.",
+    ),
   })
   .meta({ description: 'The acknowledged writes that are guaranteed to be kept.' });
 
@@ -230,10 +229,7 @@ const planSchema = z
 /** Schema of `status`: the inventory, plan and progress of a recovery. */
 export const recoveryStatusSchema = z
   .object({
-    observedGeneration: z
-      .int()
-      .optional()
-      .meta({ description: 'Most recent generation that the operator has reconciled.' }),
+    observedGeneration: observedGenerationSchema,
     state: z
       .enum(Object.keys(RECOVERY_STATES) as [RecoveryState, ...RecoveryState[]])
       .optional()
@@ -243,10 +239,7 @@ export const recoveryStatusSchema = z
       .max(4096)
       .optional()
       .meta({ description: 'Details of the state, such as what the recovery is waiting for.' }),
-    since: z
-      .string()
-      .optional()
-      .meta({ description: 'Time at which the current state was entered.', format: 'date-time' }),
+    since: optionalTime('Time at which the current state was entered.'),
     replicas: z
       .array(replicaSchema)
       .max(NAMES_MAX)
@@ -260,15 +253,7 @@ export const recoveryStatusSchema = z
     backupAlternative: z.string().max(2048).optional().meta({
       description: 'Until a plan is approved: the newest backup, and what restoring it would lose.',
     }),
-    conditions: z
-      .array(conditionSchema)
-      .max(16)
-      .optional()
-      .meta({
-        description: 'Standard Kubernetes conditions.',
-        'x-kubernetes-list-type': 'map',
-        'x-kubernetes-list-map-keys': ['type'],
-      }),
+    conditions: conditionsSchema(16),
   })
   .meta({ description: 'Inventory, plan and progress of the recovery.' });
 

@@ -6,7 +6,7 @@ import {
   bootstrapSchema,
   restoreStatusSchema,
 } from './backup-spec.ts';
-import { DURATION_PATTERN } from './duration.ts';
+import { durationSchema } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import {
   customAnnotations,
@@ -20,6 +20,12 @@ import { tlsSchema } from './tls.ts';
 import { LIMIT_SUM_RULE, usersSchema, usersStatusSchema } from './users.ts';
 import { REPLICAS_MAX } from './voters.ts';
 import { rule } from './validation-rule.ts';
+import {
+  conditionsSchema,
+  observedGenerationSchema,
+  optionalName,
+  optionalTime,
+} from './common-fields.ts';
 
 /** API group, version and names of the AtomicCluster resource. */
 export const ATOMIC_CLUSTER = {
@@ -33,10 +39,7 @@ export const ATOMIC_CLUSTER = {
 export const DIGEST = /^sha256:[a-f0-9]{64}$/;
 
 const duration = (fallback: string, description: string) =>
-  z
-    .string()
-    .regex(new RegExp(DURATION_PATTERN))
-    .max(16)
+  durationSchema
     .default(fallback)
     .meta({ description: `${description} A whole number with a unit: 500ms, 30s, 5m, 1h.` });
 
@@ -103,16 +106,10 @@ const storageSchema = z
         "Size of each member's volume, such as 10Gi. Volumes cannot shrink, so it can be " +
         'decreased only as far as status.volumeSize.',
     }),
-    storageClassName: z
-      .string()
-      .min(1)
-      .max(253)
-      .optional()
-      .meta({
-        description:
-          'Storage class of the volumes. Members on another class are replaced one at a time. If ' +
-          'unset, new volumes get the default storage class, and existing ones are kept.',
-      }),
+    storageClassName: optionalName(
+      'Storage class of the volumes. Members on another class are replaced one at a time. If ' +
+        'unset, new volumes get the default storage class, and existing ones are kept.',
+    ),
     accessMode: z
       .enum(['ReadWriteOnce', 'ReadWriteOncePod'])
       .default('ReadWriteOnce')
@@ -500,20 +497,6 @@ export const atomicClusterSpecSchema = z
     ],
   });
 
-export const conditionSchema = z.object({
-  type: z.string().max(64).meta({ description: 'Type of the condition.' }),
-  status: z.enum(['True', 'False', 'Unknown']).meta({ description: 'Status of the condition.' }),
-  observedGeneration: z
-    .int()
-    .optional()
-    .meta({ description: 'Generation for which the condition was computed.' }),
-  lastTransitionTime: z
-    .string()
-    .meta({ description: 'Time of the last change of status.', format: 'date-time' }),
-  reason: z.string().max(64).meta({ description: 'Machine-readable reason for the status.' }),
-  message: z.string().max(4096).meta({ description: 'Human-readable cause and remedy.' }),
-});
-
 const memberSchema = z.object({
   name: z.string().max(63).meta({ description: "Name of the member's pod." }),
   incarnation: z
@@ -602,19 +585,13 @@ const historyConflictSchema = z.object({
       description: "Disks with committed entries that are missing from the group's log.",
       'x-kubernetes-list-type': 'atomic',
     }),
-  acceptedAt: z.string().optional().meta({
-    description: "Time at which an administrator chose the leader's history.",
-    format: 'date-time',
-  }),
+  acceptedAt: optionalTime("Time at which an administrator chose the leader's history."),
 });
 
 /** Schema of `status`. The status is only a cache; the members' disks are the source of truth. */
 export const atomicClusterStatusSchema = z
   .object({
-    observedGeneration: z
-      .int()
-      .optional()
-      .meta({ description: 'Most recent generation that the operator has reconciled.' }),
+    observedGeneration: observedGenerationSchema,
     clusterID: z
       .string()
       .max(64)
@@ -732,15 +709,7 @@ export const atomicClusterStatusSchema = z
       })
       .optional()
       .meta({ description: 'The operation in progress.' }),
-    conditions: z
-      .array(conditionSchema)
-      .max(32)
-      .optional()
-      .meta({
-        description: 'Standard Kubernetes conditions.',
-        'x-kubernetes-list-type': 'map',
-        'x-kubernetes-list-map-keys': ['type'],
-      }),
+    conditions: conditionsSchema(32),
   })
   .meta({ description: 'Observed state of the cluster.' });
 

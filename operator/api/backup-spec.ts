@@ -4,6 +4,7 @@ import { RAISE_PREFIX_LENGTH_MAX, RAISES_MAX } from '../../proto/backup/raise.ts
 import { DAILY_MAX, HOURLY_MAX } from '../../proto/backup/retention.ts';
 import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../proto/model/keyspace.ts';
 import { rule } from './validation-rule.ts';
+import { optionalTime } from './common-fields.ts';
 
 const objectName = (description: string) =>
   z
@@ -152,14 +153,8 @@ export const backupSummarySchema = z
       })
       .optional()
       .meta({ description: 'The newest complete backup, even if its AtomicBackup was deleted.' }),
-    lastScheduleTime: z.string().optional().meta({
-      description: 'The last time for which the operator created an AtomicBackup.',
-      format: 'date-time',
-    }),
-    nextScheduleTime: z
-      .string()
-      .optional()
-      .meta({ description: 'The next scheduled time.', format: 'date-time' }),
+    lastScheduleTime: optionalTime('The last time for which the operator created an AtomicBackup.'),
+    nextScheduleTime: optionalTime('The next scheduled time.'),
   })
   .meta({ description: 'Backups of the cluster.' });
 

@@ -1,7 +1,11 @@
+import { z } from 'zod';
+
 const UNITS_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 
 /** Syntax of a duration in a spec: a whole number and a unit, such as `500ms` or `5m`. */
-export const DURATION_PATTERN = '^(0|[1-9][0-9]{0,8})(ms|s|m|h)$';
+const DURATION = /^(0|[1-9][0-9]{0,8})(ms|s|m|h)$/;
+
+export const durationSchema = z.string().regex(DURATION).max(16);
 
 /** Converts a duration to milliseconds. @throws RangeError if the syntax is invalid. */
 export function durationMs(text: string): number {

@@ -1,6 +1,7 @@
 import { z } from 'zod';
-import { DURATION_PATTERN } from './duration.ts';
+import { durationSchema } from './duration.ts';
 import { rule } from './validation-rule.ts';
+import { optionalName } from './common-fields.ts';
 
 /** The defaults of the lifetimes: 90 days and ten years. */
 export const CERTIFICATE_LIFETIME = '2160h';
@@ -12,20 +13,15 @@ const HOST_NAME = new RegExp(String.raw`^(\*\.)?${LABEL}(\.${LABEL})*$`);
 
 /** It has no default in the schema, because that would appear beside `secretName` too. */
 const lifetime = (least: string, description: string) =>
-  z
-    .string()
-    .regex(new RegExp(DURATION_PATTERN))
-    .max(16)
-    .optional()
-    .meta({
-      description,
-      'x-kubernetes-validations': [
-        rule(
-          `self.matches("^[0-9]{1,6}[smh]$") && duration(self) >= duration("${least}") && duration(self) <= duration("${LIFETIME_MAX}")`,
-          `must be between ${least} and ${LIFETIME_MAX}, in s, m or h; 90 days are 2160h`,
-        ),
-      ],
-    });
+  durationSchema.optional().meta({
+    description,
+    'x-kubernetes-validations': [
+      rule(
+        `self.matches("^[0-9]{1,6}[smh]$") && duration(self) >= duration("${least}") && duration(self) <= duration("${LIFETIME_MAX}")`,
+        `must be between ${least} and ${LIFETIME_MAX}, in s, m or h; 90 days are 2160h`,
+      ),
+    ],
+  });
 
 const certificateNames = (who: string) =>
   z
@@ -43,17 +39,11 @@ const certificateNames = (who: string) =>
 /** Schema of `spec.tls`. */
 export const tlsSchema = z
   .object({
-    secretName: z
-      .string()
-      .min(1)
-      .max(253)
-      .optional()
-      .meta({
-        description:
-          'Your own Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for ' +
-          '*.NAME-peer.NAMESPACE.svc, for both server and client authentication. Default: the ' +
-          'operator issues and renews a CA and the certificate.',
-      }),
+    secretName: optionalName(
+      'Your own Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for ' +
+        '*.NAME-peer.NAMESPACE.svc, for both server and client authentication. Default: the ' +
+        'operator issues and renews a CA and the certificate.',
+    ),
     additionalNames: z.array(z.string().max(253).regex(HOST_NAME)).max(32).optional().meta({
       description:
         "Host names in lower case and IPv4 addresses for the issued certificate, beside the Services' names.",
@@ -68,17 +58,11 @@ export const tlsSchema = z
       'Lifetime of the issued CA. Its successor is trusted after a third of it, and signs after ' +
         `two thirds. Default: ${AUTHORITY_LIFETIME}.`,
     ),
-    publicSecretName: z
-      .string()
-      .min(1)
-      .max(253)
-      .optional()
-      .meta({
-        description:
-          'Name of a Secret with tls.crt and tls.key, for example from a public CA. Clients that ' +
-          'dial one of its DNS names get this certificate, as do Redis clients that send no name ' +
-          '(SNI). It grants no role. Changing this field causes a rolling restart.',
-      }),
+    publicSecretName: optionalName(
+      'Name of a Secret with tls.crt and tls.key, for example from a public CA. Clients that ' +
+        'dial one of its DNS names get this certificate, as do Redis clients that send no name ' +
+        '(SNI). It grants no role. Changing this field causes a rolling restart.',
+    ),
     mode: z
       .enum(['Require', 'Prefer'])
       .default('Require')
