@@ -39,8 +39,6 @@ const STALE_REQUEUE_MS = 200;
 const POLL_MS = 5_000;
 /** Limits a wait for a scheduled time, because the wall clock can jump. */
 const WAIT_MAX_MS = 60_000;
-/** HTTP statuses of validation, admission and quota failures. */
-const REJECTION_CODES = [400, 403, 422];
 
 const withinLimits = limiterFor(backupStatusSchema);
 
@@ -159,7 +157,7 @@ export class BackupReconciler {
       const job = await api.create(JOBS, desired);
       return progressOf(backup, { job, pods: [], outcome: { type: 'running' } }, nowMs);
     } catch (error) {
-      if (!(error instanceof ApiError) || !REJECTION_CODES.includes(error.code)) throw error;
+      if (!(error instanceof ApiError) || !error.isRejection) throw error;
       const remedy = 'remove the cause, then create another backup';
       return failed('CannotStart', `Kubernetes rejected the Job (${error.message}): ${remedy}`);
     }

@@ -28,6 +28,11 @@ export class ApiError extends Error {
     return this.code === 409;
   }
 
+  /** True if validation, admission or a quota rejects every retry until an administrator acts. */
+  get isRejection(): boolean {
+    return this.code === 400 || this.code === 403 || this.code === 422;
+  }
+
   /** True if the resource version has expired. The caller should list again. */
   get isGone(): boolean {
     return this.code === 410 || this.reason === 'Expired';

@@ -448,7 +448,7 @@ export class ClusterReconciler {
       attempts.failed(`StatefulSet ${cluster.metadata.name}`, error);
       return { requeueAfterMs: WRITE_RETRY_MS };
     }
-    if (error instanceof ApiError && isPermanent(error)) {
+    if (error instanceof ApiError && error.isRejection) {
       this.#rememberRejection(action, error, observation, memory);
     }
     context.logger.warn(`${action.type} failed`, { error: error.message });
@@ -643,18 +643,13 @@ function expansionRejectionOf(
   return expansionRejection.message;
 }
 
-/** Returns whether a retry will be rejected too until an administrator changes something. */
-function isPermanent({ code }: ApiError): boolean {
-  return code === 400 || code === 403 || code === 422;
-}
-
 /**
  * Returns whether the rejection requires an administrator to change the spec or the permissions.
  */
 function isPermanentRejection({ action }: Plan, error: Error): error is ApiError {
   if (!(error instanceof ApiError)) return false;
   const applies = action !== undefined && BUILT_FROM_SPEC.includes(action.type);
-  return error.code === 403 || (applies && (error.code === 400 || error.code === 422));
+  return error.code === 403 || (applies && error.isRejection);
 }
 
 /** Returns the fields of an action as strings for logging. */
