@@ -70,7 +70,7 @@ export function atomicClusterDefinition(revision = SCHEMA.revision): object {
   return definitionOf({
     revision,
     resource: ATOMIC_CLUSTER,
-    names: { singular: 'atomiccluster', shortNames: ['ac'] },
+    shortNames: ['ac'],
     subresources: {
       status: {},
       scale: {
@@ -80,16 +80,12 @@ export function atomicClusterDefinition(revision = SCHEMA.revision): object {
       },
     },
     columns: clusterColumns(),
-    schema: {
-      type: 'object',
+    root: {
       description: 'A replicated group of atomic counters.',
       'x-kubernetes-validations': clusterRules,
-      properties: {
-        ...OBJECT_FIELDS,
-        spec: structuralSchema(atomicClusterSpecSchema, { default: {} }),
-        status: { ...structuralSchema(atomicClusterStatusSchema), default: UNOBSERVED },
-      },
     },
+    spec: structuralSchema(atomicClusterSpecSchema, { default: {} }),
+    status: structuralSchema(atomicClusterStatusSchema),
   });
 }
 
@@ -97,21 +93,17 @@ export function atomicClusterRecoveryDefinition(revision = SCHEMA.revision): obj
   return definitionOf({
     revision,
     resource: ATOMIC_CLUSTER_RECOVERY,
-    names: { singular: 'atomicclusterrecovery', shortNames: ['acr'] },
+    shortNames: ['acr'],
     subresources: { status: {} },
     columns: recoveryColumns(),
-    schema: {
-      type: 'object',
+    root: {
       description:
         'The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.',
       required: ['spec'],
       'x-kubernetes-validations': [FINAL_RAISES_RULE],
-      properties: {
-        ...OBJECT_FIELDS,
-        spec: structuralSchema(recoverySpecSchema),
-        status: { ...structuralSchema(recoveryStatusSchema), default: UNOBSERVED },
-      },
     },
+    spec: structuralSchema(recoverySpecSchema),
+    status: structuralSchema(recoveryStatusSchema),
   });
 }
 
@@ -119,19 +111,15 @@ export function atomicBackupDefinition(revision = SCHEMA.revision): object {
   return definitionOf({
     revision,
     resource: ATOMIC_BACKUP,
-    names: { singular: 'atomicbackup', shortNames: ['ab'] },
+    shortNames: ['ab'],
     subresources: { status: {} },
     columns: backupColumns(),
-    schema: {
-      type: 'object',
+    root: {
       description: 'One backup of an AtomicCluster. Deleting it does not delete the stored backup.',
       required: ['spec'],
-      properties: {
-        ...OBJECT_FIELDS,
-        spec: structuralSchema(backupSpecSchema),
-        status: { ...structuralSchema(backupStatusSchema), default: UNOBSERVED },
-      },
     },
+    spec: structuralSchema(backupSpecSchema),
+    status: structuralSchema(backupStatusSchema),
   });
 }
 
@@ -158,14 +146,18 @@ const OBJECT_FIELDS = {
 function definitionOf(definition: {
   readonly revision: number;
   readonly resource: ResourceType;
-  readonly names: { readonly singular: string; readonly shortNames: readonly string[] };
+  readonly shortNames: readonly string[];
   readonly subresources: object;
   readonly columns: readonly object[];
-  readonly schema: object;
+  /** Keywords of the root schema, such as its description and rules. */
+  readonly root: object;
+  readonly spec: object;
+  readonly status: object;
 }): object {
-  const { revision, resource, names, subresources, columns, schema } = definition;
+  const { revision, resource, shortNames, subresources, columns, root, spec, status } = definition;
   const { group, version, plural, kind } = resource;
-  const { singular, shortNames } = names;
+  const properties = { ...OBJECT_FIELDS, spec, status: { ...status, default: UNOBSERVED } };
+  const schema = { type: 'object', ...root, properties };
   return {
     apiVersion: 'apiextensions.k8s.io/v1',
     kind: 'CustomResourceDefinition',
@@ -177,7 +169,7 @@ function definitionOf(definition: {
         kind,
         listKind: `${kind}List`,
         plural,
-        singular,
+        singular: kind.toLowerCase(),
         shortNames,
         categories: ['atomic'],
       },
