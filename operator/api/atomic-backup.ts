@@ -3,7 +3,12 @@ import { keptSchema } from '../../proto/backup/retention.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import { backupLocationSchema, backupOriginFields } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
-import { conditionsSchema, observedGenerationSchema, optionalTime } from './common-fields.ts';
+import {
+  conditionsSchema,
+  observedGenerationSchema,
+  optionalTime,
+  optionalText,
+} from './common-fields.ts';
 
 /** API group, version and names of the AtomicBackup resource. */
 export const ATOMIC_BACKUP = {
@@ -40,12 +45,13 @@ export const backupStatusSchema = z
       description:
         'Complete: the backup was read back and verified. Expired: retention has deleted it.',
     }),
-    clusterID: z.string().max(64).optional().meta({ description: 'ID of the cluster.' }),
+    clusterID: optionalText(64, 'ID of the cluster.'),
     ...backupOriginFields,
     destination: backupLocationSchema('The destination when the backup started.').optional(),
-    jobName: z.string().max(63).optional().meta({
-      description: 'The Job that takes the backup. It is kept for an hour after it ends.',
-    }),
+    jobName: optionalText(
+      63,
+      'The Job that takes the backup. It is kept for an hour after it ends.',
+    ),
     location: backupLocationSchema(
       'The complete backup, in the form of spec.bootstrap.restoreFrom.location.',
     ).optional(),
@@ -54,9 +60,10 @@ export const backupStatusSchema = z
     counters: z.int().optional().meta({ description: 'Number of counters in the backup.' }),
     startedAt: optionalTime('The backup holds every write that was acknowledged before this time.'),
     completedAt: optionalTime('Time at which the backup was verified.'),
-    oldestKept: z.string().max(255).optional().meta({
-      description: 'Name of the oldest backup in the same folder that retention kept afterwards.',
-    }),
+    oldestKept: optionalText(
+      255,
+      'Name of the oldest backup in the same folder that retention kept afterwards.',
+    ),
     kept: keptSchema.optional().meta({
       description: 'The oldest backups in the same folder that retention kept afterwards.',
     }),

@@ -1,7 +1,12 @@
 import { z } from 'zod';
 import { raiseListSchema } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
-import { conditionsSchema, observedGenerationSchema, optionalTime } from './common-fields.ts';
+import {
+  conditionsSchema,
+  observedGenerationSchema,
+  optionalTime,
+  optionalText,
+} from './common-fields.ts';
 
 /** API group, version and names of the AtomicClusterRecovery resource. */
 export const ATOMIC_CLUSTER_RECOVERY = {
@@ -153,12 +158,8 @@ const replicaSchema = z.object({
   fenced: z
     .boolean()
     .meta({ description: 'Whether the member is known to be unable to serve clients.' }),
-  incarnation: z
-    .string()
-    .max(64)
-    .optional()
-    .meta({ description: "Unique ID of the member's disk." }),
-  lineage: z.string().max(1024).optional().meta({ description: 'Lineage stored on the disk.' }),
+  incarnation: optionalText(64, "Unique ID of the member's disk."),
+  lineage: optionalText(1024, 'Lineage stored on the disk.'),
   term: z.int().optional().meta({ description: 'Latest term stored on the disk.' }),
   lastLog: logId("Last entry of the member's log.").optional(),
   commitIndex: z
@@ -213,10 +214,10 @@ const planSchema = z
       .max(1024)
       .meta({ description: 'Explains which writes may be lost and what bounds the loss.' }),
     kept: keptSchema,
-    sequences: z.string().max(4096).optional().meta({
-      description:
-        'Names the protected sequences, or says that numbers may repeat. Not in the hash.',
-    }),
+    sequences: optionalText(
+      4096,
+      'Names the protected sequences, or says that numbers may repeat. Not in the hash.',
+    ),
     needsAcceptMissing: names('Members that must be listed in acceptMissing.'),
     needsAcceptUnfenced: names('Members that must be listed in acceptUnfenced.'),
     losslessAlternatives: z.array(z.string().max(512)).max(16).default([]).meta({
@@ -234,11 +235,7 @@ export const recoveryStatusSchema = z
       .enum(Object.keys(RECOVERY_STATES) as [RecoveryState, ...RecoveryState[]])
       .optional()
       .meta({ description: 'Current state of the recovery.' }),
-    message: z
-      .string()
-      .max(4096)
-      .optional()
-      .meta({ description: 'Details of the state, such as what the recovery is waiting for.' }),
+    message: optionalText(4096, 'Details of the state, such as what the recovery is waiting for.'),
     since: optionalTime('Time at which the current state was entered.'),
     replicas: z
       .array(replicaSchema)
@@ -250,9 +247,10 @@ export const recoveryStatusSchema = z
         'x-kubernetes-list-map-keys': ['name'],
       }),
     plan: planSchema.optional(),
-    backupAlternative: z.string().max(2048).optional().meta({
-      description: 'Until a plan is approved: the newest backup, and what restoring it would lose.',
-    }),
+    backupAlternative: optionalText(
+      2048,
+      'Until a plan is approved: the newest backup, and what restoring it would lose.',
+    ),
     conditions: conditionsSchema(16),
   })
   .meta({ description: 'Inventory, plan and progress of the recovery.' });

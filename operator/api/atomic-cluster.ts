@@ -25,6 +25,7 @@ import {
   observedGenerationSchema,
   optionalName,
   optionalTime,
+  optionalText,
 } from './common-fields.ts';
 
 /** API group, version and names of the AtomicCluster resource. */
@@ -295,11 +296,7 @@ const podSchema = z
       description: 'Affinity, as in a pod spec.',
       'x-kubernetes-preserve-unknown-fields': true,
     }),
-    priorityClassName: z
-      .string()
-      .max(253)
-      .optional()
-      .meta({ description: 'Priority class of the pods.' }),
+    priorityClassName: optionalText(253, 'Priority class of the pods.'),
     labels: customLabels('Additional labels of the pods.'),
     annotations: customAnnotations('Additional annotations of the pods.'),
     platformAssignedUID: flag(
@@ -499,11 +496,7 @@ export const atomicClusterSpecSchema = z
 
 const memberSchema = z.object({
   name: z.string().max(63).meta({ description: "Name of the member's pod." }),
-  incarnation: z
-    .string()
-    .max(64)
-    .optional()
-    .meta({ description: "Unique ID of the member's disk." }),
+  incarnation: optionalText(64, "Unique ID of the member's disk."),
   role: z
     .enum(['Leader', 'Follower', 'Learner', 'None'])
     .meta({ description: 'Raft role of the member.' }),
@@ -521,13 +514,9 @@ const memberSchema = z.object({
     ])
     .meta({ description: 'Observed state of the member.' }),
   votes: z.boolean().meta({ description: 'Whether the member is a voter.' }),
-  version: z.string().max(128).optional().meta({ description: 'Version that the member runs.' }),
-  node: z.string().max(253).optional().meta({ description: 'Node that the member runs on.' }),
-  message: z
-    .string()
-    .max(1024)
-    .optional()
-    .meta({ description: 'What is wrong with the member, if the cause is known.' }),
+  version: optionalText(128, 'Version that the member runs.'),
+  node: optionalText(253, 'Node that the member runs on.'),
+  message: optionalText(1024, 'What is wrong with the member, if the cause is known.'),
   problems: z
     .array(
       z.object({
@@ -570,9 +559,10 @@ const historyConflictSchema = z.object({
     }),
   lineage: z.string().max(1024).meta({ description: 'Lineage in which the histories differ.' }),
   detectedAt: z.string().meta({ description: 'Time of the first evidence.', format: 'date-time' }),
-  regression: z.string().max(1024).optional().meta({
-    description: 'Describes the loss of the entry at the watermark, if the group lost it.',
-  }),
+  regression: optionalText(
+    1024,
+    'Describes the loss of the entry at the watermark, if the group lost it.',
+  ),
   disks: z
     .array(
       z.object({
@@ -592,11 +582,7 @@ const historyConflictSchema = z.object({
 export const atomicClusterStatusSchema = z
   .object({
     observedGeneration: observedGenerationSchema,
-    clusterID: z
-      .string()
-      .max(64)
-      .optional()
-      .meta({ description: 'Unique ID of the cluster, stored on every disk.' }),
+    clusterID: optionalText(64, 'Unique ID of the cluster, stored on every disk.'),
     lineage: z
       .object({
         id: z.string().max(1024).meta({ description: 'ID of the lineage.' }),
@@ -611,16 +597,17 @@ export const atomicClusterStatusSchema = z
       .optional()
       .meta({ description: 'Number of pods that have the template of the spec.' }),
     voters: z.int().optional().meta({ description: 'Number of voters.' }),
-    leader: z.string().max(63).optional().meta({ description: "Name of the leader's pod." }),
+    leader: optionalText(63, "Name of the leader's pod."),
     term: z.int().optional().meta({ description: "The leader's term." }),
     quorum: z.int().optional().meta({ description: 'Number of voters in a quorum.' }),
     faultTolerance: z
       .int()
       .optional()
       .meta({ description: 'Number of additional voter failures that the group can tolerate.' }),
-    volumeSize: z.string().max(64).optional().meta({
-      description: 'Size of the smallest volume in use; the lower limit of spec.storage.size.',
-    }),
+    volumeSize: optionalText(
+      64,
+      'Size of the smallest volume in use; the lower limit of spec.storage.size.',
+    ),
     moveAttempts: z.int().optional().meta({
       description: 'Evictions after which voters still share a node; each delays the next one.',
     }),
@@ -628,33 +615,33 @@ export const atomicClusterStatusSchema = z
       .int()
       .optional()
       .meta({ description: 'Log index of the current configuration.' }),
-    version: z.string().max(128).optional().meta({
-      description: 'Last version that was fully rolled out; used if spec.version is unset.',
-    }),
-    imageRepository: z.string().max(255).optional().meta({
-      description: 'Repository that belongs to version; used if spec.image.repository is unset.',
-    }),
-    imageDigest: z.string().max(71).optional().meta({
-      description: 'Image digest that belongs to version, if the image is pinned by one.',
-    }),
-    selector: z.string().max(1024).optional().meta({ description: 'Label selector of the pods.' }),
-    endpoint: z
-      .string()
-      .max(320)
-      .optional()
-      .meta({ description: 'Address that clients connect to.' }),
-    respEndpoint: z.string().max(320).optional().meta({
-      description: 'Address that Redis clients connect to, while the Service has that port.',
-    }),
+    version: optionalText(
+      128,
+      'Last version that was fully rolled out; used if spec.version is unset.',
+    ),
+    imageRepository: optionalText(
+      255,
+      'Repository that belongs to version; used if spec.image.repository is unset.',
+    ),
+    imageDigest: optionalText(
+      71,
+      'Image digest that belongs to version, if the image is pinned by one.',
+    ),
+    selector: optionalText(1024, 'Label selector of the pods.'),
+    endpoint: optionalText(320, 'Address that clients connect to.'),
+    respEndpoint: optionalText(
+      320,
+      'Address that Redis clients connect to, while the Service has that port.',
+    ),
     watermark: z
       .object({
         term: z.int().meta({ description: 'Term.' }),
         commitIndex: z.int().meta({ description: 'All entries up to this index were committed.' }),
         lineage: z.string().max(1024).meta({ description: 'Lineage of the index.' }),
-        position: z.string().max(4096).optional().meta({
-          description:
-            'Commit position of that entry, which the operator asks the leader to verify.',
-        }),
+        position: optionalText(
+          4096,
+          'Commit position of that entry, which the operator asks the leader to verify.',
+        ),
         observedAt: z
           .string()
           .meta({ description: 'Time of the observation.', format: 'date-time' }),
@@ -672,21 +659,12 @@ export const atomicClusterStatusSchema = z
     backup: backupSummarySchema.optional(),
     restore: restoreStatusSchema.optional(),
     sequences: sequencesStatusSchema.optional(),
-    lastGoodRevision: z
-      .string()
-      .max(253)
-      .optional()
-      .meta({ description: 'Last revision at which all members were healthy.' }),
-    failedTemplate: z
-      .string()
-      .max(64)
-      .optional()
-      .meta({ description: 'Hash of the pod template whose rollout failed; it is not retried.' }),
-    failedTemplateReason: z
-      .string()
-      .max(1024)
-      .optional()
-      .meta({ description: 'Why that rollout failed, as Kubernetes reported it.' }),
+    lastGoodRevision: optionalText(253, 'Last revision at which all members were healthy.'),
+    failedTemplate: optionalText(
+      64,
+      'Hash of the pod template whose rollout failed; it is not retried.',
+    ),
+    failedTemplateReason: optionalText(1024, 'Why that rollout failed, as Kubernetes reported it.'),
     members: z
       .array(memberSchema)
       .max(32)

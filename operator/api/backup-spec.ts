@@ -4,7 +4,7 @@ import { RAISE_PREFIX_LENGTH_MAX, RAISES_MAX } from '../../proto/backup/raise.ts
 import { DAILY_MAX, HOURLY_MAX } from '../../proto/backup/retention.ts';
 import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../proto/model/keyspace.ts';
 import { rule } from './validation-rule.ts';
-import { optionalTime } from './common-fields.ts';
+import { optionalTime, optionalText } from './common-fields.ts';
 
 const objectName = (description: string) =>
   z
@@ -125,12 +125,14 @@ export const backupPolicySchema = z
 
 /** The fields of an AtomicBackup's status that the status of its cluster repeats. */
 export const backupOriginFields = {
-  lineage: z.string().max(1024).optional().meta({
-    description: 'The active lineage when the backup started. Absent during a read-only recovery.',
-  }),
-  version: z.string().max(255).optional().meta({
-    description: "The digest or the tag of the cluster's image when the backup started.",
-  }),
+  lineage: optionalText(
+    1024,
+    'The active lineage when the backup started. Absent during a read-only recovery.',
+  ),
+  version: optionalText(
+    255,
+    "The digest or the tag of the cluster's image when the backup started.",
+  ),
   destinationShared: z.boolean().optional().meta({
     description: 'Another cluster with this namespace and name had written to the destination.',
   }),
@@ -231,15 +233,11 @@ export const bootstrapSchema = z
       'Counters that a restore raises; spec.sequences needs no such guess. The raised state is ' +
         'backed up before any server starts. Keys that the backup lacks are not raised.',
     ).optional(),
-    ignoreBackupsFor: z
-      .string()
-      .max(64)
-      .optional()
-      .meta({
-        description:
-          'The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever ' +
-          'backups spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.',
-      }),
+    ignoreBackupsFor: optionalText(
+      64,
+      'The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever ' +
+        'backups spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.',
+    ),
     restoreFrom: restoreFromSchema.optional(),
   })
   .meta({
@@ -262,26 +260,25 @@ const destinationCheckSchema = z
 export const restoreStatusSchema = z
   .object({
     check: destinationCheckSchema.optional(),
-    sourceClaim: z.string().max(253).optional().meta({
-      description: 'The most up-to-date of the copied volumes, which is the one that is restored.',
-    }),
-    sourceClaimUID: z.string().max(64).optional().meta({
-      description: 'UID of that claim. If the claim is replaced, the copies are compared again.',
-    }),
-    source: z
-      .string()
-      .max(1024)
-      .optional()
-      .meta({ description: 'The backup or the volume that was restored.' }),
+    sourceClaim: optionalText(
+      253,
+      'The most up-to-date of the copied volumes, which is the one that is restored.',
+    ),
+    sourceClaimUID: optionalText(
+      64,
+      'UID of that claim. If the claim is replaced, the copies are compared again.',
+    ),
+    source: optionalText(1024, 'The backup or the volume that was restored.'),
     index: z.int().optional().meta({ description: 'Index of the last restored log entry.' }),
     counters: z.int().optional().meta({ description: 'Number of restored counters.' }),
     raisedCounters: z
       .int()
       .optional()
       .meta({ description: 'Number of counters that spec.bootstrap.raises has raised.' }),
-    backupStartedAt: z.string().max(64).optional().meta({
-      description: 'Time at which the backup began. Later writes may be missing.',
-    }),
+    backupStartedAt: optionalText(
+      64,
+      'Time at which the backup began. Later writes may be missing.',
+    ),
     warnings: z.array(z.string().max(1024)).max(16).optional().meta({
       description: 'Reasons why the data may differ from the acknowledged writes.',
       'x-kubernetes-list-type': 'atomic',

@@ -5,6 +5,10 @@ import { z } from 'zod';
 export const optionalName = (description: string) =>
   z.string().min(1).max(253).optional().meta({ description });
 
+/** Returns the schema of an optional text without a syntax. */
+export const optionalText = (lengthMax: number, description: string) =>
+  z.string().max(lengthMax).optional().meta({ description });
+
 /** Returns the schema of an optional time in the format of RFC 3339. */
 export const optionalTime = (description: string) =>
   z.string().optional().meta({ description, format: 'date-time' });

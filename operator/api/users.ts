@@ -10,6 +10,7 @@ import {
 import { customMetadata } from './pod-template/schema.ts';
 import { quantityBytes } from './quantity.ts';
 import { rule } from './validation-rule.ts';
+import { optionalText } from './common-fields.ts';
 
 const PASSWORD_KEY_LENGTH_MAX = 63;
 
@@ -134,21 +135,9 @@ export const LIMIT_SUM_RULE = rule(
 
 const userStatusSchema = z.object({
   name: z.string().max(KEYSPACE_NAME_BYTES_MAX).meta({ description: 'Name of the user.' }),
-  secretName: z
-    .string()
-    .max(253)
-    .optional()
-    .meta({ description: "The Secret with the user's credentials, once it exists." }),
-  passwordKey: z
-    .string()
-    .max(PASSWORD_KEY_LENGTH_MAX)
-    .optional()
-    .meta({ description: 'Name of the password in that Secret.' }),
-  message: z
-    .string()
-    .max(1024)
-    .optional()
-    .meta({ description: 'What is wrong with a Secret of this user, and the remedy.' }),
+  secretName: optionalText(253, "The Secret with the user's credentials, once it exists."),
+  passwordKey: optionalText(PASSWORD_KEY_LENGTH_MAX, 'Name of the password in that Secret.'),
+  message: optionalText(1024, 'What is wrong with a Secret of this user, and the remedy.'),
 });
 
 /** Schema of `status.users`. */
