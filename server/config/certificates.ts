@@ -1,4 +1,5 @@
 import { messageOf } from '../../proto/model/error.ts';
+import { expiryMs, firstToExpire } from '../../proto/security/certificate-expiry.ts';
 import { faultOf, strictFaults } from '../../proto/security/certificate-faults.ts';
 import { namesIn, type NameRule } from '../../proto/security/name-rule.ts';
 import {
@@ -36,7 +37,7 @@ export class ServerCertificates implements TlsSource, Disposable {
   readonly #logged = new Map<string, string>();
   #active: TlsIdentity;
   /** Set while `#active` is a step of a change of the CA. */
-  #step: { readonly towards: TlsIdentity; readonly untilMs: number } | undefined;
+  #step: { readonly towardsCa: string; readonly untilMs: number } | undefined;
   #publicFiles: TlsSource | undefined;
   #public: TlsIdentity | undefined;
   /** Undefined once this is disposed. */
@@ -93,11 +94,11 @@ export class ServerCertificates implements TlsSource, Disposable {
       return;
     }
     const nowMs = this.#options.clock.now();
-    if (isWorking && this.#step?.towards === next && nowMs < this.#step.untilMs) return;
+    if (isWorking && this.#step?.towardsCa === next.pem.ca && nowMs < this.#step.untilMs) return;
     const step = isWorking ? stepBetween(active, next) : undefined;
-    this.#step = step && { towards: next, untilMs: nowMs + PROPAGATION_MS };
+    this.#step = step && { towardsCa: next.pem.ca, untilMs: nowMs + durationOf(step) };
     if (step !== undefined) {
-      const message = 'the CA has changed at once, so both CAs are trusted for two minutes';
+      const message = 'the CA has changed at once, so both CAs are trusted for up to two minutes';
       this.#options.logger.warn(message, { presenting: step.certificate.issuer });
     }
     await this.#activate(step ?? next);
@@ -163,4 +164,9 @@ function stepBetween(active: TlsIdentity, next: TlsIdentity): TlsIdentity | unde
   const ca = `${active.pem.ca}\n${next.pem.ca}`;
   if (!trusts(active, next)) return identityOf({ ...active.pem, ca });
   return trusts(next, active) ? undefined : identityOf({ ...next.pem, ca });
+}
+
+/** Returns how many milliseconds a step lasts. It ends well before its certificate expires. */
+function durationOf(step: TlsIdentity): number {
+  return Math.min(PROPAGATION_MS, (expiryMs(firstToExpire(step)) - Date.now()) / 2);
 }

@@ -120,6 +120,20 @@ describe('a CA that is replaced at once', () => {
     expect(await pass(undefined, { ms: MINUTE_MS })).toEqual(last);
   });
 
+  it('is not used earlier because the files change again', async () => {
+    const first = await issued(old);
+    const { pass } = start(first);
+    await pass(await issued(next));
+    expect((await pass(await issued(next))).cert).toBe(first.cert);
+  });
+
+  it('is used before the old certificate expires', async () => {
+    const { pass } = start(await issued(old, { lifeMs: 2 * MINUTE_MS }));
+    const last = await issued(next);
+    await pass(last);
+    expect((await pass(undefined, { ms: MINUTE_MS })).cert).toBe(last.cert);
+  });
+
   it('can be taken back', async () => {
     const first = await issued(old);
     const { pass } = start(first);
