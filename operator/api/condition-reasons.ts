@@ -255,8 +255,8 @@ export const CONDITIONS = {
         'something that strict clients require; the status is still True.',
       PublicCertificateInvalid:
         'The Secret in publicSecretName is missing or unusable. Members keep serving, and keep ' +
-        'the public certificate that they have loaded. Rolling updates pause, because a restarted ' +
-        'pod would have none.',
+        'the public certificate that they have loaded. Once every member mounts the Secret, ' +
+        'rolling updates pause, because a restarted pod would have none.',
       CertificateExpired:
         "The members' certificate or its CA has expired, and the Secret has no usable one.",
       Disabled: 'spec.tls is not set.',

@@ -18,6 +18,7 @@ import {
   type CertificateView,
 } from '../observation/pods/pod-tls.ts';
 import type { Replicas } from '../observation/group/replicas.ts';
+import type { ClientTrust } from '../users/user-secret.ts';
 
 /** Minimum interval between checks of the Secret and the members' certificates. */
 const RECHECK_MS = 60_000;
@@ -26,6 +27,8 @@ const RECHECK_SOON_MS = 10_000;
 const HANDSHAKE_TIMEOUT_MS = 1_000;
 /** Longer, because a failure of this handshake stalls the cluster. */
 const TRIAL_TIMEOUT_MS = 5_000;
+/** How long a member that does not respond keeps a removed CA trusted, whose key may have leaked. */
+const CA_CHANGE_MS = 5 * 60_000;
 const CANNOT_REJOIN =
   'Running members keep their certificate, but a restarted pod cannot rejoin, so rolling updates are paused';
 const LOSES_PUBLIC =
@@ -49,7 +52,7 @@ export class ClusterCertificate {
   #identity: TlsIdentity | undefined;
   /** The last `#identity` that no running member rejected. The operator connects with it. */
   #accepted: TlsIdentity | undefined;
-  /** The last `#identity` that no responding member had yet to load. */
+  /** The last `#identity` that no running member had yet to load. */
   #presented: TlsIdentity | undefined;
   /** The public certificate, or why it is unusable. */
   #public: { readonly secretName: string; readonly content: TlsIdentity | string } | undefined;
@@ -63,6 +66,7 @@ export class ClusterCertificate {
   #view: CertificateView | undefined;
   #secretName = '';
   #readAtMs = -Infinity;
+  #caChangedAtMs = -Infinity;
 
   constructor(cluster: ClusterName) {
     this.#cluster = cluster;
@@ -72,15 +76,16 @@ export class ClusterCertificate {
   current(): TlsIdentity {
     if (this.#identity === undefined)
       throw new Error('cannot connect to members: no usable certificate has been loaded');
-    return this.#accepted ?? this.#identity;
+    const accepted = this.#accepted ?? this.#identity;
+    return hasExpired(firstToExpire(accepted)) ? this.#identity : accepted;
   }
 
-  /** The CA certificates for clients, in PEM; empty until the members have accepted a certificate. */
-  get authority(): string {
-    if (this.#accepted === undefined) return '';
+  /** The CA certificates for clients. */
+  get authority(): ClientTrust {
     // Clients need both while the members still present the previous CA's certificate.
     const identities = [this.#presented, this.#accepted, this.#identity];
-    return [...new Set(identities.flatMap((one) => one?.pem.ca ?? []))].join('\n');
+    const pem = [...new Set(identities.flatMap((one) => one?.pem.ca ?? []))].join('\n');
+    return { pem, isComplete: this.#presented !== undefined };
   }
 
   /** Result of the last check; undefined before the first. */
@@ -88,15 +93,25 @@ export class ClusterCertificate {
     return this.#view;
   }
 
-  /** Reads the Secret, unless it was read recently. `nowMs` is monotonic. */
-  async read(api: Pick<KubernetesApi, 'get'>, secretName: string, nowMs: number): Promise<void> {
+  /**
+   * Reads the Secret, unless it was read recently. `nowMs` is monotonic. With `type`, a Secret of
+   * another type counts as missing.
+   */
+  async read(
+    api: Pick<KubernetesApi, 'get'>,
+    secretName: string,
+    nowMs: number,
+    type?: string,
+  ): Promise<void> {
     const pauseMs = this.#isSettled() ? RECHECK_MS : RECHECK_SOON_MS;
     if (secretName === this.#secretName && nowMs - this.#readAtMs < pauseMs) return;
     this.#readAtMs = nowMs;
     const { namespace } = this.#cluster;
     const secret = await api.get<SecretObject>(SECRETS, { namespace, name: secretName });
     this.#secretName = secretName;
-    this.#problem = await this.#load(secret);
+    this.#problem = await this.#load(
+      type === undefined || secret?.type === type ? secret : undefined,
+    );
     this.#isCompared = false;
   }
 
@@ -188,9 +203,13 @@ export class ClusterCertificate {
       const message = `a pod with the Secret ${this.#secretName} cannot connect to ${failure}: ${remedy}`;
       return { reason: 'CertificateInvalid', message };
     }
-    this.#accepted = identity;
     const view = compareCertificates(identity, members);
-    if (view.reason !== 'Renewing') this.#presented = identity;
+    // A member that has missed the handshake may still present the previous CA's certificate.
+    const isUncertain =
+      this.#readAtMs - this.#caChangedAtMs < CA_CHANGE_MS &&
+      members.some(({ pod, shown }) => !shown && currentTls(pod.spec) && mayRespond(pod));
+    if (!isUncertain || members.some(({ shown }) => shown)) this.#accepted = identity;
+    if (!isUncertain && view.reason !== 'Renewing') this.#presented = identity;
     return this.#withClients(view, identity);
   }
 
@@ -230,7 +249,7 @@ export class ClusterCertificate {
   }
 
   #isSettled(): boolean {
-    return isActive(this.#view) && this.#hasValidIdentity();
+    return isActive(this.#view) && this.#hasValidIdentity() && this.#accepted === this.#identity;
   }
 
   #hasValidIdentity(): boolean {
@@ -296,6 +315,7 @@ export class ClusterCertificate {
       const identity = identityFrom(parts, names);
       const fault = await faultOf(identity, 'member');
       if (fault !== undefined) throw new Error(fault);
+      if (identity.pem.ca !== this.#identity?.pem.ca) this.#caChangedAtMs = this.#readAtMs;
       this.#identity = identity;
       return undefined;
     } catch (error) {

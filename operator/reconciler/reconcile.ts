@@ -30,6 +30,7 @@ import {
   issuedAuthoritySecretName,
   OPERATOR,
   usersSecretName,
+  USERS_SECRET_TYPE,
 } from '../api/names.ts';
 import { CertificateIssuer } from '../certificates/certificate-issuer.ts';
 import { memberCertificateName, memberSecretName } from '../resources/tls.ts';
@@ -71,7 +72,7 @@ import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
 import { statusEvents } from './status-events.ts';
 import { isRolledOut, statusOf, type ComputedStatus } from '../cluster/status/status.ts';
-import type { CertificateView } from '../observation/pods/pod-tls.ts';
+import { currentTls, type CertificateView } from '../observation/pods/pod-tls.ts';
 
 const STALE_REQUEUE_MS = 200;
 const RETRY_MS = 1_000;
@@ -326,8 +327,11 @@ export class ClusterReconciler {
     }
     if (tls !== undefined) {
       const secretName = memberSecretName(name, tls);
+      const isMounted = objects.pods.some((pod) => currentTls(pod.spec)?.secretName === secretName);
+      // Another owner's certificate must reach neither the pod template nor the users.
+      const type = isIssued && !isMounted ? USERS_SECRET_TYPE : undefined;
       await attempts.write(`Secret ${secretName}`, () =>
-        certificate.read(api, secretName, clock.now()),
+        certificate.read(api, secretName, clock.now(), type),
       );
       await certificate.readPublic(api, tls.publicSecretName);
     }
@@ -353,7 +357,9 @@ export class ClusterReconciler {
     { memory, objects, owner, attempts, context: { signal } }: Reconciliation,
   ): Promise<void> {
     const { api, clock, hashPassword: hash = hashPassword } = this.#options;
-    const authority = observed.spec.tls === undefined ? '' : memory.certificate.authority;
+    const authority = observed.spec.tls
+      ? memory.certificate.authority
+      : { pem: '', isComplete: false };
     const deps = { ...secretDependencies(objects, { api, owner }), signal, hashPassword: hash };
     await attempts.write(`Secret ${usersSecretName(observed.name)}`, () =>
       memory.users.reconcile(observed, { authority, nowMs: clock.now() }, deps),

@@ -1,6 +1,7 @@
 import { membersWithout } from '../observation/group/users-revision.ts';
 import type { Observed, UsersView } from '../observation/observed.ts';
 import { syncUsers, type SyncDependencies, type SyncResult } from './sync-users.ts';
+import type { ClientTrust } from './user-secret.ts';
 
 /** The operator cannot watch Secrets. These are the intervals at which it reads them again. */
 const RECHECK_MS = {
@@ -45,7 +46,7 @@ export class ClusterUsers {
    */
   async reconcile(
     observed: Observed,
-    { authority, nowMs }: { readonly authority: string; readonly nowMs: number },
+    { authority, nowMs }: { readonly authority: ClientTrust; readonly nowMs: number },
     deps: Omit<SyncDependencies, 'isAccepted' | 'reported'>,
   ): Promise<void> {
     const { namespace, name, spec, offersTls: hasTls = false, pods } = observed;
@@ -68,7 +69,7 @@ export class ClusterUsers {
     const result = await syncUsers(goal, { ...deps, isAccepted, reported });
     this.#last = {
       goal: goalText,
-      authority,
+      authority: authority.pem,
       atMs: nowMs,
       wasAccepted: isAccepted(result.revision),
       result,

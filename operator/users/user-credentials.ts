@@ -1,3 +1,4 @@
+import { certificateTexts } from '../../proto/security/tls-identity.ts';
 import { checkPassword } from '../../proto/security/users-file.ts';
 import { userSecretName } from '../api/names.ts';
 import type { UserSpec, UserStatus } from '../api/users.ts';
@@ -13,7 +14,12 @@ import {
   type NamedPassword,
   type StoredPassword,
 } from './passwords.ts';
-import { USER_SECRET_KEYS, userSecretValues, type Endpoint } from './user-secret.ts';
+import {
+  USER_SECRET_KEYS,
+  userSecretValues,
+  type ClientTrust,
+  type Endpoint,
+} from './user-secret.ts';
 
 export type CredentialDependencies = SecretDependencies & {
   readonly hashPassword: (password: string) => Promise<string>;
@@ -114,9 +120,8 @@ export class UserCredentials {
     const before = this.#published().password;
     const next = this.#passwords.findLast(({ password }) => isAccepted || password === this.#inUse);
     if (next !== undefined) {
-      // An unusable certificate Secret must not take the CA away from applications.
       const kept = endpoint.hasTls ? secret.text(USER_SECRET_KEYS.authority) : '';
-      const authority = endpoint.authority || kept;
+      const authority = completed(endpoint.authority, kept);
       const values = userSecretValues(this.user.name, next, { ...endpoint, authority });
       await this.#attempt(() => secret.write(values, this.user.secretMetadata));
     } else if (this.user.passwordKeys.length === 0) {
@@ -155,4 +160,11 @@ export class UserCredentials {
       return undefined;
     }
   }
+}
+
+/** Neither an unusable certificate Secret nor a restart of the operator may take a CA from applications. */
+function completed(trust: ClientTrust, published: string): ClientTrust {
+  if (trust.isComplete || published === '') return trust;
+  const added = certificateTexts(trust.pem).filter((one) => !published.includes(one));
+  return { pem: [published, ...added].join('\n'), isComplete: true };
 }

@@ -2,6 +2,14 @@ import { clientHost, PORTS, type ClusterName } from '../api/names.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import type { NamedPassword } from './passwords.ts';
 
+/** The CAs that clients must trust. */
+export type ClientTrust = {
+  /** The certificates in PEM; empty if there are none or they are not known. */
+  readonly pem: string;
+  /** False if members may present a certificate of another CA, which an earlier operator published. */
+  readonly isComplete: boolean;
+};
+
 /** How applications reach a cluster. */
 export type Endpoint = ClusterName & {
   readonly hasResp: boolean;
@@ -9,8 +17,7 @@ export type Endpoint = ClusterName & {
   readonly hasTls: boolean;
   /** True if clients may get a public certificate, which lacks the members' name. */
   readonly hasPublicCertificate?: boolean;
-  /** The members' CA certificates in PEM; empty if there are none or they are not known. */
-  readonly authority: string;
+  readonly authority: ClientTrust;
 };
 
 /** The keys of a user's Secret that the operator reads back. */
@@ -39,6 +46,6 @@ export function userSecretValues(
     ...(hasResp && { port: String(PORTS.resp), uri: uri('redis', PORTS.resp) }),
     // The client also connects to single members, whose host names are not in the certificate.
     'grpc-uri': uri('atomicraft', PORTS.grpc) + (hasTls ? `?serverNames=${names.join(',')}` : ''),
-    ...(authority !== '' && { [USER_SECRET_KEYS.authority]: authority }),
+    ...(authority.pem !== '' && { [USER_SECRET_KEYS.authority]: authority.pem }),
   };
 }

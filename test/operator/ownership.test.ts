@@ -20,6 +20,8 @@ import {
   SERVICES,
   STATEFUL_SETS,
 } from '../../operator/resources/resource-types.ts';
+import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
+import { chainOf } from '../support/network/certificate-chains.ts';
 import { FakeClock } from '../support/kubernetes/fake-clock.ts';
 import { FakeKubernetes } from '../support/operator/fake-kubernetes.ts';
 import { RunningOperator } from '../support/operator/running-operator.ts';
@@ -105,11 +107,39 @@ it('starts no pod with a foreign Secret that has the name of the issued one', as
   kubernetes.api.put(SECRETS, { metadata: { ...CLUSTER, name: 'c0-issued-tls' } });
   start();
   kubernetes.applyClusters(1, { tls: {} });
-  // The operator creates its CA in real time.
-  while (kubernetes.condition('Stalled')?.reason !== 'ForeignObject') await clock.advance(100);
-  await clock.advance(MINUTE_MS);
+  await untilIssuingFails();
   expect(kubernetes.api.peek(STATEFUL_SETS, CLUSTER)).toBeUndefined();
 });
+
+it('gives a valid certificate in such a Secret neither to running members nor to users', async () => {
+  const { cert, key, ca } = await chainOf(['*.c0-peer.demo.svc'], [{}, {}]);
+  const data = { 'tls.crt': btoa(cert), 'tls.key': btoa(key), 'ca.crt': btoa(ca) };
+  const secret = { metadata: { ...CLUSTER, name: 'c0-issued-tls' }, data };
+  kubernetes.api.put(SECRETS, secret);
+  start();
+  kubernetes.applyClusters(1);
+  await settle();
+  kubernetes.applyClusters(1, { tls: {}, paused: true });
+  await clock.advance(MINUTE_MS);
+  kubernetes.applyClusters(1, { tls: {}, paused: false });
+  await untilIssuingFails();
+  expect(JSON.stringify(kubernetes.api.peek(STATEFUL_SETS, CLUSTER))).not.toContain('issued-tls');
+  expect(kubernetes.secret('c0-user-default')).not.toHaveProperty(['ca.crt']);
+});
+
+/** The operator creates its CA in real time. */
+async function untilIssuingFails(): Promise<void> {
+  await until(
+    async () => {
+      await clock.advance(SECOND_MS);
+      return JSON.stringify(kubernetes.condition('Stalled') ?? {}).includes('c0-issued-tls');
+    },
+    'the Secret is reported',
+    OTHER_PROCESSES,
+  );
+  await clock.advance(MINUTE_MS);
+  expect(kubernetes.condition('Stalled')?.reason).toBe('ForeignObject');
+}
 
 describe.each(FOREIGN)('a foreign %s', (kind, type, object) => {
   it('is reported, left unchanged, and not deleted with the cluster', async () => {

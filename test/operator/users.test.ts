@@ -5,6 +5,8 @@ import { ApiError } from '../../operator/controller/api-error.ts';
 import { EVENTS } from '../../operator/controller/event-recorder.ts';
 import { PODS, SECRETS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
 import { TestAuthority } from '../../scripts/certificate-authority.ts';
+import { until } from '../../scripts/until.ts';
+import { chainOf } from '../support/network/certificate-chains.ts';
 import type { FakeKubernetes } from '../support/operator/fake-kubernetes.ts';
 import { MEMBERS, UsersRig } from '../support/operator/users-rig.ts';
 
@@ -252,6 +254,16 @@ describe("a user's Secret", () => {
     await rig.restartOperator();
     await rig.clock.advance(20_000);
     expect(kubernetes.secret('c0-user-default')).toEqual(secret);
+
+    // The new operator does not know whether the members still present the first CA's certificate.
+    const next = await chainOf(['*.c0-peer.demo.svc'], [{}, {}]);
+    rig.putSecret('members', { 'tls.crt': next.cert, 'tls.key': next.key, 'ca.crt': next.ca });
+    const trusted = () => kubernetes.secret('c0-user-default')?.['ca.crt'] ?? '';
+    await until(async () => {
+      await rig.clock.advance(200);
+      return trusted().includes(next.ca.trim());
+    });
+    expect(trusted()).toContain(authority.cert);
   });
 
   it('keeps its plaintext addresses while a member does not accept TLS', async () => {

@@ -168,16 +168,16 @@ describe('a renewal', () => {
     expect(await renew([MEMBERS, HOST], {}, {})).toBe('CertificateInvalid');
     expect(certificate.view?.message).toContain('c-0 (untrusted)');
     expect(certificate.current().certificate.fingerprint256).toBe(shown?.fingerprint256);
-    expect(certificate.authority).toContain(ca.cert);
+    expect(certificate.authority.pem).toContain(ca.cert);
     failure = undefined;
     nowMs += MINUTE_MS;
     expect(await check(...pods)).toBe('Renewing');
     expect(certificate.current().certificate.subject).toBe('CN=leaf');
-    expect(certificate.authority).toContain(ca.cert);
+    expect(certificate.authority.pem).toContain(ca.cert);
     shown = certificate.current().certificate;
     nowMs += MINUTE_MS;
     await check(...pods);
-    expect(certificate.authority).not.toContain(ca.cert);
+    expect(certificate.authority.pem).not.toContain(ca.cert);
   });
 
   it('leaves clients the old CA while a member that also accepts plaintext presents it', async () => {
@@ -186,7 +186,21 @@ describe('a renewal', () => {
     secret = secretOf(await chainOf([MEMBERS, HOST], [{}, {}]));
     nowMs += MINUTE_MS;
     expect(await check(pod(0, 'prefer'))).toBe('Renewing');
-    expect(certificate.authority).toContain(ca.cert);
+    expect(certificate.authority.pem).toContain(ca.cert);
+  });
+
+  it('keeps the old CA for five minutes while no member responds', async () => {
+    const before = (shown = await certify([MEMBERS]));
+    await check(...pods);
+    secret = secretOf(await chainOf([MEMBERS, HOST], [{}, {}]));
+    shown = undefined;
+    nowMs += MINUTE_MS;
+    await check(...pods);
+    expect(certificate.authority.pem).toContain(ca.cert);
+    expect(certificate.current().certificate.fingerprint256).toBe(before.fingerprint256);
+    nowMs += 5 * MINUTE_MS;
+    await check(...pods);
+    expect(certificate.authority.pem).not.toContain(ca.cert);
   });
 
   it("does not replace the clients' CA if a new operator finds that the members reject it", async () => {
@@ -194,7 +208,7 @@ describe('a renewal', () => {
     await renew([MEMBERS, HOST], {}, {});
     certificate = new ClusterCertificate(CLUSTER);
     expect(await check(...pods)).toBe('CertificateInvalid');
-    expect(certificate.authority).toBe('');
+    expect(certificate.authority.isComplete).toBe(false);
   });
 
   it.each<[string, string[], Link]>([
