@@ -54,7 +54,7 @@ export class Sequence {
   constructor(client: Adder, key: Key, { blockSize }: SequenceOptions = {}) {
     if (blockSize !== undefined && (!Number.isSafeInteger(blockSize) || blockSize < 1)) {
       const given = typeof blockSize === 'number' ? blockSize : typeof blockSize;
-      const message = `blockSize: expected a positive integer, got ${given}`;
+      const message = `blockSize: expected a positive integer, got ${given}; give a number such as 100, or omit it`;
       throw new AtomicError('invalidArgument', message);
     }
     this.#client = client;

@@ -96,6 +96,10 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
 function explained(error: Error, usesSystemCas: boolean): Error {
   const code = systemErrorCode(error);
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER') return new Error('the server does not use TLS');
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
+    const remedy = 'connect to one of those names, or add this one (spec.tls.additionalNames)';
+    return new Error(`${error.message}; ${remedy}`);
+  }
   if (!usesSystemCas || !/SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code)) return error;
   return new Error(`${error.message}; give the cluster's CA, for example with ?ca=FILE in the URL`);
 }
