@@ -105,7 +105,7 @@ async function bundleWithAssets(
     outfile,
     format,
     external,
-    ...(name === 'atomic-server' && COMPACT_SOURCE),
+    ...COMPACT_SOURCE,
     ...(format === 'cjs' && { define: { ...define, 'import.meta.url': 'urlOfBundle' } }),
   });
   if (assets === undefined) return sources;

@@ -1,6 +1,5 @@
-import { Agent as HttpAgent } from 'node:http';
-import { Agent as HttpsAgent } from 'node:https';
-import { env } from 'node:process';
+import type { Agent } from 'node:http';
+import { env, getBuiltinModule } from 'node:process';
 import type { PutObjectRequest, S3 } from '@aws-sdk/client-s3';
 import type { FailureReason } from '../../../proto/backup/job-result.ts';
 import { messageOf, systemErrorCode } from '../../../proto/model/error.ts';
@@ -100,7 +99,10 @@ function encryptionOf({ encryption, kmsKeyId }: S3Options): S3Connection['encryp
 }
 
 /** Returns agents that follow HTTP_PROXY, HTTPS_PROXY and NO_PROXY, which the SDK's own ignore. */
-function proxyAgents(): { readonly httpAgent?: HttpAgent; readonly httpsAgent?: HttpsAgent } {
+function proxyAgents(): { readonly httpAgent?: Agent; readonly httpsAgent?: Agent } {
+  // An import of node:http would make every command load Node's WebSocket client.
+  const { Agent: HttpAgent } = getBuiltinModule('node:http');
+  const { Agent: HttpsAgent } = getBuiltinModule('node:https');
   if (!Object.keys(env).some((name) => /^https?_proxy$/i.test(name))) return {};
   const options = { keepAlive: true, proxyEnv: env };
   return { httpAgent: new HttpAgent(options), httpsAgent: new HttpsAgent(options) };
