@@ -26,7 +26,7 @@ export const workload = new Workload(SYSTEM);
 type Storage = { readonly server: S3Server; readonly gateway: S3Gateway; readonly ca: string };
 
 let started: Storage | undefined;
-const namespaces = new Set([SYSTEM]);
+const namespaces = new Set<string>();
 
 export function storage(): Storage {
   if (started === undefined) throw new Error('the S3 server is not running');
@@ -91,18 +91,29 @@ export async function stopStorage(): Promise<void> {
   await started?.server.stop();
 }
 
-/** Registers hooks that start these parts and run `prepare`, and that delete everything afterwards. */
-export function setUpBackupTests(prepare?: () => Promise<void>): void {
+/**
+ * Registers hooks that start these parts and run `prepare`, and that delete everything afterwards.
+ *
+ * @param watched - the operator's only namespace, for a file that runs beside others. That file starts
+ * its own application, and has no guard policies, because only one release can install them.
+ */
+export function setUpBackupTests(prepare?: () => Promise<void>, watched?: string): void {
   if (externalKubeconfig !== undefined) return;
+  const isAlone = watched === undefined;
+  namespaces.add(watched ?? SYSTEM);
   beforeAll(async () => {
-    await apply(restrictedNamespace(SYSTEM));
-    await Promise.all([startStorage(), installOperator(), workload.start()]);
+    await apply(...[SYSTEM, ...(isAlone ? [] : [watched])].map(restrictedNamespace));
+    await Promise.all([
+      startStorage(),
+      installOperator(watched, ...(isAlone ? [] : ['--set=guardPolicies.enabled=false'])),
+      ...(isAlone ? [workload.start()] : []),
+    ]);
     await prepare?.();
   }, 5 * MINUTES);
 
   afterAll(async () => {
     await stopStorage();
-    await uninstallOperator();
+    await uninstallOperator(watched);
     await kubectl('delete', 'namespace', ...namespaces, '--ignore-not-found');
   }, 5 * MINUTES);
 }

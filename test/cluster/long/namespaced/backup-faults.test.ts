@@ -1,6 +1,6 @@
 // Bad input and faults during backups and restores.
 import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
-import { afterAll, beforeAll, describe, expect } from '@jest/globals';
+import { describe, expect } from '@jest/globals';
 import type { BackupLocation } from '../../../../operator/api/backup-spec.ts';
 import {
   applyCredentials,
@@ -8,22 +8,15 @@ import {
   it,
   MINUTES,
   s3Location,
-  startStorage,
-  stopStorage,
+  setUpBackupTests,
   storage,
   storedKeys,
 } from '../../support/backup-fixture.ts';
 import { BackupsUnderTest } from '../../support/backups-under-test.ts';
-import { externalKubeconfig } from '../../support/cluster-access.ts';
 import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
-import {
-  installOperator,
-  killOperator,
-  SYSTEM,
-  uninstallOperator,
-} from '../../support/installed-operator.ts';
+import { killOperator } from '../../support/installed-operator.ts';
 import { killContainers } from '../../support/kill-containers.ts';
-import { apply, kubectl, kubectlError, restrictedNamespace } from '../../support/kubectl.ts';
+import { kubectlError } from '../../support/kubectl.ts';
 import { Workload } from '../../support/workload.ts';
 
 const NAMESPACE = 'backup-faults';
@@ -36,24 +29,13 @@ const cluster = new ClusterUnderTest(NAMESPACE);
 const backups = new BackupsUnderTest(cluster);
 const workload = new Workload(NAMESPACE);
 
-beforeAll(async () => {
-  if (externalKubeconfig !== undefined) return;
-  await Promise.all([apply(restrictedNamespace(SYSTEM)), startStorage()]);
+setUpBackupTests(async () => {
   await createNamespace(cluster);
-  // Only one release can install the guard policies, and another file runs at the same time.
-  await installOperator(NAMESPACE, '--set=guardPolicies.enabled=false');
   await workload.start();
   await cluster.apply({ replicas: 3 });
   await cluster.ready(3);
   await workload.fill(cluster, DATA.created);
-}, 5 * MINUTES);
-
-afterAll(async () => {
-  if (externalKubeconfig !== undefined) return;
-  await stopStorage();
-  await uninstallOperator(NAMESPACE);
-  await kubectl('delete', 'namespace', NAMESPACE);
-}, 5 * MINUTES);
+}, NAMESPACE);
 
 /** Runs `start`, and then `fault` while a Job waits for the response to a request. */
 async function interrupt(
