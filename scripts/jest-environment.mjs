@@ -1,9 +1,15 @@
 import vm from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
 import { compiledModules } from './bootstrap/paths.mjs';
+import { delayOptimization } from './late-optimization.cjs';
 
 // Speeds up the child processes that tests start.
 process.env.NODE_COMPILE_CACHE ??= compiledModules;
+
+// These suites mostly drive other processes.
+if (['system', 'cluster', 'languages', 'packages'].includes(process.env.TEST_SUITE)) {
+  delayOptimization();
+}
 
 /**
  * Jest's Node environment with ordinary globals. The default environment looks up every global,

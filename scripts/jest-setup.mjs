@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { env } from 'node:process';
 import { bundleProgram } from './bundle-programs.ts';
 
@@ -8,6 +9,9 @@ const FOLDER = '.cache';
 export default async function bundleProgramsForTests() {
   // Go programs, such as esbuild, the compiler and the API server, then trade memory for CPU time.
   env['GOGC'] ??= '400';
+  // Python would otherwise compile pip and the libraries at every start, if the machine forbids caches.
+  delete env['PYTHONDONTWRITEBYTECODE'];
+  env['PYTHONPYCACHEPREFIX'] ??= resolve(FOLDER, 'python-bytecode');
   env['TEST_BUNDLES'] = JSON.stringify({
     'server/main.ts': await bundleProgram('atomic-server', FOLDER),
     'server/cli/main.ts': await bundleProgram('atomic', FOLDER),

@@ -3,14 +3,18 @@
 import { ModernFakeTimers } from '@jest/fake-timers';
 import runWithCircus from 'jest-circus/runner';
 import { ModuleMocker } from 'jest-mock';
-import { createRequire, registerHooks } from 'node:module';
+import { createRequire, enableCompileCache, flushCompileCache, registerHooks } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import { compiledModules } from './bootstrap/paths.mjs';
 import { setGlobals } from './jest-globals.mjs';
 
 const GLOBALS = import.meta.resolve('./jest-globals.mjs');
 /** The symbols under which jest-circus keeps what belongs to one test file in `globalThis`. */
 const TIMEOUT = 'TEST_TIMEOUT_SYMBOL';
 const OF_ONE_FILE = [TIMEOUT, 'EVENT_HANDLERS', 'JEST_STATE_SYMBOL'];
+
+// With the cache, only the first worker or suite that loads a module removes its types.
+enableCompileCache(compiledModules);
 
 registerHooks({
   resolve: (specifier, context, next) =>
@@ -27,6 +31,7 @@ export default async function runFile(...parameters) {
   try {
     return await runWithCircus.default(globalConfig, config, { global: {} }, loader, path, send);
   } finally {
+    flushCompileCache();
     mocker.restoreAllMocks();
     timers.useRealTimers();
     for (const name of Object.keys(process.env)) delete process.env[name];

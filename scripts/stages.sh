@@ -44,7 +44,7 @@ install_strict_python() {
   local prefix=$PWD/.cache/python-3.13
   export STRICT_PYTHON=${STRICT_PYTHON:-$prefix/bin/python3}
   command -v "$STRICT_PYTHON" >/dev/null ||
-    micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge python=3.13
+    micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge python=3.13 pip
 }
 
 # Puts Go, Python and grpcurl on the PATH, from conda-forge if the machine lacks them.
@@ -54,9 +54,9 @@ install_language_tools() {
   command -v go >/dev/null || packages+=(go-nocgo=1.26)
   command -v grpcurl >/dev/null || packages+=(grpcurl=1.9.3)
   scripts/install-packages.sh haproxy || return
-  if ! python3 -c 'import ensurepip' 2>/dev/null; then
+  if ! python3 -c 'import ensurepip, pip' 2>/dev/null; then
     PATH=$prefix/bin:$PATH
-    [ -x "$prefix/bin/python3" ] || packages+=(python=3.12)
+    [ -x "$prefix/bin/python3" ] || packages+=(python=3.12 pip)
   fi
   if [ ${#packages[@]} -eq 0 ]; then return 0; fi
   local action=create

@@ -15,7 +15,7 @@ export function run(command, runtime) {
   const path = [dirname(node), join(modules, '.bin'), process.env.PATH ?? ''].join(delimiter);
   const env = { ...process.env, PATH: path, TEST_SUITE: command.suite };
   // Writing the cache would delay the exit of Jest's workers. scripts/jest-environment.mjs enables
-  // it for the programs that tests start.
+  // it for the programs that tests start, and scripts/jest-shared-modules.mjs writes it after each file.
   if (program !== 'jest') env.NODE_COMPILE_CACHE ??= compiledModules;
   const nodeOptions = [env.NODE_OPTIONS ?? '', ...runtime.nodeOptions, ...command.nodeOptions];
   env.NODE_OPTIONS = nodeOptions.join(' ').trim();

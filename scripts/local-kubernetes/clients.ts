@@ -9,11 +9,18 @@ export type ClientName = 'kubectl' | 'helm';
 /** Variables of the user's shell that would send a client to another cluster or to a proxy. */
 const REDIRECTING = /^(HELM_(KUBE.*|NAMESPACE|DRIVER)|KUBERNETES_.*|(HTTPS?|ALL)_PROXY)$/i;
 
-/** Returns overrides that remove the user's cluster and proxy settings from an environment. */
+/**
+ * Kubernetes shares the cores with its pods. Its programs need less CPU time if they collect garbage
+ * less often and do not pass work between threads.
+ */
+export const GO_RUNTIME = { GOGC: '400', GOMAXPROCS: '1' };
+
+/** Returns overrides for the cluster's programs, which remove the user's cluster and proxy settings. */
 export function isolatedEnvironment(): Readonly<Record<string, string | undefined>> {
   const names = Object.keys(process.env).filter((name) => REDIRECTING.test(name));
   return {
     ...Object.fromEntries(names.map((name) => [name, undefined])),
+    ...GO_RUNTIME,
     KUBECONFIG: ADMIN_KUBECONFIG,
     // The default is in ~/.kube.
     KUBECACHEDIR: join(RUN_FOLDER, 'client-cache'),

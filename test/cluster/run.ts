@@ -11,11 +11,6 @@ const NODES = 3;
 const PROJECT = resolve(import.meta.dirname, '../..');
 const JEST = join(PROJECT, 'node_modules/jest/bin/jest.js');
 const JEST_NODE_OPTIONS = '--experimental-vm-modules --disable-warning=ExperimentalWarning';
-/**
- * Kubernetes shares the cores with the tests. Its programs need less CPU time if they collect garbage
- * less often and do not pass work between threads.
- */
-const GO_RUNTIME = { GOGC: '400', GOMAXPROCS: '1' };
 
 const print = (line: string): void => {
   process.stderr.write(`${line}\n`);
@@ -44,7 +39,6 @@ async function runJest(args: readonly string[]): Promise<number> {
 async function main(args: string[]): Promise<number> {
   const repeats = takeRepeats(args);
   const usesTestCluster = process.env['KUBECONFIG'] === undefined;
-  Object.assign(process.env, GO_RUNTIME);
   if (usesTestCluster) {
     await stopTestCluster();
     await startTestCluster(NODES, print);

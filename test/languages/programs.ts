@@ -1,7 +1,7 @@
 // Builds the programs that the tests run; those in examples/ with the commands that their
 // documentation gives.
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, globSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, globSync, readFileSync, rmSync } from 'node:fs';
 import { basename, delimiter, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { strictPython } from '../support/requires.ts';
@@ -105,8 +105,6 @@ function cached<T>(build: () => Promise<T>): () => Promise<T> {
  */
 const GO = {
   CGO_ENABLED: '0',
-  // The cluster tests set this to 1.
-  GOMAXPROCS: '',
   GOFLAGS: "-trimpath -buildvcs=false '-gcflags=all=-N -l -dwarf=false' -ldflags=-w",
 };
 
@@ -131,10 +129,10 @@ async function installPackages(
   python = 'python3',
 ): Promise<string> {
   const interpreter = join(FOLDER, name, 'bin/python');
-  // Several test files share an environment, and creating it again would take seconds.
-  const isCreated = [interpreter, join(FOLDER, name, 'bin/pip')].every((file) => existsSync(file));
-  if (!isCreated) await run(python, ['-m', 'venv', join(FOLDER, name)]);
-  await run(interpreter, ['-m', 'pip', 'install', '--quiet', '--no-compile', ...packages]);
+  // Installing pip into each environment would take longer than most of their packages.
+  await run(python, ['-m', 'venv', '--without-pip', join(FOLDER, name)]);
+  const pip = ['-m', 'pip', '--python', interpreter];
+  await run(python, [...pip, 'install', '--quiet', '--no-compile', ...packages]);
   return interpreter;
 }
 

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { CONTROL_PLANE_NAMESPACE } from '../../../scripts/local-kubernetes/addresses.ts';
+import { GO_RUNTIME } from '../../../scripts/local-kubernetes/clients.ts';
 import { runningPrograms } from '../../../scripts/local-kubernetes/test-cluster.ts';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 import { inNamespace } from '../../../scripts/local-kubernetes/network.ts';
@@ -16,7 +17,7 @@ export function withClusterAccess(command: readonly string[]): {
   if (externalKubeconfig !== undefined) return { command, env: { KUBECONFIG: externalKubeconfig } };
   return {
     command: inNamespace(CONTROL_PLANE_NAMESPACE, command),
-    env: { KUBECONFIG: ADMIN_KUBECONFIG },
+    env: { ...GO_RUNTIME, KUBECONFIG: ADMIN_KUBECONFIG },
   };
 }
 

@@ -4,7 +4,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SERVER_ENVIRONMENT } from '../../../scripts/server-environment.ts';
-import { programFile } from './programs.ts';
+import { programFile, TEST_NODE_FLAGS } from './programs.ts';
 import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
 
 /** Needed because a frozen server accepts connections but never responds. */
@@ -216,6 +216,7 @@ export class ClusterProcess {
     const peer = `${this.#addressOf(number)}:0:0`;
     const command = [
       process.execPath,
+      ...TEST_NODE_FLAGS,
       ...(this.#options.nodeFlags ?? []),
       this.#programOf(number),
       `--port=${String(port)}`,
