@@ -15,5 +15,8 @@ export default async function bundleProgramsForTests() {
   env['TEST_BUNDLES'] = JSON.stringify({
     'server/main.ts': await bundleProgram('atomic-server', FOLDER),
     'server/cli/main.ts': await bundleProgram('atomic', FOLDER),
+    ...(env['TEST_SUITE'] === 'cluster' && {
+      'operator/main.ts': await bundleProgram('atomic-operator', FOLDER),
+    }),
   });
 }

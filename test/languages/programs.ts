@@ -140,6 +140,8 @@ async function buildGo(): Promise<Programs> {
   const cwd = copyExample('go');
   const PATH = [resolve('node_modules/.bin'), process.env['PATH']].join(delimiter);
   const options = { cwd, env: { ...process.env, PATH, ...GO } };
+  // buf starts its plugins at once, and each would compile the packages that they share.
+  await run('go', ['build', 'tool'], options);
   await run('go', ['generate', './...'], options);
   await run('go', ['build', '-o', 'bin/', '.', './load'], options);
   return { example: [join(cwd, 'bin/go')], load: [join(cwd, 'bin/load')] };

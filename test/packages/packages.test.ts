@@ -24,6 +24,8 @@ const DOCUMENTS = [
   'docs/guides/locks.md',
   'ARCHITECTURE.md',
 ];
+/** Other tests check the packages' declarations. */
+const ONLY_OWN_CODE = '--skipLibCheck';
 const SNIPPETS = DOCUMENTS.flatMap(snippetsOf);
 
 const root = new Project();
@@ -233,7 +235,7 @@ describe.each([
   test('the key-value example runs, and recovers its data in a second run', async () => {
     rmSync(join(raft.folder, 'data'), { recursive: true, force: true });
     raft.write('main.ts', readFileSync('examples/key-value/main.ts', 'utf8'));
-    await raft.compile('--noEmit', 'main.ts');
+    await raft.compile(ONLY_OWN_CODE, '--noEmit', 'main.ts');
     for (const runs of ['runs=1', 'runs=2']) {
       const { stdout } = await raft.run(node, 'main.ts');
       expect(stdout.match(/runs=.*/g)).toEqual([runs, runs, runs]);
@@ -251,7 +253,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       // The documents use the ports of `npm start`, which may be running on this machine.
       const onTestPorts = code.replaceAll(/:830(\d)\b/g, (_, n) => `:${FIRST_PORT + Number(n)}`);
       project.write(`snippet.${extension}`, onTestPorts);
-      if (extension === 'ts') await project.compile('snippet.ts');
+      if (extension === 'ts') await project.compile(ONLY_OWN_CODE, 'snippet.ts');
       await withServers(node, async () => {
         const file = extension === 'cjs' ? 'snippet.cjs' : 'snippet.js';
         const { stdout } = await project.run(node, file);

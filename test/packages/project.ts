@@ -83,7 +83,7 @@ export class Project {
   /** Type-checks files, and the declarations that they import, and emits JavaScript beside them. */
   async compile(...files: readonly string[]): Promise<void> {
     const options = ['--strict', '--module', 'node16', '--target', 'es2022', '--types', 'node'];
-    await this.run('tsc', ...options, ...files);
+    await this.run('tsc', ...options, '--skipDefaultLibCheck', ...files);
   }
 
   remove(): void {

@@ -16,6 +16,7 @@ import { promisify } from 'node:util';
 import { connect } from '../../client/index.ts';
 import { FOREIGN_DATA } from '../../operator/observation/pods/pod-causes.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
+import { programFile } from '../support/processes/programs.ts';
 import { requires } from '../support/requires.ts';
 
 const run = promisify(execFile);
@@ -112,7 +113,9 @@ describe('the data directory of another server', () => {
       return staged.stdout;
     };
     expect(await prepare()).toContain('ready to start');
-    const server = spawn(process.execPath, ['server/main.ts', ...flags], { stdio: 'ignore' });
+    const server = spawn(process.execPath, [programFile('server/main.ts'), ...flags], {
+      stdio: 'ignore',
+    });
     try {
       await using client = connect({ servers: peer, timeoutMs: 60_000 });
       expect(await client.exchange('name', 8n)).toBe(7n);

@@ -1,7 +1,8 @@
+import { programFile } from '../../support/processes/programs.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 import { runWithHosts } from './partition.ts';
 
-const CLIENT = new URL('../../../server/cli/main.ts', import.meta.url).pathname;
+const CLIENT = programFile('server/cli/main.ts');
 
 type Placed = { readonly pod: string; readonly node: string };
 

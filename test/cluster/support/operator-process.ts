@@ -4,9 +4,10 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LOGS_FOLDER } from '../../../scripts/local-kubernetes/daemon.ts';
 import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
+import { programFile } from '../../support/processes/programs.ts';
 import { withClusterAccess } from './cluster-access.ts';
 
-const MAIN = resolve(import.meta.dirname, '../../../operator/main.ts');
+const MAIN = resolve(programFile('operator/main.ts'));
 
 /** Returns the flags of an operator that leaves the clusters of other test files alone. */
 export function confinedTo(namespace: string): readonly string[] {
@@ -14,7 +15,7 @@ export function confinedTo(namespace: string): readonly string[] {
 }
 
 /**
- * Runs the operator from source as a process that tests can kill. Like a Deployment, this class
+ * Runs the operator as a process that tests can kill. Like a Deployment, this class
  * restarts the process if it exits by itself, as it does when it loses its Lease.
  */
 export class OperatorProcess implements AsyncDisposable {
