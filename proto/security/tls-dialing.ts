@@ -81,7 +81,7 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
     // server that trusts it sends data first.
     secured.once('readable', () => {
       if (secured.readableLength > 0) resolve(secured);
-      else secured.destroy(new Error('the server does not trust our certificate'));
+      else secured.destroy(new Error('the server requires a client certificate that it trusts'));
     });
   });
   secured.on('error', (error: Error) => {
@@ -96,19 +96,20 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
 function explained(error: Error, usesSystemCas: boolean): Error {
   const code = systemErrorCode(error);
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER') return new Error('the server does not use TLS');
-  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
-    const remedy = 'connect to one of those names, or add this one (spec.tls.additionalNames)';
-    return new Error(`${error.message}; ${remedy}`);
-  }
   if (!usesSystemCas || !/SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code)) return error;
   return new Error(`${error.message}; give the cluster's CA, for example with ?ca=FILE in the URL`);
 }
 
 function check(names: NameRule, host: string, certificate: PeerCertificate): Error | undefined {
-  if (names.isEmpty) return checkServerIdentity(host, certificate);
-  if (names.matches(namesIn(certificate.subjectaltname))) return undefined;
+  const matches = names.isEmpty
+    ? checkServerIdentity(host, certificate) === undefined
+    : names.matches(namesIn(certificate.subjectaltname));
+  if (matches) return undefined;
   const found = certificate.subjectaltname ?? 'no names';
-  return new Error(`the certificate of ${host} has ${found}, not ${String(names)}`);
+  const expected = names.isEmpty
+    ? 'that host; connect to a name that it has, give one as serverNames, or add the host to it'
+    : String(names);
+  return new Error(`the certificate of ${host} has ${found}, not ${expected}`);
 }
 
 async function connectPlaintext(host: string, port: number, signal?: AbortSignal): Promise<Socket> {

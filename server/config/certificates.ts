@@ -106,12 +106,12 @@ export class ServerCertificates implements TlsSource, Disposable {
 
   async #activate(identity: TlsIdentity): Promise<void> {
     const { logger } = this.#options;
-    const { subjectAltName: names, validTo: until } = identity.certificate;
+    const { subjectAltName: names, validTo: until, serialNumber } = identity.certificate;
     const before = namesIn(this.#active.certificate.subjectAltName);
     const lost = before.filter((name) => !namesIn(names).includes(name));
     this.#active = identity;
     this.#logged.delete(REJECTED);
-    logger.info('loaded a TLS certificate', { names, until });
+    logger.info('loaded a TLS certificate', { names, until, serialNumber });
     this.#warnClients([...strictFaults(identity), ...lost.map((name) => `it has lost ${name}`)]);
     // Without a better certificate the server runs anyway, and loads one as soon as there is one.
     const reason = await faultOf(identity, 'member');

@@ -134,6 +134,14 @@ describe('the client', () => {
     );
   });
 
+  it("names the certificate's hosts if it has dialed another one", async () => {
+    const url = urlOf('shop', PASSWORD, `localhost:${FIRST_PORT}`).replace(/&serverNames=.*/, '');
+    await using client = connect(url, { timeoutMs: 500 });
+    await cluster.until('the error names the remedy', async () =>
+      /DNS:server\.test.*serverNames/.test((await errorOf(client.get('a'))).message),
+    );
+  });
+
   it('reports true outcomes for the writes in flight when its user is removed', async () => {
     await using client = clientOf(urlOf('leaving'));
     const countUntilError = async (key: string) => {
