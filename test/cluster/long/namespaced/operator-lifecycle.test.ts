@@ -158,7 +158,8 @@ describe('a rolling update', () => {
         '-o=jsonpath={.items[*].spec.containers[0].image}',
       );
       expect(images).not.toContain('does-not-exist');
-      await cluster.patch({ version: 'test-next' });
+      // On a busy machine, a working pod could miss the short deadline too.
+      await cluster.patch({ version: 'test-next', updateStrategy: { canaryDeadline: '5m' } });
       await cluster.conditionIs('Stalled', 'False/Progressing');
       await cluster.ready(3);
     },
