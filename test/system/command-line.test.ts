@@ -292,8 +292,9 @@ describe('bench', () => {
   });
 
   it('ends by itself after its warm-up and its duration', async () => {
-    const { stdout } = await atomic('bench', CONF, '--warm_up=0.2', '--duration=0.5', '--json');
-    expect(JSON.parse(stdout)).toHaveProperty('seconds');
+    const flags = ['--warm_up=0.2', '--duration=0.5', PATIENT, '--json'];
+    const { stdout } = await atomic('bench', CONF, ...flags);
+    expect(JSON.parse(stdout)).toMatchObject({ seconds: expect.any(Number), failures: 0 });
   });
 
   it('exits with 6 when the history is not linearizable', async () => {
