@@ -13,6 +13,7 @@ import { mayRespond, type PodObject } from '../observation/kubernetes-objects.ts
 import {
   currentTls,
   isActive,
+  isMounted,
   isUsable,
   memberPods,
   type CertificateView,
@@ -94,14 +95,14 @@ export class ClusterCertificate {
   }
 
   /**
-   * Reads the Secret, unless it was read recently. `nowMs` is monotonic. With `type`, a Secret of
-   * another type counts as missing.
+   * Reads the Secret, unless it was read recently. `nowMs` is monotonic. A Secret that `accepts`
+   * rejects counts as missing.
    */
   async read(
     api: Pick<KubernetesApi, 'get'>,
     secretName: string,
     nowMs: number,
-    type?: string,
+    accepts: (secret: SecretObject) => boolean = () => true,
   ): Promise<void> {
     const pauseMs = this.#isSettled() ? RECHECK_MS : RECHECK_SOON_MS;
     if (secretName === this.#secretName && nowMs - this.#readAtMs < pauseMs) return;
@@ -109,9 +110,7 @@ export class ClusterCertificate {
     const { namespace } = this.#cluster;
     const secret = await api.get<SecretObject>(SECRETS, { namespace, name: secretName });
     this.#secretName = secretName;
-    this.#problem = await this.#load(
-      type === undefined || secret?.type === type ? secret : undefined,
-    );
+    this.#problem = await this.#load(secret && accepts(secret) ? secret : undefined);
     this.#isCompared = false;
   }
 
@@ -162,13 +161,10 @@ export class ClusterCertificate {
     );
     const compared = await this.#compareUsable(members, replicas);
     const view = this.#problem ?? compared;
-    const isMounted = members.some(
-      ({ pod }) => currentTls(pod.spec)?.secretName === this.#secretName,
-    );
     const risksPublic = typeof this.#public?.content === 'string' && allMountPublic(members);
     const message = [
       view.message,
-      ...(isMounted && !isUsable(view) ? [CANNOT_REJOIN] : []),
+      ...(isMounted(this.#secretName, pods) && !isUsable(view) ? [CANNOT_REJOIN] : []),
       ...(risksPublic ? [LOSES_PUBLIC] : []),
     ].join('. ');
     this.#view = { ...this.#withExpiry({ ...view, message }, members), risksPublic };

@@ -30,7 +30,6 @@ import {
   issuedAuthoritySecretName,
   OPERATOR,
   usersSecretName,
-  USERS_SECRET_TYPE,
 } from '../api/names.ts';
 import { CertificateIssuer } from '../certificates/certificate-issuer.ts';
 import { memberCertificateName, memberSecretName } from '../resources/tls.ts';
@@ -67,12 +66,13 @@ import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/rec
 import { Replicas, type ConnectReplica } from '../observation/group/replicas.ts';
 import { ClusterSequences, SEQUENCES_REQUEUE_MS } from '../sequences/cluster-sequences.ts';
 import { ClusterUsers } from '../users/cluster-users.ts';
-import { secretDependencies } from '../users/owned-secret.ts';
+import type { SecretObject } from '../resources/secret-content.ts';
+import { isOwnSecret, secretDependencies } from '../users/owned-secret.ts';
 import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
 import { statusEvents } from './status-events.ts';
 import { isRolledOut, statusOf, type ComputedStatus } from '../cluster/status/status.ts';
-import { currentTls, type CertificateView } from '../observation/pods/pod-tls.ts';
+import { isMounted, type CertificateView } from '../observation/pods/pod-tls.ts';
 
 const STALE_REQUEUE_MS = 200;
 const RETRY_MS = 1_000;
@@ -318,20 +318,20 @@ export class ClusterReconciler {
     const { tls, paused } = atomicClusterSpecSchema.parse(objects.cluster.spec ?? {});
     const isIssued =
       tls !== undefined && tls.secretName === undefined && deletionTimestamp === undefined;
+    const deps = secretDependencies(objects, { api, owner });
     if (isIssued && !paused) {
       const goal = { tls, objects, usersBundle: users.publishedAuthority };
-      const deps = secretDependencies(objects, { api, owner });
       await attempts.write(issuerWriteKey(name), async () => {
         if (await issuer.reconcile(goal, clock.now(), deps)) certificate.invalidate();
       });
     }
     if (tls !== undefined) {
       const secretName = memberSecretName(name, tls);
-      const isMounted = objects.pods.some((pod) => currentTls(pod.spec)?.secretName === secretName);
       // Another owner's certificate must reach neither the pod template nor the users.
-      const type = isIssued && !isMounted ? USERS_SECRET_TYPE : undefined;
+      const accepts = (secret: SecretObject): boolean =>
+        !isIssued || isMounted(secretName, objects.pods) || isOwnSecret(secret, deps);
       await attempts.write(`Secret ${secretName}`, () =>
-        certificate.read(api, secretName, clock.now(), type),
+        certificate.read(api, secretName, clock.now(), accepts),
       );
       await certificate.readPublic(api, tls.publicSecretName);
     }

@@ -99,7 +99,7 @@ export class OwnedSecret {
     if (live.type !== USERS_SECRET_TYPE) {
       throw new ForeignObject(SECRETS, live, 'the operator did not create it');
     }
-    if (this.#isLeftToOtherClaims(live)) {
+    if (isLeftToOtherClaims(live, this.#deps)) {
       throw new TerminatingObject(SECRETS, live, 'the adoption or deletion of the volumes');
     }
     const { uid, resourceVersion, ownerReferences = [] } = live.metadata;
@@ -127,16 +127,21 @@ export class OwnedSecret {
 
   /** Returns the Secret, or undefined if it is missing or foreign. */
   own(): SecretObject | undefined {
-    const live = this.#live;
-    if (live?.type !== USERS_SECRET_TYPE || this.#isLeftToOtherClaims(live)) return undefined;
-    const ownership = ownershipOf(live, this.#deps.owner);
-    return ownership === 'ours' || ownership === 'adoptable' ? live : undefined;
+    return this.#live && isOwnSecret(this.#live, this.#deps) ? this.#live : undefined;
   }
+}
 
-  /** Returns whether only the claims of a former cluster, which may be gone, keep the Secret. */
-  #isLeftToOtherClaims({ metadata: { ownerReferences = [] } }: SecretObject): boolean {
-    const ours = [this.#deps.owner, ...this.#deps.claims].map(({ uid }) => uid);
-    const isOurs = ownerReferences.some(({ uid }) => ours.includes(uid));
-    return !isOurs && ownerReferences.some(({ kind }) => kind === CLAIMS.kind);
-  }
+/** Returns whether the operator has created a Secret for this cluster, or for its claims. */
+export function isOwnSecret(secret: SecretObject, deps: SecretDependencies): boolean {
+  if (secret.type !== USERS_SECRET_TYPE || isLeftToOtherClaims(secret, deps)) return false;
+  const ownership = ownershipOf(secret, deps.owner);
+  return ownership === 'ours' || ownership === 'adoptable';
+}
+
+/** Returns whether only the claims of a former cluster, which may be gone, keep the Secret. */
+function isLeftToOtherClaims(secret: SecretObject, deps: SecretDependencies): boolean {
+  const { ownerReferences = [] } = secret.metadata;
+  const ours = [deps.owner, ...deps.claims].map(({ uid }) => uid);
+  const isOurs = ownerReferences.some(({ uid }) => ours.includes(uid));
+  return !isOurs && ownerReferences.some(({ kind }) => kind === CLAIMS.kind);
 }

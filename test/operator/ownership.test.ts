@@ -8,7 +8,7 @@ import type {
   OwnerReference,
   ResourceType,
 } from '../../operator/controller/kubernetes-object.ts';
-import { ANNOTATIONS, commonLabels, LABELS } from '../../operator/api/names.ts';
+import { ANNOTATIONS, commonLabels, LABELS, USERS_SECRET_TYPE } from '../../operator/api/names.ts';
 import {
   DISRUPTION_BUDGETS,
   NETWORK_POLICIES,
@@ -111,21 +111,31 @@ it('starts no pod with a foreign Secret that has the name of the issued one', as
   expect(kubernetes.api.peek(STATEFUL_SETS, CLUSTER)).toBeUndefined();
 });
 
-it('gives a valid certificate in such a Secret neither to running members nor to users', async () => {
-  const { cert, key, ca } = await chainOf(['*.c0-peer.demo.svc'], [{}, {}]);
-  const data = { 'tls.crt': btoa(cert), 'tls.key': btoa(key), 'ca.crt': btoa(ca) };
-  const secret = { metadata: { ...CLUSTER, name: 'c0-issued-tls' }, data };
-  kubernetes.api.put(SECRETS, secret);
-  start();
-  kubernetes.applyClusters(1);
-  await settle();
-  kubernetes.applyClusters(1, { tls: {}, paused: true });
-  await clock.advance(MINUTE_MS);
-  kubernetes.applyClusters(1, { tls: {}, paused: false });
-  await untilIssuingFails();
-  expect(JSON.stringify(kubernetes.api.peek(STATEFUL_SETS, CLUSTER))).not.toContain('issued-tls');
-  expect(kubernetes.secret('c0-user-default')).not.toHaveProperty(['ca.crt']);
-});
+it.each([
+  ['of another type', undefined, []],
+  [
+    'of another owner',
+    USERS_SECRET_TYPE,
+    [{ apiVersion: 'v1', kind: 'ConfigMap', name: 'other', uid: 'other', controller: true }],
+  ],
+])(
+  'gives the certificate in such a Secret %s neither to members nor to users',
+  async (_, type, ownerReferences) => {
+    const { cert, key, ca } = await chainOf(['*.c0-peer.demo.svc'], [{}, {}]);
+    const data = { 'tls.crt': btoa(cert), 'tls.key': btoa(key), 'ca.crt': btoa(ca) };
+    const secret = { metadata: { ...CLUSTER, name: 'c0-issued-tls', ownerReferences }, type, data };
+    kubernetes.api.put(SECRETS, secret);
+    start();
+    kubernetes.applyClusters(1);
+    await settle();
+    kubernetes.applyClusters(1, { tls: {}, paused: true });
+    await clock.advance(MINUTE_MS);
+    kubernetes.applyClusters(1, { tls: {}, paused: false });
+    await untilIssuingFails();
+    expect(JSON.stringify(kubernetes.api.peek(STATEFUL_SETS, CLUSTER))).not.toContain('issued-tls');
+    expect(kubernetes.secret('c0-user-default')).not.toHaveProperty(['ca.crt']);
+  },
+);
 
 /** The operator creates its CA in real time. */
 async function untilIssuingFails(): Promise<void> {

@@ -107,6 +107,11 @@ export function currentTls(spec: PodSpec | undefined): PodTls | undefined {
   };
 }
 
+/** Returns whether a pod has this Secret as its member certificate. */
+export function isMounted(secretName: string, pods: ClusterObjects['pods']): boolean {
+  return pods.some(({ spec }) => currentTls(spec)?.secretName === secretName);
+}
+
 /** A volume reader has no certificate, and must not be mistaken for a plaintext member. */
 export function memberPods({ pods }: Pick<ClusterObjects, 'pods'>): ClusterObjects['pods'] {
   return pods.filter(({ metadata }) => metadata.labels?.[LABELS.reader] === undefined);
