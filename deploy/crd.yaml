@@ -68,7 +68,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 10
+          title: Schema revision 11
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -375,7 +375,8 @@ spec:
                       type: object
                       additionalProperties:
                         type: string
-                        maxLength: 4096
+                        maxLength: 253
+                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                     annotations:
                       description: Additional annotations of all objects.
                       x-kubernetes-validations:
@@ -1146,7 +1147,8 @@ spec:
                             type: object
                             additionalProperties:
                               type: string
-                              maxLength: 4096
+                              maxLength: 253
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                           annotations:
                             description: Additional annotations of the Secret.
                             x-kubernetes-validations:
@@ -2594,7 +2596,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 10
+          title: Schema revision 11
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -3041,7 +3043,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 10
+          title: Schema revision 11
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

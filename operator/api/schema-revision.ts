@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 10,
-  hash: '91ce975c3db40fe47f5f65be20b643df93ee0fbf9b4916cc52bcc3b6bf028a72',
+  revision: 11,
+  hash: 'f8ba80c5bf8188d3bbd33df3c05ed71424a0f8b1b66fd4cd8fa095f1b75389fc',
 };

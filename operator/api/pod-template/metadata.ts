@@ -4,7 +4,7 @@ import { REASONS, RESERVED_ANNOTATION, RESERVED_LABEL } from './limits.ts';
 const NAME = '[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?';
 const DNS_LABEL = '[a-z0-9]([-a-z0-9]*[a-z0-9])?';
 const KEY = new RegExp(`^((?=[^/]{1,253}/)${DNS_LABEL}([.]${DNS_LABEL})*/)?${NAME}$`);
-const LABEL_VALUE = new RegExp(`^(${NAME})?$`);
+export const LABEL_VALUE = new RegExp(`^(${NAME})?$`);
 
 const KEY_SYNTAX = 'a key must have the form name or example.com/name';
 const VALUE_SYNTAX = 'a label value has at most 63 letters, digits, "-", "_" and "."';

@@ -16,6 +16,7 @@ import {
   RESERVED_VARIABLE,
   TUNING_FLAGS,
 } from './limits.ts';
+import { LABEL_VALUE } from './metadata.ts';
 
 /** Description of a field that is declared only to be rejected. The reference omits such fields. */
 export const NOT_ALLOWED = 'Not allowed.';
@@ -51,9 +52,9 @@ const anyObject = () => open({}, NOT_ALLOWED);
 const neverTrue = (message: string) => forbidden(z.boolean(), message, '!self');
 const celList = (values: readonly string[]) => `['${values.join("', '")}']`;
 
-function keysOutside(pattern: string, message: string, description: string) {
+function keysOutside(pattern: string, message: string, description: string, value = text(4096)) {
   return z
-    .record(z.string(), text(4096))
+    .record(z.string(), value)
     .optional()
     .meta({
       ...described(description, { rule: `self.all(key, !key.matches('${pattern}'))`, message }),
@@ -62,8 +63,8 @@ function keysOutside(pattern: string, message: string, description: string) {
 }
 
 /** Returns the schema of labels that a user adds to an object of the operator. */
-export function customLabels(description: string) {
-  return keysOutside(RESERVED_LABEL, REASONS.label, description);
+export function customLabels(description: string, value?: z.ZodString) {
+  return keysOutside(RESERVED_LABEL, REASONS.label, description, value);
 }
 
 /** Returns the schema of annotations that a user adds to an object of the operator. */
@@ -75,7 +76,11 @@ export function customAnnotations(description: string) {
 export function customMetadata(subject: string, description: string) {
   return z
     .object({
-      labels: customLabels(`Additional labels of ${subject}.`),
+      // The operator would omit an invalid label, which a policy may require on every Job.
+      labels: customLabels(
+        `Additional labels of ${subject}.`,
+        text().meta({ pattern: LABEL_VALUE.source }),
+      ),
       annotations: customAnnotations(`Additional annotations of ${subject}.`),
     })
     .optional()

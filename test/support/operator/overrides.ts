@@ -176,6 +176,7 @@ export const REJECTED_AT_ADMISSION: readonly Rejected[] = [
     'spec.storage.annotations',
     { storage: { annotations: { 'volume.beta.kubernetes.io/storage-class': 'other' } } },
   ],
+  ['spec.commonMetadata.labels.team', { commonMetadata: { labels: { team: 'not a value' } } }],
   ['spec.commonMetadata.labels', { commonMetadata: { labels: { 'atomicraft.dev/role': 'a' } } }],
   [
     'spec.users[0].secretMetadata.annotations',
@@ -221,6 +222,5 @@ export const REJECTED_BY_OPERATOR: readonly Rejected[] = [
     sidecar({ livenessProbe: { httpGet: { host: 'localhost', port: 9090 } } }),
   ],
   [`${INIT}.name`, init({ name: 'server' })],
-  ['spec.commonMetadata.labels.team', { commonMetadata: { labels: { team: 'not a value' } } }],
   ['spec.storage.labels.team', { storage: { labels: { team: 'not a value' } } }],
 ];
