@@ -80,16 +80,19 @@ export function metadataPatch(
   desired: Metadata,
   live: Metadata,
 ): Readonly<Record<string, Readonly<Record<string, string | null>>>> | undefined {
-  const recorded = live.annotations?.[ANNOTATIONS.customKeys]?.split(',') ?? [];
   const changes = (['labels', 'annotations'] as const).flatMap((field) => {
-    const former = Object.keys(live[field] ?? {}).filter(
-      (key) => key === ANNOTATIONS.customKeys || recorded.includes(`${field}:${key}`),
-    );
+    const former = Object.keys(live[field] ?? {}).filter((key) => isCustomKey(live, field, key));
     const target = { ...Object.fromEntries(former.map((key) => [key, null])), ...desired[field] };
     const changed = Object.entries(target).filter(([key, value]) => live[field]?.[key] !== value);
     return changed.length === 0 ? [] : [[field, Object.fromEntries(changed)] as const];
   });
   return changes.length === 0 ? undefined : Object.fromEntries(changes);
+}
+
+/** Returns whether `withCustomMetadata` has added a key. */
+export function isCustomKey(metadata: Metadata, field: keyof Metadata, key: string): boolean {
+  const recorded = metadata.annotations?.[ANNOTATIONS.customKeys]?.split(',') ?? [];
+  return key === ANNOTATIONS.customKeys || recorded.includes(`${field}:${key}`);
 }
 
 /** Merges the layers without the entries that the operator rejects. The status reports those. */

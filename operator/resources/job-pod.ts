@@ -5,7 +5,7 @@ import { bytesOf, quantityBytes } from '../api/quantity.ts';
 import { clientAddress, CONTAINERS, leaderServiceName, type ClusterName } from '../api/names.ts';
 import { labelRejection } from '../api/pod-template/metadata.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
-import { withCustomMetadata } from './custom-metadata.ts';
+import { isCustomKey, withCustomMetadata } from './custom-metadata.ts';
 import { RESTRICTED_CONTAINER } from './pod-security.ts';
 
 /** Small requests, so that a reader can be scheduled even where the server's pod does not fit. */
@@ -55,7 +55,10 @@ export type MemberPodSpec = {
 
 /** The cluster that a Job works for, with the pod template of its members. */
 export type JobSource = ClusterName & {
-  readonly spec: Pick<AtomicClusterSpec, 'image' | 'pod' | 'backup' | 'commonMetadata' | 'service'>;
+  readonly spec: Pick<
+    AtomicClusterSpec,
+    'image' | 'pod' | 'podTemplate' | 'backup' | 'commonMetadata' | 'service'
+  >;
   readonly template: {
     readonly metadata: { readonly labels?: StringMap; readonly annotations?: StringMap };
     readonly spec: MemberPodSpec;
@@ -117,9 +120,15 @@ type JobPodTemplate = {
  * the disruption budget and the StatefulSet select members.
  */
 export function jobPodTemplate(source: JobSource, task: JobTask): JobPodTemplate {
-  const { metadata, spec } = source.template;
-  const labels = entriesWhere(metadata.labels, (key) => labelRejection(key, '') === undefined);
-  const annotations = entriesWhere(metadata.annotations, (key) => !SERVER_ANNOTATION.test(key));
+  const { spec } = source.template;
+  const labels = entriesWhere(
+    inherited(source, 'labels'),
+    (key) => labelRejection(key, '') === undefined,
+  );
+  const annotations = entriesWhere(
+    inherited(source, 'annotations'),
+    (key) => !SERVER_ANNOTATION.test(key),
+  );
   // Pod affinity is omitted: "one member per node" would keep a Job off every member's node.
   const nodeAffinity = spec.affinity?.nodeAffinity;
   return {
@@ -138,6 +147,15 @@ export function jobPodTemplate(source: JobSource, task: JobTask): JobPodTemplate
       volumes: task.access.flatMap((one) => one.volumes ?? []),
     },
   };
+}
+
+/** Omits what the template has from `spec.commonMetadata`, which may have changed since. */
+function inherited({ spec, template }: JobSource, field: 'labels' | 'annotations'): StringMap {
+  const overrides = { ...spec.pod[field], ...spec.podTemplate?.metadata?.[field] };
+  return entriesWhere(
+    template.metadata[field],
+    (key) => Object.hasOwn(overrides, key) || !isCustomKey(template.metadata, field, key),
+  );
 }
 
 function jobContainer(

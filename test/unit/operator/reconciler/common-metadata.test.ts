@@ -4,6 +4,8 @@ import { ATOMIC_CLUSTER_RECOVERY } from '../../../../operator/api/atomic-cluster
 import { ApiError } from '../../../../operator/controller/api-error.ts';
 import type { ObjectMeta } from '../../../../operator/controller/kubernetes-object.ts';
 import type { StatefulSetObject } from '../../../../operator/observation/kubernetes-objects.ts';
+import { withCustomMetadata } from '../../../../operator/resources/custom-metadata.ts';
+import { jobPodTemplate } from '../../../../operator/resources/job-pod.ts';
 import { rangeJob } from '../../../../operator/resources/range-job.ts';
 import { readerJob } from '../../../../operator/resources/reader-job.ts';
 import * as types from '../../../../operator/resources/resource-types.ts';
@@ -84,6 +86,16 @@ describe('spec.commonMetadata', () => {
     const labelled = { metadata: commonMetadata, spec: { template: { metadata: commonMetadata } } };
     expect(rangeJob(source, { ...task, destination: BUCKET })).toMatchObject(labelled);
     expect(readerJob(source, { ...task, ordinal: 0 })).toMatchObject(labelled);
+  });
+
+  it("replaces on a Job's pod what the members' template still has of an earlier one", () => {
+    const pod = { labels: { tier: 'pod' } };
+    const earlier = { labels: { team: 'earlier', removed: 'earlier', tier: 'common' } };
+    const template = { metadata: withCustomMetadata(pod, earlier), spec: {} };
+    const changed = spec({ pod, commonMetadata: { labels: { team: 'a', tier: 'common' } } });
+    const task = { labels: {}, container: 'job', image: 'a:1', command: [], access: [] };
+    const { metadata } = jobPodTemplate({ ...CLUSTER, spec: changed, template }, task);
+    expect(metadata.labels).toEqual({ team: 'a', tier: 'pod' });
   });
 
   it('reaches existing objects, and leaves no trace when it is removed', async () => {
