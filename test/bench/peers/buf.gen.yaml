@@ -13,9 +13,9 @@ managed:
       path: atomic/v1
       value: atomicraft.dev/test/bench/peers/atomicv1
 plugins:
-  - local: ['go', 'tool', 'protoc-gen-go']
+  - local: ['go', 'run', 'google.golang.org/protobuf/cmd/protoc-gen-go']
     out: .
     opt: module=atomicraft.dev/test/bench/peers
-  - local: ['go', 'tool', 'protoc-gen-go-grpc']
+  - local: ['go', 'run', 'google.golang.org/grpc/cmd/protoc-gen-go-grpc']
     out: .
     opt: module=atomicraft.dev/test/bench/peers

@@ -109,7 +109,8 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 		return countingReport{}, err
 	}
 	// The first WAITAOF is the most likely to stall, which would take much of a short slot from Valkey.
-	p.fromFirstReply = p.Wait != "none"
+	// The calls in flight then count although most of their time does not, so every system starts so.
+	p.fromFirstReply = p.PerSecond == 0
 	var guard stallGuard
 	if p.Wait != "none" && p.InFlight > 1 {
 		stop, err := guard.start(addresses[0], deadline)
