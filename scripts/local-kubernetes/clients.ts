@@ -13,7 +13,7 @@ const REDIRECTING = /^(HELM_(KUBE.*|NAMESPACE|DRIVER)|KUBERNETES_.*|(HTTPS?|ALL)
  * Kubernetes shares the cores with its pods. Its programs need less CPU time if they collect garbage
  * less often and do not pass work between threads.
  */
-export const GO_RUNTIME = { GOGC: '400', GOMAXPROCS: '1' };
+const GO_RUNTIME = { GOGC: '400', GOMAXPROCS: '1' };
 
 /** Returns overrides for the cluster's programs, which remove the user's cluster and proxy settings. */
 export function isolatedEnvironment(): Readonly<Record<string, string | undefined>> {

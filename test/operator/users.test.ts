@@ -266,6 +266,14 @@ describe("a user's Secret", () => {
     expect(trusted()).toContain(authority.cert);
   });
 
+  it("lets our client accept a public certificate for the Service's name", async () => {
+    const { cert, key, ca } = await chainOf(['*.c0-peer.demo.svc'], [{}, {}]);
+    rig.putSecret('members', { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca });
+    await rig.apply({ tls: { secretName: 'members', publicSecretName: 'public' } });
+    const { searchParams } = new URL(kubernetes.secret('c0-user-default')?.['grpc-uri'] ?? '');
+    expect(searchParams.get('serverNames')).toBe('*.c0-peer.demo.svc,c0.demo.svc');
+  });
+
   it('keeps its plaintext addresses while a member does not accept TLS', async () => {
     await rig.apply({});
     kubernetes.applyClusters(1, { tls: { secretName: 'missing' } });

@@ -44,6 +44,14 @@ afterAll(() => {
   for (const project of [root, client, raft, oldNode]) project.remove();
 });
 
+/** Returns a module that imports every entry point. */
+function importsOfRootPackage(): string {
+  const { exports } = JSON.parse(readFileSync('package.json', 'utf8')) as { exports: object };
+  return Object.keys(exports)
+    .map((path, at) => `export * as entry${at} from '${join('atomicraft', path)}';`)
+    .join('\n');
+}
+
 /** Starts a new group of three servers from the installed package for the duration of `test`. */
 async function withServers(
   node: string,
@@ -140,6 +148,11 @@ describe('the installed packages', () => {
     await raft.compile('types.mts', 'types.cts');
   });
 
+  it('have types for every entry point of the root package', async () => {
+    root.write('types.mts', importsOfRootPackage());
+    await root.compile('types.mts');
+  });
+
   it('are documented by at least one snippet in each README', () => {
     expect(snippetsOf('README.md')).not.toEqual([]);
     expect(snippetsOf('client/README.md')).not.toEqual([]);
@@ -179,9 +192,7 @@ describe.each([
   });
 
   test('every entry point of the root package loads', async () => {
-    const { exports } = JSON.parse(readFileSync('package.json', 'utf8')) as { exports: object };
-    const imports = Object.keys(exports).map((path) => `import '${join('atomicraft', path)}';`);
-    root.write('entries.js', imports.join('\n'));
+    root.write('entries.js', importsOfRootPackage());
     await root.run(node, 'entries.js');
   });
 

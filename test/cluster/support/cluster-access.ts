@@ -1,10 +1,9 @@
 import { join } from 'node:path';
 import { CONTROL_PLANE_NAMESPACE } from '../../../scripts/local-kubernetes/addresses.ts';
-import { GO_RUNTIME } from '../../../scripts/local-kubernetes/clients.ts';
+import { isolatedEnvironment } from '../../../scripts/local-kubernetes/clients.ts';
 import { runningPrograms } from '../../../scripts/local-kubernetes/test-cluster.ts';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 import { inNamespace } from '../../../scripts/local-kubernetes/network.ts';
-import { ADMIN_KUBECONFIG } from '../../../scripts/local-kubernetes/paths.ts';
 
 /** The kubeconfig of the user's cluster, or undefined if the tests run on the test cluster. */
 export const externalKubeconfig = process.env['KUBECONFIG'];
@@ -12,12 +11,12 @@ export const externalKubeconfig = process.env['KUBECONFIG'];
 /** Returns the command line and environment with which `command` can reach the cluster. */
 export function withClusterAccess(command: readonly string[]): {
   readonly command: readonly string[];
-  readonly env: Readonly<Record<string, string>>;
+  readonly env: Readonly<Record<string, string | undefined>>;
 } {
   if (externalKubeconfig !== undefined) return { command, env: { KUBECONFIG: externalKubeconfig } };
   return {
     command: inNamespace(CONTROL_PLANE_NAMESPACE, command),
-    env: { ...GO_RUNTIME, KUBECONFIG: ADMIN_KUBECONFIG },
+    env: isolatedEnvironment(),
   };
 }
 

@@ -14,6 +14,7 @@ const NAMESPACE = 'tls-test';
 const MINUTES = 60_000;
 const MEMBERS = `*.counters-peer.${NAMESPACE}.svc`;
 const NAMES = [MEMBERS, `counters.${NAMESPACE}.svc`];
+const PUBLIC_NAME = 'counters.example.com';
 
 // The status names the first expiry in the chain, so the CA must outlive the certificates.
 const authority = await TestAuthority.create('test cluster CA', 48 * 60 * MINUTES);
@@ -35,6 +36,17 @@ async function applyCertificate(
     stringData: { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert },
   });
   return new X509Certificate(cert).validTo;
+}
+
+/** Returns the names in the certificate that a client of the Service gets for a host name (SNI). */
+function namesPresentedFor(servername: string): Promise<string> {
+  const host = `counters.${NAMESPACE}.svc`;
+  const options = { host, port: 6379, servername, rejectUnauthorized: false };
+  const program = `const socket = tls.connect(${JSON.stringify(options)}, () => {
+    console.log(socket.getPeerCertificate().subjectaltname);
+    socket.destroy();
+  })`;
+  return cluster.kubectl('exec', 'load', '--', 'node', '-e', program);
 }
 
 beforeAll(async () => {
@@ -131,8 +143,11 @@ describe('enabling TLS on a running AtomicCluster', () => {
       await cluster.conditionIs('TLSReady', 'False/PublicCertificateInvalid');
       await cluster.ready(3);
       expect(await cluster.podInstances()).not.toEqual(before);
-      await applyCertificate('public', ['counters.example.com'], { usages: ['serverAuth'] });
+      await applyCertificate('public', [PUBLIC_NAME], { usages: ['serverAuth'] });
       await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+      await cluster.eventually('a member presents the public certificate', async () =>
+        (await namesPresentedFor(PUBLIC_NAME)).includes(PUBLIC_NAME),
+      );
     },
     20 * MINUTES,
   );
