@@ -60,6 +60,9 @@ export async function secured(tls: DialingTls, handshake: Handshake): Promise<Se
   }
 }
 
+const NOT_TRUSTED =
+  'the server requires a client certificate that it trusts, with the key usage clientAuth';
+
 function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise<Socket> {
   const { identity, serverNames, hostNames = [], usesSystemCas = false } = tls;
   const expectsMember = !serverNames.isEmpty && !usesSystemCas;
@@ -81,7 +84,7 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
     // server that trusts it sends data first.
     secured.once('readable', () => {
       if (secured.readableLength > 0) resolve(secured);
-      else secured.destroy(new Error('the server requires a client certificate that it trusts'));
+      else secured.destroy(new Error(NOT_TRUSTED));
     });
   });
   secured.on('error', (error: Error) => {
@@ -96,8 +99,13 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
 function explained(error: Error, usesSystemCas: boolean): Error {
   const code = systemErrorCode(error);
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER') return new Error('the server does not use TLS');
-  if (!usesSystemCas || !/SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code)) return error;
-  return new Error(`${error.message}; give the cluster's CA, for example with ?ca=FILE in the URL`);
+  if (!/SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code)) return error;
+  // Node appends advice about --use-system-ca.
+  const [cause = ''] = error.message.split(';');
+  const remedy = usesSystemCas
+    ? "give the cluster's CA, for example with ?ca=FILE in the URL"
+    : "add the CA of the server's certificate to the CA file";
+  return new Error(`${cause}; ${remedy}`);
 }
 
 function check(names: NameRule, host: string, certificate: PeerCertificate): Error | undefined {

@@ -16,8 +16,10 @@ import type { Logger } from '../raft/index.ts';
 const RELOAD_INTERVAL_MS = 1_000;
 /** The time in which the kubelets update a Secret in all pods. */
 const PROPAGATION_MS = 120_000;
-const REJECTED = 'cannot reload the TLS certificate; the previous one remains active';
-const PUBLIC_REJECTED = 'cannot load the public certificate; clients get the same one as before';
+const REJECTED =
+  'cannot reload the TLS certificate; the previous one remains active, so fix the files before a restart';
+const PUBLIC_REJECTED =
+  'cannot load the public certificate; clients get the previous one, or that of the members';
 
 export type CertificatesOptions = {
   readonly folder: string;
