@@ -318,18 +318,18 @@ export class ClusterReconciler {
     const { tls, paused } = atomicClusterSpecSchema.parse(objects.cluster.spec ?? {});
     const isIssued =
       tls !== undefined && tls.secretName === undefined && deletionTimestamp === undefined;
-    const deps = secretDependencies(objects, { api, owner });
+    const deps = () => secretDependencies(objects, { api, owner });
     if (isIssued && !paused) {
       const goal = { tls, objects, usersBundle: users.publishedAuthority };
       await attempts.write(issuerWriteKey(name), async () => {
-        if (await issuer.reconcile(goal, clock.now(), deps)) certificate.invalidate();
+        if (await issuer.reconcile(goal, clock.now(), deps())) certificate.invalidate();
       });
     }
     if (tls !== undefined) {
       const secretName = memberSecretName(name, tls);
       // Another owner's certificate must reach neither the pod template nor the users.
       const accepts = (secret: SecretObject): boolean =>
-        !isIssued || isMounted(secretName, objects.pods) || isOwnSecret(secret, deps);
+        !isIssued || isMounted(secretName, objects.pods) || isOwnSecret(secret, deps());
       await attempts.write(`Secret ${secretName}`, () =>
         certificate.read(api, secretName, clock.now(), accepts),
       );

@@ -81,7 +81,7 @@ export function metadataPatch(
   live: Metadata,
 ): Readonly<Record<string, Readonly<Record<string, string | null>>>> | undefined {
   const changes = (['labels', 'annotations'] as const).flatMap((field) => {
-    const former = Object.keys(live[field] ?? {}).filter((key) => isCustomKey(live, field, key));
+    const former = customKeysOf(live, field);
     const target = { ...Object.fromEntries(former.map((key) => [key, null])), ...desired[field] };
     const changed = Object.entries(target).filter(([key, value]) => live[field]?.[key] !== value);
     return changed.length === 0 ? [] : [[field, Object.fromEntries(changed)] as const];
@@ -89,10 +89,12 @@ export function metadataPatch(
   return changes.length === 0 ? undefined : Object.fromEntries(changes);
 }
 
-/** Returns whether `withCustomMetadata` has added a key. */
-export function isCustomKey(metadata: Metadata, field: keyof Metadata, key: string): boolean {
+/** Returns the keys that `withCustomMetadata` has added. */
+export function customKeysOf(metadata: Metadata, field: keyof Metadata): readonly string[] {
   const recorded = metadata.annotations?.[ANNOTATIONS.customKeys]?.split(',') ?? [];
-  return key === ANNOTATIONS.customKeys || recorded.includes(`${field}:${key}`);
+  return Object.keys(metadata[field] ?? {}).filter(
+    (key) => key === ANNOTATIONS.customKeys || recorded.includes(`${field}:${key}`),
+  );
 }
 
 /** Merges the layers without the entries that the operator rejects. The status reports those. */

@@ -5,7 +5,7 @@ import { bytesOf, quantityBytes } from '../api/quantity.ts';
 import { clientAddress, CONTAINERS, leaderServiceName, type ClusterName } from '../api/names.ts';
 import { labelRejection } from '../api/pod-template/metadata.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
-import { isCustomKey, withCustomMetadata } from './custom-metadata.ts';
+import { customKeysOf, withCustomMetadata } from './custom-metadata.ts';
 import { RESTRICTED_CONTAINER } from './pod-security.ts';
 
 /** Small requests, so that a reader can be scheduled even where the server's pod does not fit. */
@@ -151,10 +151,11 @@ export function jobPodTemplate(source: JobSource, task: JobTask): JobPodTemplate
 
 /** Omits what the template has from `spec.commonMetadata`, which may have changed since. */
 function inherited({ spec, template }: JobSource, field: 'labels' | 'annotations'): StringMap {
+  const common = customKeysOf(template.metadata, field);
   const overrides = { ...spec.pod[field], ...spec.podTemplate?.metadata?.[field] };
   return entriesWhere(
     template.metadata[field],
-    (key) => Object.hasOwn(overrides, key) || !isCustomKey(template.metadata, field, key),
+    (key) => Object.hasOwn(overrides, key) || !common.includes(key),
   );
 }
 
