@@ -3,13 +3,16 @@
 const CORE = '^server/raft/core/';
 const CLOCK = '^server/raft/clock/';
 const ENCODING = '^server/raft/encoding/';
-const BACKUP = '^proto/backup/';
-const COUNTERS = '^proto/counters/';
+const BACKUP = '^common/backup/';
+const COUNTERS = '^common/counters/';
 const GENERATED = '^proto/gen/';
-const GRPC_CALLS = '^proto/grpc/';
-const MODEL = '^proto/model/';
-const SECURITY = '^proto/security/';
-const SESSION = '^proto/session/';
+const GRPC_CALLS = '^common/grpc/';
+const MODEL = '^common/model/';
+const PROCESS = '^common/process/';
+/** The shared code that uses no disk, network, clock or package. */
+const PURE = '^common/(files|logging|model|scheduling|text)/';
+const SECURITY = '^common/security/';
+const SESSION = '^common/session/';
 const RAFT = '^server/raft/';
 const RAFT_API = '^server/raft/index\\.ts$';
 
@@ -103,14 +106,20 @@ module.exports = {
     forbid(
       'no-development-packages-in-the-product',
       'Development dependencies are not installed with the package.',
-      { path: '^(client|operator|proto|server)/' },
+      { path: '^(client|common|operator|proto|server)/' },
       { dependencyTypes: ['npm-dev'], dependencyTypesNot: ['type-only'] },
     ),
     forbid(
-      'model-is-pure',
-      'The model has no dependencies, so that the Raft core and the client can share it.',
-      { path: MODEL },
-      { pathNot: MODEL },
+      'common-is-shared',
+      'Shared code depends on none of the programs that share it.',
+      { path: '^(common|proto)/' },
+      { path: '^(client|operator|server)/' },
+    ),
+    forbid(
+      'pure-folders',
+      'These folders have no dependencies, so that the Raft library and the client can share them.',
+      { path: PURE },
+      { pathNot: PURE },
     ),
     forbid(
       'core-is-pure',
@@ -123,26 +132,26 @@ module.exports = {
       comment:
         'The encoding of operations is shared by clients and servers and depends on neither.',
       from: COUNTERS,
-      allowed: [MODEL],
+      allowed: [PURE],
     }),
     layer({
       name: 'sender',
       comment: 'The sender is shared by clients and members. Only its stream depends on gRPC.',
-      from: '^proto/session/(?!stream)',
-      allowed: [COUNTERS, MODEL],
+      from: '^common/session/(?!stream)',
+      allowed: [COUNTERS, PURE],
     }),
     layer({
       name: 'backup',
       comment: 'The format of a backup is shared by the command line and the server.',
       from: BACKUP,
-      allowed: [MODEL, '^proto/counters/(operation|sequences)\\.ts$'],
+      allowed: [PURE, '^common/counters/(operation|sequences)\\.ts$'],
       packages: ['zod'],
     }),
     layer({
       name: 'security',
       comment: 'TLS and secret handling is shared by clients and servers and depends on neither.',
       from: SECURITY,
-      allowed: [MODEL],
+      allowed: [PURE],
       packages: ['@grpc/grpc-js', 'zod'],
     }),
     layer({
@@ -150,21 +159,21 @@ module.exports = {
       comment:
         'Clients and servers share these parts of calling a server, which depend on neither.',
       from: GRPC_CALLS,
-      allowed: [COUNTERS, GENERATED, MODEL],
+      allowed: [COUNTERS, GENERATED, PURE],
       packages: ['@grpc/grpc-js'],
     }),
     layer({
       name: 'encoding',
       comment: 'Encoding converts between values and bytes.',
       from: ENCODING,
-      allowed: [CORE, MODEL, GENERATED],
+      allowed: [CORE, PURE, GENERATED],
       packages: ['@bufbuild/protobuf'],
     }),
     layer({
       name: 'storage',
       comment: 'Storage does not depend on the transport or on the node.',
       from: '^server/raft/storage/',
-      allowed: [CORE, ENCODING, MODEL, '^proto/gen/braft/'],
+      allowed: [CORE, ENCODING, PURE, '^proto/gen/braft/'],
       packages: ['zod'],
     }),
     layer({
@@ -176,11 +185,11 @@ module.exports = {
         CLOCK,
         CORE,
         ENCODING,
-        MODEL,
+        PURE,
         SECURITY,
         GENERATED,
         STORAGE_INTERFACES,
-        '^proto/grpc/(channel-pool|status-text|unary-call)\\.ts$',
+        '^common/grpc/(channel-pool|status-text|unary-call)\\.ts$',
       ],
       packages: GRPC_PACKAGES,
     }),
@@ -190,7 +199,7 @@ module.exports = {
       from: '^server/raft/admin/',
       allowed: [
         CORE,
-        MODEL,
+        PURE,
         SECURITY,
         GENERATED,
         NODE_INTERFACES,
@@ -205,7 +214,7 @@ module.exports = {
       name: 'node',
       comment: 'A node receives its storage and transport and sees only their interfaces.',
       from: '^server/raft/node/',
-      allowed: [CLOCK, CORE, ENCODING, MODEL, STORAGE_INTERFACES, TRANSPORT_INTERFACES],
+      allowed: [CLOCK, CORE, ENCODING, PURE, STORAGE_INTERFACES, TRANSPORT_INTERFACES],
     }),
     layer({
       name: 'grpc-listener',
@@ -213,7 +222,7 @@ module.exports = {
       from: '^server/ports/grpc/listener/',
       allowed: [
         CORE,
-        MODEL,
+        PURE,
         SECURITY,
         GENERATED,
         CLOCK,
@@ -235,11 +244,11 @@ module.exports = {
       from: '^server/atomic/',
       allowed: [
         RAFT_API,
-        '^proto/backup/(raise|sequence-rules)\\.ts$',
+        '^common/backup/(raise|sequence-rules)\\.ts$',
         COUNTERS,
         GENERATED,
-        MODEL,
-        '^proto/session/(?!stream)',
+        PURE,
+        '^common/session/(?!stream)',
       ],
       packages: ['zod'],
     }),
@@ -250,7 +259,7 @@ module.exports = {
       allowed: [
         RAFT_API,
         COUNTERS,
-        MODEL,
+        PURE,
         SECURITY,
         SESSION,
         '^server/atomic/(?!state/|snapshot/)',
@@ -268,9 +277,9 @@ module.exports = {
     ),
     layer({
       name: 'client',
-      comment: 'The client shares only proto/ with the server.',
+      comment: 'The client shares only common/ and proto/ with the server.',
       from: '^client/',
-      allowed: [COUNTERS, GENERATED, GRPC_CALLS, MODEL, SECURITY, SESSION, 'node_modules/'],
+      allowed: [COUNTERS, GENERATED, GRPC_CALLS, PURE, SECURITY, SESSION, 'node_modules/'],
     }),
     library('client'),
     library('server/library'),
@@ -278,7 +287,7 @@ module.exports = {
       name: 'controller-runtime',
       comment: 'The controller runtime does not depend on the resources of this operator.',
       from: '^operator/controller/',
-      allowed: ['^proto/model/logger\\.ts$'],
+      allowed: ['^common/logging/logger\\.ts$'],
       packages: ['@kubernetes/client-node', 'prom-client'],
     }),
     layer({
@@ -288,10 +297,10 @@ module.exports = {
       allowed: [
         BACKUP,
         GENERATED,
-        '^proto/counters/sequences\\.ts$',
-        '^proto/model/(commit-position|error|host-port|keyspace|lineage-path|logger|memory-budget|printable|problem|shortened)\\.ts$',
-        '^proto/security/(certificate-expiry|certificate-faults|name-rule|tls-identity|users-file)\\.ts$',
-        '^server/(version|node-version|log-output|log-transport|process-output)\\.ts$',
+        '^common/counters/sequences\\.ts$',
+        PURE,
+        '^common/security/(certificate-expiry|certificate-faults|name-rule|tls-identity|users-file)\\.ts$',
+        PROCESS,
         CLIENT,
         'node_modules/',
       ],
@@ -309,8 +318,8 @@ module.exports = {
       allowed: [
         GENERATED,
         CLIENT,
-        '^proto/model/(error|printable)\\.ts$',
-        '^server/(version|node-version|process-output)\\.ts$',
+        PURE,
+        PROCESS,
         '^operator/(api|resources|observation)/',
         '^operator/cluster/(plan/|execute/action-event\\.ts$|status/status\\.ts$)',
         '^operator/recovery/(plan/lossless-alternatives|recovery-object|phases/step-of)\\.ts$',
@@ -339,7 +348,7 @@ module.exports = {
       ...COMPOSITION,
     ]),
     onlyIn('@aws-sdk', ['^server/cli/backup/s3-']),
-    onlyIn('winston', COMPOSITION),
+    onlyIn('winston', [PROCESS, ...COMPOSITION]),
     onlyIn('prom-client', ['^server/ports/http/', '^operator/', ...COMPOSITION]),
     onlyIn('@kubernetes/client-node', ['^operator/']),
   ],

@@ -1,24 +1,24 @@
 import { randomUUID } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
-import type { RowOperation } from '../proto/counters/operation.ts';
-import { CLIENT_OPERATIONS, isRead } from '../proto/counters/operations/table.ts';
+import type { RowOperation } from '../common/counters/operation.ts';
+import { CLIENT_OPERATIONS, isRead } from '../common/counters/operations/table.ts';
 import {
   extendOperations,
   reserveResult,
   settleOperations,
   type ReservationInfo,
-} from '../proto/counters/reservations.ts';
-import { DONE, resultAt, type Result, type ResultColumns } from '../proto/counters/results.ts';
-import { FIRST_FORMAT } from '../proto/counters/format.ts';
-import { formatOfRows } from '../proto/counters/row-reader.ts';
-import { encodeRows } from '../proto/counters/row-writer.ts';
-import { operationOf, typeName, type Draft } from '../proto/counters/validation.ts';
-import type { CounterPage as ServicePage, ListQuery } from '../proto/counters/service.ts';
-import { parsePosition } from '../proto/model/commit-position.ts';
-import { messageOf } from '../proto/model/error.ts';
-import { percentEncoded } from '../proto/model/lineage-path.ts';
-import { parsePeers } from '../proto/model/peer-id.ts';
+} from '../common/counters/reservations.ts';
+import { DONE, resultAt, type Result, type ResultColumns } from '../common/counters/results.ts';
+import { FIRST_FORMAT } from '../common/counters/format.ts';
+import { formatOfRows } from '../common/counters/row-reader.ts';
+import { encodeRows } from '../common/counters/row-writer.ts';
+import { operationOf, typeName, type Draft } from '../common/counters/validation.ts';
+import type { CounterPage as ServicePage, ListQuery } from '../common/counters/service.ts';
+import { parsePosition } from '../common/model/commit-position.ts';
+import { messageOf } from '../common/model/error.ts';
+import { percentEncoded } from '../common/model/lineage-path.ts';
+import { parsePeers } from '../common/model/peer-id.ts';
 import { Allowance, type AllowanceOptions } from './allowances/allowance.ts';
 import { Allowances } from './allowances/allowances.ts';
 import {

@@ -4,10 +4,10 @@ export type { ConnectOptions } from './api/connect-options.ts';
 export type * from './api/call-types.ts';
 export type { Allowance, AllowanceOptions } from './allowances/allowance.ts';
 export type { Amounts, Reservation } from './reservation.ts';
-export type { ReservationInfo } from '../proto/counters/reservations.ts';
+export type { ReservationInfo } from '../common/counters/reservations.ts';
 export type { Sequence, SequenceOptions } from './sequence.ts';
 export { AtomicError, type AtomicErrorCode, type Outcome } from './errors/atomic-error.ts';
-export type { RangeGrant, SequenceStatus } from '../proto/counters/sequences.ts';
+export type { RangeGrant, SequenceStatus } from '../common/counters/sequences.ts';
 export {
   MembershipClient,
   type Guard,
@@ -31,4 +31,4 @@ export {
   type ReplicaTls,
   type TlsIdentity,
 } from './connection/tls.ts';
-export { afterPlan, descendsFrom, resetsOf, supersedes } from '../proto/model/lineage-path.ts';
+export { afterPlan, descendsFrom, resetsOf, supersedes } from '../common/model/lineage-path.ts';

@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import { extendOperations, type ReserveResult } from '../proto/counters/reservations.ts';
+import { extendOperations, type ReserveResult } from '../common/counters/reservations.ts';
 import { DIALECT } from './api/arguments.ts';
 import type { CallOptions, Int64 } from './api/call-types.ts';
 import { AtomicError } from './errors/atomic-error.ts';

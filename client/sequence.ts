@@ -1,4 +1,4 @@
-import { INT64_MAX, type Key } from '../proto/counters/operation.ts';
+import { INT64_MAX, type Key } from '../common/counters/operation.ts';
 import { BlockSize } from './block-size.ts';
 import { AtomicError } from './errors/atomic-error.ts';
 

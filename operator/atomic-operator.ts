@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Logger } from '../proto/model/logger.ts';
+import type { Logger } from '../common/logging/logger.ts';
 import { ATOMIC_BACKUP } from './api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from './api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from './api/atomic-cluster-recovery.ts';

@@ -1,8 +1,8 @@
 import { createLogger, format } from 'winston';
-import { printable } from '../proto/model/printable.ts';
-import type { LogOutput } from '../server/log-output.ts';
-import { transportTo } from '../server/log-transport.ts';
-import type { Logger, LogFields } from '../proto/model/logger.ts';
+import { printable } from '../common/text/printable.ts';
+import type { LogOutput } from '../common/process/log-output.ts';
+import { transportTo } from '../common/process/log-transport.ts';
+import type { Logger, LogFields } from '../common/logging/logger.ts';
 
 /** Creates the operator's logger, which writes JSON or human-readable lines to `output`. */
 export function createOperatorLogger(options: {

@@ -1,10 +1,10 @@
 #!/usr/bin/env node
-import { messageOf } from '../proto/model/error.ts';
+import { messageOf } from '../common/model/error.ts';
 import { parseOperatorFlags } from './flags.ts';
 import { createOperatorLogger } from './logging.ts';
 import { runOperator } from './run.ts';
-import { openStandardOutput } from '../server/log-output.ts';
-import { packageVersion } from '../server/version.ts';
+import { openStandardOutput } from '../common/process/log-output.ts';
+import { packageVersion } from '../common/process/version.ts';
 
 const options = parseOperatorFlags(process.argv.slice(2), packageVersion());
 const output = openStandardOutput();

@@ -1,7 +1,7 @@
 // Runs the operator against a real API server, with its health port.
 import { KubeConfig } from '@kubernetes/client-node';
 import { Counter } from 'prom-client';
-import type { Logger } from '../proto/model/logger.ts';
+import type { Logger } from '../common/logging/logger.ts';
 import { assembleOperator } from './atomic-operator.ts';
 import { ApiClient } from './controller/api-client.ts';
 import { systemClock } from './controller/clock.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { messageOf } from '../proto/model/error.ts';
-import type { Logger } from '../proto/model/logger.ts';
+import { messageOf } from '../common/model/error.ts';
+import type { Logger } from '../common/logging/logger.ts';
 import { ATOMIC_CLUSTER } from './api/atomic-cluster.ts';
 import { CUSTOM_RESOURCES, revisionOfTitle } from './api/crd.ts';
 import { SCHEMA } from './api/schema-revision.ts';

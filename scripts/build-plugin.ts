@@ -1,6 +1,6 @@
 // Bundles the kubectl plugin into dist/kubectl-atomic, a single executable that needs only Node.
 import { chmodSync } from 'node:fs';
-import { packageVersion } from '../server/version.ts';
+import { packageVersion } from '../common/process/version.ts';
 import { bundle } from './bundle-programs.ts';
 
 const OUTPUT = 'dist/kubectl-atomic';

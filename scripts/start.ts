@@ -2,7 +2,7 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { relative } from 'node:path';
 import { UsageError } from '../server/config/command-line.ts';
-import { packageVersion } from '../server/version.ts';
+import { packageVersion } from '../common/process/version.ts';
 import { LocalCluster } from './start/local-cluster.ts';
 import { takePidFile } from './start/pid-file.ts';
 import { firstRespPort } from './start/ports.ts';

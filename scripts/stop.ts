@@ -10,7 +10,7 @@ import {
   validateFlags,
 } from '../server/config/command-line.ts';
 import { boolean, text } from '../server/config/flag-kinds.ts';
-import { packageVersion } from '../server/version.ts';
+import { packageVersion } from '../common/process/version.ts';
 import { stopProcesses } from './start/local-cluster.ts';
 import { runningProcess } from './start/pid-file.ts';
 import { startPidFile } from './start/runtime-folder.ts';

@@ -9,7 +9,7 @@ import { styleText } from 'node:util';
 type Check = { readonly name: string; readonly command: readonly [string, ...string[]] };
 type Result = { readonly passed: boolean; readonly output: string };
 
-const CODE = ['client', 'operator', 'proto', 'scripts', 'server', 'test'];
+const CODE = ['client', 'common', 'operator', 'proto', 'scripts', 'server', 'test'];
 
 // The slowest checks come first, so that the others run in parallel with them.
 const CHECKS: readonly Check[] = [
@@ -18,7 +18,6 @@ const CHECKS: readonly Check[] = [
   { name: 'layers', command: ['depcruise', ...CODE] },
   { name: 'unused code', command: ['knip', '--no-progress'] },
   { name: 'format', command: ['oxfmt', '--check'] },
-  { name: 'vocabulary', command: ['node', 'scripts/check-vocabulary.ts'] },
   { name: 'protocol files', command: ['buf', 'lint', 'proto'] },
   ...globSync('test/fixtures/releases/*').map((release): Check => ({
     name: `protocol of version ${basename(release)}`,

@@ -11,9 +11,9 @@ import {
   type UntypedServiceImplementation,
   type sendUnaryData,
 } from '@grpc/grpc-js';
-import { connects } from '../proto/grpc/channel-pool.ts';
-import { isServiceError, RELAY_METADATA } from '../proto/grpc/unary-call.ts';
-import { SECRET_METADATA } from '../proto/security/secret-file.ts';
+import { connects } from '../common/grpc/channel-pool.ts';
+import { isServiceError, RELAY_METADATA } from '../common/grpc/unary-call.ts';
+import { SECRET_METADATA } from '../common/security/secret-file.ts';
 import { membersOf } from './raft/core/configuration.ts';
 import { RaftError, peerAddress, type NodeApi } from './raft/index.ts';
 import { RAFT_ERROR_TRAILERS, grpcErrorOf } from './raft/transport/grpc-status.ts';

@@ -4,8 +4,8 @@ import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { AdminRelay } from './admin-relay.ts';
 import { TICK_INTERVAL_MS } from './atomic/forwarding/availability.ts';
-import { grpcErrorOf } from '../proto/grpc/failure.ts';
-import { notProposed } from '../proto/counters/failure.ts';
+import { grpcErrorOf } from '../common/grpc/failure.ts';
+import { notProposed } from '../common/counters/failure.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
@@ -25,7 +25,7 @@ import {
   failureOf,
 } from './observability/monitoring.ts';
 import { ResourceProblems } from './observability/resource-problems.ts';
-import type { LogOutput } from './log-output.ts';
+import type { LogOutput } from '../common/process/log-output.ts';
 import { RaftError, systemClock, type Incarnation, type Logger } from './raft/index.ts';
 import { cliService } from './raft/admin/cli-service.ts';
 import { GrpcPort } from './ports/grpc/listener/grpc-port.ts';

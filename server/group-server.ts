@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { FIRST_FORMAT } from '../proto/counters/format.ts';
+import { FIRST_FORMAT } from '../common/counters/format.ts';
 import { ActivityLog } from './observability/activity-log.ts';
 import { APPLY_TURN_MS } from './atomic/apply-turns.ts';
 import { ClockSkews } from './atomic/clock-skews.ts';

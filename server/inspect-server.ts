@@ -6,8 +6,8 @@ import {
   type GetReplicaRequest,
   type JoinFreshRequest,
 } from '../proto/gen/raft/v1/cli.ts';
-import { grpcErrorOf as counterErrorOf } from '../proto/grpc/failure.ts';
-import { notProposed } from '../proto/counters/failure.ts';
+import { grpcErrorOf as counterErrorOf } from '../common/grpc/failure.ts';
+import { notProposed } from '../common/counters/failure.ts';
 import { ATOMIC_SERVICE } from './ports/grpc/counters/definition.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart } from './data-dir/fresh-start.ts';

@@ -5,12 +5,12 @@ import { tuneEngine } from './tune-engine.ts';
 import { UsageError } from './config/command-line.ts';
 import { parseServerFlags, type ServerOptions } from './config/server-options.ts';
 import { InspectServer } from './inspect-server.ts';
-import { openStandardOutput, type LogOutput } from './log-output.ts';
+import { openStandardOutput, type LogOutput } from '../common/process/log-output.ts';
 import { chosenFormat, createServerLogger } from './observability/logging.ts';
 import { RaftError, type Logger, type RaftErrorCode } from './raft/index.ts';
 import { isOutOfSpace } from './raft/storage/storage-error.ts';
-import { checkNodeVersion } from './node-version.ts';
-import { packageVersion } from './version.ts';
+import { checkNodeVersion } from '../common/process/node-version.ts';
+import { packageVersion } from '../common/process/version.ts';
 import { ListenError } from './ports/resources/listen.ts';
 
 /** The process exits forcibly if a graceful stop takes longer than this. */

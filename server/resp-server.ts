@@ -10,7 +10,7 @@ import { systemClock, type Logger } from './raft/index.ts';
 import type { ServerFacts } from './ports/resp/commands/command.ts';
 import { RespPort, type RespPortOptions } from './ports/resp/resp-port.ts';
 import type { RespStats } from './ports/resp/stats.ts';
-import { LogLimiter } from '../proto/model/log-limiter.ts';
+import { LogLimiter } from '../common/logging/log-limiter.ts';
 
 /** Clients and tools try these commands and work without them. The alert ignores them too. */
 const PROBES: ReadonlySet<string> = new Set(

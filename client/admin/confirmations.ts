@@ -2,8 +2,8 @@
 // nothing. These functions also check the effect.
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf } from '../../proto/model/error.ts';
-import { ANY_PEER, toPeerId } from '../../proto/model/peer-id.ts';
+import { messageOf } from '../../common/model/error.ts';
+import { ANY_PEER, toPeerId } from '../../common/model/peer-id.ts';
 import {
   MembershipClient,
   type MembershipChange,

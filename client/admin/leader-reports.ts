@@ -1,6 +1,6 @@
-import { messageOf } from '../../proto/model/error.ts';
-import type { PeerId } from '../../proto/model/ids.ts';
-import { samePeer } from '../../proto/model/peer-id.ts';
+import { messageOf } from '../../common/model/error.ts';
+import type { PeerId } from '../../common/model/ids.ts';
+import { samePeer } from '../../common/model/peer-id.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 
 /** After a follower has named a leader, the wait for a member that reports itself as the leader. */

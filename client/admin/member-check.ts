@@ -1,5 +1,5 @@
 import { Metadata } from '@grpc/grpc-js';
-import { hasOrigin, reportedOrigin } from '../../proto/grpc/call-metadata.ts';
+import { hasOrigin, reportedOrigin } from '../../common/grpc/call-metadata.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import type { AddressBook } from '../routing/address-book.ts';
 

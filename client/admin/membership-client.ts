@@ -1,7 +1,7 @@
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ReservationInfo } from '../../proto/counters/reservations.ts';
-import type { RangeGrant, SequenceStatus } from '../../proto/counters/sequences.ts';
+import type { ReservationInfo } from '../../common/counters/reservations.ts';
+import type { RangeGrant, SequenceStatus } from '../../common/counters/sequences.ts';
 import {
   AtomicServiceService,
   MaintenanceServiceService as MAINTENANCE,
@@ -13,28 +13,28 @@ import {
   type GetStatusResponse,
   type ListPeersResponse,
 } from '../../proto/gen/raft/v1/cli.ts';
-import { GROUP_METADATA } from '../../proto/grpc/call-metadata.ts';
+import { GROUP_METADATA } from '../../common/grpc/call-metadata.ts';
 import {
   isServiceError,
   unaryCall,
   RELAY_METADATA,
   type UnaryMethod,
-} from '../../proto/grpc/unary-call.ts';
-import type { PeerId } from '../../proto/model/ids.ts';
-import { ANY_PEER, parsePeerId, parsePeers, peerAddress } from '../../proto/model/peer-id.ts';
-import { RAFT_ERROR_NUMBERS } from '../../proto/model/rejection.ts';
+} from '../../common/grpc/unary-call.ts';
+import type { PeerId } from '../../common/model/ids.ts';
+import { ANY_PEER, parsePeerId, parsePeers, peerAddress } from '../../common/model/peer-id.ts';
+import { RAFT_ERROR_NUMBERS } from '../../common/model/rejection.ts';
 import { accessOf, type Access, type AccessOptions } from '../connection/access.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import type { Credentials } from '../connection/credentials.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import { MembershipError } from '../errors/membership-error.ts';
-import { backoffMs } from '../../proto/session/retry.ts';
+import { backoffMs } from '../../common/session/retry.ts';
 import { AddressBook } from '../routing/address-book.ts';
 import { leaderAmong } from './leader-reports.ts';
 import { leadsToMember } from './member-check.ts';
 import { listedRules, reopeningRequest, type Reopening } from './sequence-messages.ts';
-import { messageOf } from '../../proto/model/error.ts';
-import { reservationOf } from '../../proto/session/stream-pages.ts';
+import { messageOf } from '../../common/model/error.ts';
+import { reservationOf } from '../../common/session/stream-pages.ts';
 
 export type MembershipClientOptions = AccessOptions & {
   readonly group: string;

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
-import type { SequenceStatus } from '../../proto/counters/sequences.ts';
+import type { SequenceStatus } from '../../common/counters/sequences.ts';
 import { MaintenanceServiceService as MAINTENANCE } from '../../proto/gen/atomic/v1/atomic.ts';
 import {
   CliServiceService as CLI,
@@ -9,12 +9,12 @@ import {
   type GetStatusResponse,
   type PrepareResetRequest,
 } from '../../proto/gen/raft/v1/cli.ts';
-import { isServiceError, unaryCall, type UnaryMethod } from '../../proto/grpc/unary-call.ts';
-import { printableLine } from '../../proto/model/printable.ts';
-import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
+import { isServiceError, unaryCall, type UnaryMethod } from '../../common/grpc/unary-call.ts';
+import { printableLine } from '../../common/text/printable.ts';
+import { SECRET_METADATA } from '../../common/security/secret-file.ts';
 import { ConnectionPool } from '../connection/connection-pool.ts';
 import { MembershipError } from '../errors/membership-error.ts';
-import type { TlsIdentity } from '../../proto/security/tls-identity.ts';
+import type { TlsIdentity } from '../../common/security/tls-identity.ts';
 import { handshakeFailure, presentedCertificate } from '../connection/peer-certificate.ts';
 import { dialingWith, type ReplicaTls } from '../connection/tls.ts';
 import { listedRules, reopeningRequest, type Reopening } from './sequence-messages.ts';

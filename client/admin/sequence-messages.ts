@@ -3,7 +3,7 @@ import {
   SEQUENCE_STATES,
   type KeyPrefix,
   type SequenceStatus,
-} from '../../proto/counters/sequences.ts';
+} from '../../common/counters/sequences.ts';
 import type {
   ListSequencesResponse,
   PrepareReopeningRequest,

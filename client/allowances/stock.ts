@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import type { Hold } from '../../proto/counters/reservations.ts';
-import { DONE, type Result } from '../../proto/counters/results.ts';
+import type { Hold } from '../../common/counters/reservations.ts';
+import { DONE, type Result } from '../../common/counters/results.ts';
 import type { Key } from '../api/call-types.ts';
 import { BlockSize } from '../block-size.ts';
 import { AtomicError } from '../errors/atomic-error.ts';

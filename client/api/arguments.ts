@@ -6,21 +6,21 @@ import {
   TRANSACTION_OPERATIONS_MAX,
   type Operation,
   type RowOperation,
-} from '../../proto/counters/operation.ts';
+} from '../../common/counters/operation.ts';
 import {
   OPERATION_TYPES,
   layoutOf,
   type OperationType,
-} from '../../proto/counters/operations/table.ts';
-import { reserveOperations, type ReserveArguments } from '../../proto/counters/reservations.ts';
-import { positionOfPageToken, type ListQuery } from '../../proto/counters/service.ts';
+} from '../../common/counters/operations/table.ts';
+import { reserveOperations, type ReserveArguments } from '../../common/counters/reservations.ts';
+import { positionOfPageToken, type ListQuery } from '../../common/counters/service.ts';
 import {
   checkText,
   operationOf,
   typeName,
   type Dialect,
   type Draft,
-} from '../../proto/counters/validation.ts';
+} from '../../common/counters/validation.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { checkNames, invalidArgument } from './option-names.ts';
 import type {

@@ -1,13 +1,13 @@
 // The arguments and results of the counter calls.
-import type { Arguments } from '../../proto/counters/operations/define.ts';
-import type { CLIENT_OPERATIONS, OperationType } from '../../proto/counters/operations/table.ts';
+import type { Arguments } from '../../common/counters/operations/define.ts';
+import type { CLIENT_OPERATIONS, OperationType } from '../../common/counters/operations/table.ts';
 
-export type { AddResult } from '../../proto/counters/operations/add.ts';
-export type { CompareExchangeResult } from '../../proto/counters/operations/compare-exchange.ts';
-export type { ChangeResult } from '../../proto/counters/operations/exchange.ts';
-export type { LookupResult } from '../../proto/counters/operations/get.ts';
-export type { ThrottleResult } from '../../proto/counters/operations/throttle.ts';
-export type { Hold } from '../../proto/counters/reservations.ts';
+export type { AddResult } from '../../common/counters/operations/add.ts';
+export type { CompareExchangeResult } from '../../common/counters/operations/compare-exchange.ts';
+export type { ChangeResult } from '../../common/counters/operations/exchange.ts';
+export type { LookupResult } from '../../common/counters/operations/get.ts';
+export type { ThrottleResult } from '../../common/counters/operations/throttle.ts';
+export type { Hold } from '../../common/counters/reservations.ts';
 
 /**
  * A counter's name (1 to 512 bytes of UTF-8) or its numeric ID. `'7'` and `7n` are the same

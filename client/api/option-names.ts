@@ -1,4 +1,4 @@
-import { typeName } from '../../proto/counters/validation.ts';
+import { typeName } from '../../common/counters/validation.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 
 /** Names that callers may know from other libraries, in lower case, and our name for each. */

@@ -1,8 +1,8 @@
 // Converts the results of operations to the values that the client's methods return.
-import type { Operation } from '../../proto/counters/operation.ts';
-import { CLIENT_OPERATIONS } from '../../proto/counters/operations/table.ts';
-import { NOT_APPLIED, type Result } from '../../proto/counters/results.ts';
-import type { CounterPage as ServicePage } from '../../proto/counters/service.ts';
+import type { Operation } from '../../common/counters/operation.ts';
+import { CLIENT_OPERATIONS } from '../../common/counters/operations/table.ts';
+import { NOT_APPLIED, type Result } from '../../common/counters/results.ts';
+import type { CounterPage as ServicePage } from '../../common/counters/service.ts';
 import type { CounterPage, TransactionResult } from './call-types.ts';
 
 export function valueOf({ value }: Result): bigint {

@@ -1,5 +1,5 @@
-import { messageOf } from '../../proto/model/error.ts';
-import { parsePeers, peerFields } from '../../proto/model/peer-id.ts';
+import { messageOf } from '../../common/model/error.ts';
+import { parsePeers, peerFields } from '../../common/model/peer-id.ts';
 import { ConnectionPool } from './connection-pool.ts';
 import { Credentials } from './credentials.ts';
 import { dialingFrom, type ClientTls } from './tls.ts';

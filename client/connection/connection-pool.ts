@@ -1,9 +1,9 @@
 import { connectivityState, credentials, type ChannelOptions } from '@grpc/grpc-js';
 import { AtomicServiceClient, MaintenanceServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
-import { ChannelPool, connects } from '../../proto/grpc/channel-pool.ts';
-import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
-import type { DialingTls } from '../../proto/security/tls-dialing.ts';
+import { ChannelPool, connects } from '../../common/grpc/channel-pool.ts';
+import { TlsCredentials } from '../../common/security/tls-credentials.ts';
+import type { DialingTls } from '../../common/security/tls-dialing.ts';
 
 const CHANNEL_OPTIONS: ChannelOptions = {
   // Reconnect to a restarted server within the failover time.

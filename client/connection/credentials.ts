@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import type { Metadata } from '@grpc/grpc-js';
-import { KEYSPACE_METADATA, checkKeyspaceName } from '../../proto/model/keyspace.ts';
-import { SECRET_METADATA, SecretFile } from '../../proto/security/secret-file.ts';
+import { KEYSPACE_METADATA, checkKeyspaceName } from '../../common/model/keyspace.ts';
+import { SECRET_METADATA, SecretFile } from '../../common/security/secret-file.ts';
 
 export type CredentialOptions = {
   /** The user's name and password, as in `ConnectionUrl`. */

@@ -2,9 +2,9 @@ import type { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import { connect } from 'node:tls';
-import { messageOf } from '../../proto/model/error.ts';
-import { splitHostPort } from '../../proto/model/host-port.ts';
-import { secured } from '../../proto/security/tls-dialing.ts';
+import { messageOf } from '../../common/model/error.ts';
+import { splitHostPort } from '../../common/model/host-port.ts';
+import { secured } from '../../common/security/tls-dialing.ts';
 import { dialingWith, type ReplicaTls, type TlsIdentity } from './tls.ts';
 
 /**

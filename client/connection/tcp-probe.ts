@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import { splitHostPort } from '../../proto/model/host-port.ts';
+import { splitHostPort } from '../../common/model/host-port.ts';
 
 /**
  * Returns whether `host:port` accepts a TCP connection before the timeout or the abort. grpc-js

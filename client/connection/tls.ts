@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
 import { performance } from 'node:perf_hooks';
-import { chainFault } from '../../proto/security/certificate-faults.ts';
-import { NameRule } from '../../proto/security/name-rule.ts';
-import type { DialingTls } from '../../proto/security/tls-dialing.ts';
+import { chainFault } from '../../common/security/certificate-faults.ts';
+import { NameRule } from '../../common/security/name-rule.ts';
+import type { DialingTls } from '../../common/security/tls-dialing.ts';
 import {
   validateCertificate,
   identityOf,
@@ -11,9 +11,9 @@ import {
   type TlsIdentity,
   type TlsParts,
   type TlsSource,
-} from '../../proto/security/tls-identity.ts';
+} from '../../common/security/tls-identity.ts';
 
-export type { TlsIdentity } from '../../proto/security/tls-identity.ts';
+export type { TlsIdentity } from '../../common/security/tls-identity.ts';
 
 /** TLS settings of a client. Without `folder` and `caFile`, it trusts the CAs that Node trusts. */
 export type ClientTls = {

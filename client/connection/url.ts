@@ -1,5 +1,5 @@
-import { checkKeyspaceName } from '../../proto/model/keyspace.ts';
-import { parsePeers } from '../../proto/model/peer-id.ts';
+import { checkKeyspaceName } from '../../common/model/keyspace.ts';
+import { parsePeers } from '../../common/model/peer-id.ts';
 
 /** The environment variable with the default URL of the client and the command line. */
 export const URL_VARIABLE = 'ATOMIC_URL';

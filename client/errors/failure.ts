@@ -1,5 +1,5 @@
 import { status, type ServiceError } from '@grpc/grpc-js';
-import type { Failure } from '../../proto/counters/failure.ts';
+import type { Failure } from '../../common/counters/failure.ts';
 import { AtomicError, type AtomicErrorCode } from './atomic-error.ts';
 
 /** A failure that may have arisen in the client itself, which then knows its error code. */

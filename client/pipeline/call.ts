@@ -1,6 +1,6 @@
-import { REJECTIONS } from '../../proto/counters/failure.ts';
-import type { Operation, RowOperation } from '../../proto/counters/operation.ts';
-import { mismatchOf, rejectedHoldOf } from '../../proto/counters/reservations.ts';
+import { REJECTIONS } from '../../common/counters/failure.ts';
+import type { Operation, RowOperation } from '../../common/counters/operation.ts';
+import { mismatchOf, rejectedHoldOf } from '../../common/counters/reservations.ts';
 import {
   MEMORY_FULL,
   RANGE_EXHAUSTED,
@@ -9,8 +9,8 @@ import {
   resultAt,
   type Result,
   type ResultColumns,
-} from '../../proto/counters/results.ts';
-import type { MergedCall } from '../../proto/session/sender.ts';
+} from '../../common/counters/results.ts';
+import type { MergedCall } from '../../common/session/sender.ts';
 import { DIALECT } from '../api/arguments.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 

@@ -1,10 +1,10 @@
-import type { Failure } from '../../proto/counters/failure.ts';
-import type { Call, CounterService, LinkService } from '../../proto/counters/service.ts';
-import type { PendingCall } from '../../proto/session/batch.ts';
-import type { Route, RoutedBatch } from '../../proto/session/route.ts';
-import { Sender } from '../../proto/session/sender.ts';
-import { MESSAGE_BYTES } from '../../proto/session/stream.ts';
-import { CLIENT_WINDOW } from '../../proto/session/window.ts';
+import type { Failure } from '../../common/counters/failure.ts';
+import type { Call, CounterService, LinkService } from '../../common/counters/service.ts';
+import type { PendingCall } from '../../common/session/batch.ts';
+import type { Route, RoutedBatch } from '../../common/session/route.ts';
+import { Sender } from '../../common/session/sender.ts';
+import { MESSAGE_BYTES } from '../../common/session/stream.ts';
+import { CLIENT_WINDOW } from '../../common/session/window.ts';
 import { clientFailure } from '../errors/failure.ts';
 import type { Server } from '../routing/server-query.ts';
 import { ServerLink, type LinkOptions } from './server-link.ts';

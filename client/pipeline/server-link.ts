@@ -1,8 +1,8 @@
 import { performance } from 'node:perf_hooks';
-import type { CounterService } from '../../proto/counters/service.ts';
-import { callMetadata, hasOrigin } from '../../proto/grpc/call-metadata.ts';
-import type { Sender } from '../../proto/session/sender.ts';
-import { SenderStream } from '../../proto/session/stream.ts';
+import type { CounterService } from '../../common/counters/service.ts';
+import { callMetadata, hasOrigin } from '../../common/grpc/call-metadata.ts';
+import type { Sender } from '../../common/session/sender.ts';
+import { SenderStream } from '../../common/session/stream.ts';
 import { addressOf } from '../routing/address-book.ts';
 import type { SeenPositions } from '../routing/seen-positions.ts';
 import type { Preference, ServerFinder } from '../routing/server-finder.ts';

@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
-import type { Pacer } from '../../proto/session/lane.ts';
-import type { SenderClock } from '../../proto/session/route.ts';
+import type { Pacer } from '../../common/session/lane.ts';
+import type { SenderClock } from '../../common/session/route.ts';
 
 /** The clock of a client. It decides when the calls of an event loop turn are sent. */
 export class TurnClock implements SenderClock {

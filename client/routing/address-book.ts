@@ -1,8 +1,8 @@
 import type { GetLeaderResponse } from '../../proto/gen/raft/v1/cli.ts';
-import type { PeerId } from '../../proto/model/ids.ts';
-import { percentEncoded } from '../../proto/model/lineage-path.ts';
-import { parsePeerId, peerAddress } from '../../proto/model/peer-id.ts';
-import type { ReportedOrigin } from '../../proto/grpc/call-metadata.ts';
+import type { PeerId } from '../../common/model/ids.ts';
+import { percentEncoded } from '../../common/model/lineage-path.ts';
+import { parsePeerId, peerAddress } from '../../common/model/peer-id.ts';
+import type { ReportedOrigin } from '../../common/grpc/call-metadata.ts';
 
 /**
  * The addresses that a client may use: those that it was given, and those that the members

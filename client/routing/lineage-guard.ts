@@ -1,6 +1,6 @@
 import type { Metadata } from '@grpc/grpc-js';
-import { continues, resetsOf, rootOf, type Origin } from '../../proto/model/lineage-path.ts';
-import { reportedOrigin, type ReportedOrigin } from '../../proto/grpc/call-metadata.ts';
+import { continues, resetsOf, rootOf, type Origin } from '../../common/model/lineage-path.ts';
+import { reportedOrigin, type ReportedOrigin } from '../../common/grpc/call-metadata.ts';
 
 /** Reason for rejecting a server's responses. */
 export type LineageMismatch = {

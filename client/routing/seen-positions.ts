@@ -2,8 +2,8 @@ import {
   laterPosition,
   positionText,
   type CommitPosition,
-} from '../../proto/model/commit-position.ts';
-import { percentEncoded } from '../../proto/model/lineage-path.ts';
+} from '../../common/model/commit-position.ts';
+import { percentEncoded } from '../../common/model/lineage-path.ts';
 
 /** The highest commit position that a client has seen in each lineage. */
 export class SeenPositions {

@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { Failure } from '../../proto/counters/failure.ts';
+import type { Failure } from '../../common/counters/failure.ts';
 import type { GroupAccess } from './server-query.ts';
 import { clientFailure, errorOf } from '../errors/failure.ts';
 import { addressOf, type AddressBook } from './address-book.ts';

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { performance } from 'node:perf_hooks';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import type { GetLeaderResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { hasOrigin, reportedOrigin } from '../../proto/grpc/call-metadata.ts';
+import { hasOrigin, reportedOrigin } from '../../common/grpc/call-metadata.ts';
 import { acceptsConnections } from '../connection/tcp-probe.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import type { Credentials } from '../connection/credentials.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { keptSchema } from '../../proto/backup/retention.ts';
+import { keptSchema } from '../../common/backup/retention.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import { backupLocationSchema, backupOriginFields } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';

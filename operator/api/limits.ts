@@ -1,6 +1,6 @@
 import type { z } from 'zod';
-import { printable } from '../../proto/model/printable.ts';
-import { shortened } from '../../proto/model/shortened.ts';
+import { printable } from '../../common/text/printable.ts';
+import { shortened } from '../../common/text/shortened.ts';
 import { structuralSchema } from './structural-schema.ts';
 
 type Limits = {

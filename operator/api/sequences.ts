@@ -1,12 +1,12 @@
 // The parts of an AtomicCluster that describe sequences.
 import { z } from 'zod';
-import { sequenceRulesSchema } from '../../proto/backup/sequence-rules.ts';
+import { sequenceRulesSchema } from '../../common/backup/sequence-rules.ts';
 import {
   SEQUENCE_RULES_MAX,
   SEQUENCE_PREFIX_BYTES_MAX,
   SEQUENCE_STEP_MIN,
   SEQUENCE_STEP_MAX,
-} from '../../proto/counters/sequences.ts';
+} from '../../common/counters/sequences.ts';
 import { keyspaceNameSchema, type BackupPolicy } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
 

@@ -1,12 +1,12 @@
 import { z } from 'zod';
-import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../proto/model/keyspace.ts';
+import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../common/model/keyspace.ts';
 import {
   DEFAULT_USER,
   PASSWORD_HASHES_MAX,
   USER_CONNECTIONS_MAX,
   USERS_MAX,
   type User,
-} from '../../proto/security/users-file.ts';
+} from '../../common/security/users-file.ts';
 import { customMetadata } from './pod-template/schema.ts';
 import { quantityBytes } from './quantity.ts';
 import { rule } from './validation-rule.ts';

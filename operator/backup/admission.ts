@@ -1,6 +1,6 @@
 // Decides when a pending backup starts.
 import { isDeepStrictEqual } from 'node:util';
-import type { Retention } from '../../proto/backup/retention.ts';
+import type { Retention } from '../../common/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { conditionOf } from '../api/condition.ts';
 import { byAge } from '../controller/kubernetes-object.ts';

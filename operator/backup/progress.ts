@@ -1,5 +1,5 @@
 // Derives the next state of a running backup from its Job.
-import type { JobResult } from '../../proto/backup/job-result.ts';
+import type { JobResult } from '../../common/backup/job-result.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';

@@ -1,6 +1,6 @@
 // Keeps the AtomicBackups in line with the storage. Only Jobs delete stored backups.
 import { posix } from 'node:path';
-import { isMissingFrom } from '../../proto/backup/retention.ts';
+import { isMissingFrom } from '../../common/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import type { BackupPolicy } from '../api/backup-spec.ts';
 import { byAge } from '../controller/kubernetes-object.ts';

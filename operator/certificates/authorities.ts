@@ -1,8 +1,8 @@
 // The CAs of a cluster whose certificates the operator issues. A CA is first trusted, then signs, and
 // stays trusted until it expires. One Secret holds the whole state, so every step is atomic.
 import { createPrivateKey, randomUUID, X509Certificate } from 'node:crypto';
-import { expiryMs } from '../../proto/security/certificate-expiry.ts';
-import { certificateTexts } from '../../proto/security/tls-identity.ts';
+import { expiryMs } from '../../common/security/certificate-expiry.ts';
+import { certificateTexts } from '../../common/security/tls-identity.ts';
 import { needsRenewal, validityOf } from './validity.ts';
 import { createAuthority, type Pem } from './x509.ts';
 

@@ -1,7 +1,7 @@
 import { identityFrom } from '../../client/index.ts';
-import { messageOf } from '../../proto/model/error.ts';
-import { expiryMs, firstToExpire } from '../../proto/security/certificate-expiry.ts';
-import type { TlsParts } from '../../proto/security/tls-identity.ts';
+import { messageOf } from '../../common/model/error.ts';
+import { expiryMs, firstToExpire } from '../../common/security/certificate-expiry.ts';
+import type { TlsParts } from '../../common/security/tls-identity.ts';
 import { durationMs } from '../api/duration.ts';
 import { issuedAuthoritySecretName, issuedSecretName, type ClusterName } from '../api/names.ts';
 import { AUTHORITY_LIFETIME, CERTIFICATE_LIFETIME, type TlsSpec } from '../api/tls.ts';

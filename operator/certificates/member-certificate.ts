@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { namesIn } from '../../proto/security/name-rule.ts';
+import { namesIn } from '../../common/security/name-rule.ts';
 import { REPLICAS_MAX } from '../api/voters.ts';
 import {
   leaderServiceName,

@@ -1,5 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
-import { expiryMs, lifetimeMs } from '../../proto/security/certificate-expiry.ts';
+import { expiryMs, lifetimeMs } from '../../common/security/certificate-expiry.ts';
 import type { CertificateFields } from './x509.ts';
 
 /** A certificate is already valid for a while when it is issued, because clocks differ. */

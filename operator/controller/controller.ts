@@ -1,4 +1,4 @@
-import { loggerWith, type Logger } from '../../proto/model/logger.ts';
+import { loggerWith, type Logger } from '../../common/logging/logger.ts';
 import type { Clock } from './clock.ts';
 import type { WorkQueue } from './work-queue.ts';
 

@@ -1,4 +1,4 @@
-import type { Logger } from '../../proto/model/logger.ts';
+import type { Logger } from '../../common/logging/logger.ts';
 import type { KubernetesApi } from './api-client.ts';
 import { ApiError } from './api-error.ts';
 import type { Clock } from './clock.ts';

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { Logger } from '../../proto/model/logger.ts';
+import type { Logger } from '../../common/logging/logger.ts';
 
 const TIMEOUT_MS = 10_000;
 const CONNECTIONS_MAX = 100;

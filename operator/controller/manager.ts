@@ -1,4 +1,4 @@
-import type { Logger } from '../../proto/model/logger.ts';
+import type { Logger } from '../../common/logging/logger.ts';
 import type { LeaderElection } from './leader-election.ts';
 import { unlessAborted } from './clock.ts';
 

@@ -1,4 +1,4 @@
-import type { Logger } from '../../proto/model/logger.ts';
+import type { Logger } from '../../common/logging/logger.ts';
 import type { KubernetesApi, ListOptions, WatchEvent } from './api-client.ts';
 import { ApiError } from './api-error.ts';
 import { delay, type Clock, unlessAborted } from './clock.ts';

@@ -1,4 +1,4 @@
-import type { Problem } from '../../proto/model/problem.ts';
+import type { Problem } from '../../common/model/problem.ts';
 import type { BackupStatus } from '../api/atomic-backup.ts';
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterSpec, AtomicClusterStatus, Termination } from '../api/atomic-cluster.ts';

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-import { checkNodeVersion } from '../../server/node-version.ts';
-import { packageVersion } from '../../server/version.ts';
+import { checkNodeVersion } from '../../common/process/node-version.ts';
+import { packageVersion } from '../../common/process/version.ts';
 
 /** Defined by the bundler, because the single-file plugin has no package.json beside it. */
 declare const BUNDLED_VERSION: string | undefined;

@@ -2,7 +2,7 @@ import { argv } from 'node:process';
 import { runPlugin } from './command-line.ts';
 import { connectTo } from './kube/connection.ts';
 import { processTerminal } from './io/terminal.ts';
-import { flushAndExit } from '../../server/process-output.ts';
+import { flushAndExit } from '../../common/process/process-output.ts';
 
 /** Runs the plugin and exits the process. */
 export async function run(version: string): Promise<never> {

@@ -1,9 +1,9 @@
 import type { X509Certificate } from 'node:crypto';
 import { identityFrom, type TlsIdentity } from '../../client/index.ts';
-import { messageOf } from '../../proto/model/error.ts';
-import { expiryMs, firstToExpire, lifetimeMs } from '../../proto/security/certificate-expiry.ts';
-import { faultOf, strictFaults } from '../../proto/security/certificate-faults.ts';
-import { identityOf, publicIdentityOf } from '../../proto/security/tls-identity.ts';
+import { messageOf } from '../../common/model/error.ts';
+import { expiryMs, firstToExpire, lifetimeMs } from '../../common/security/certificate-expiry.ts';
+import { faultOf, strictFaults } from '../../common/security/certificate-faults.ts';
+import { identityOf, publicIdentityOf } from '../../common/security/tls-identity.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { tlsPartsIn, type SecretObject } from '../resources/secret-content.ts';
 import { clientHost, type ClusterName } from '../api/names.ts';

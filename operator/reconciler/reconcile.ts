@@ -1,5 +1,5 @@
-import { messageOf } from '../../proto/model/error.ts';
-import { hashPassword } from '../../proto/security/users-file.ts';
+import { messageOf } from '../../common/model/error.ts';
+import { hashPassword } from '../../common/security/users-file.ts';
 import {
   ATOMIC_CLUSTER,
   atomicClusterSpecSchema,

@@ -1,5 +1,5 @@
 import { MembershipError } from '../../client/index.ts';
-import { messageOf } from '../../proto/model/error.ts';
+import { messageOf } from '../../common/model/error.ts';
 import type { Observation } from '../observation/observe.ts';
 import { isUnimplemented, type Replica } from '../observation/group/replicas.ts';
 import { peerId, podName } from '../api/names.ts';

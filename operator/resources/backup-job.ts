@@ -1,4 +1,4 @@
-import type { Retention } from '../../proto/backup/retention.ts';
+import type { Retention } from '../../common/backup/retention.ts';
 import type { BackupLocation } from '../api/backup-spec.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { destinationAccess } from './backup-location.ts';

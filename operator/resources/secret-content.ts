@@ -1,4 +1,4 @@
-import type { TlsParts } from '../../proto/security/tls-identity.ts';
+import type { TlsParts } from '../../common/security/tls-identity.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 
 /** A Secret as the API server returns it, with base64-encoded values. */

@@ -1,5 +1,5 @@
-import { messageOf } from '../../proto/model/error.ts';
-import type { SequenceStatus } from '../../proto/counters/sequences.ts';
+import { messageOf } from '../../common/model/error.ts';
+import type { SequenceStatus } from '../../common/counters/sequences.ts';
 import type { SequencesStatus } from '../api/sequences.ts';
 import { isUnimplemented, type Replicas } from '../observation/group/replicas.ts';
 import type { Observation } from '../observation/observe.ts';

@@ -4,7 +4,7 @@ import {
   remainderOf,
   SEQUENCE_RULES_MAX,
   type SequenceStatus,
-} from '../../proto/counters/sequences.ts';
+} from '../../common/counters/sequences.ts';
 import { ruleName, type RuleStatus, type SequencesStatus } from '../api/sequences.ts';
 import type { Observation } from '../observation/observe.ts';
 import { destinationText } from '../resources/backup-location.ts';

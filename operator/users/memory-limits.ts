@@ -4,7 +4,7 @@ import {
   keyspaceLimitsOf,
   parseUsersFile,
   type User,
-} from '../../proto/security/users-file.ts';
+} from '../../common/security/users-file.ts';
 
 /** Users whose memory limits every member accepts, and why they are not the desired ones. */
 export type FittingUsers = { readonly users: readonly User[]; readonly problem?: string };

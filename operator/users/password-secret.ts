@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { checkPassword } from '../../proto/security/users-file.ts';
+import { checkPassword } from '../../common/security/users-file.ts';
 import type { SecretObject } from '../resources/secret-content.ts';
 
 /** The usable passwords in a user's own Secret by key, and why another one is not usable. */

@@ -2,8 +2,8 @@
 // of passwords and the one in the user's Secret, so the operator can crash after any write.
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { checkKeyspaceName } from '../../proto/model/keyspace.ts';
-import { parsePasswordHash, PASSWORD_HASHES_MAX } from '../../proto/security/users-file.ts';
+import { checkKeyspaceName } from '../../common/model/keyspace.ts';
+import { parsePasswordHash, PASSWORD_HASHES_MAX } from '../../common/security/users-file.ts';
 import type { UserSpec } from '../api/users.ts';
 
 const GENERATED_BYTES = 24;

@@ -1,4 +1,4 @@
-import { formatUsersFile, usersRevisionOf } from '../../proto/security/users-file.ts';
+import { formatUsersFile, usersRevisionOf } from '../../common/security/users-file.ts';
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { USERS_FILE, usersSecretName, usersStateSecretName } from '../api/names.ts';
 import { fileEntryOf, type UserStatus } from '../api/users.ts';

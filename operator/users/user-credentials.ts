@@ -1,5 +1,5 @@
-import { certificateTexts } from '../../proto/security/tls-identity.ts';
-import { checkPassword } from '../../proto/security/users-file.ts';
+import { certificateTexts } from '../../common/security/tls-identity.ts';
+import { checkPassword } from '../../common/security/users-file.ts';
 import { userSecretName } from '../api/names.ts';
 import type { UserSpec, UserStatus } from '../api/users.ts';
 import { ForeignObject, TerminatingObject } from '../cluster/objects/ownership.ts';

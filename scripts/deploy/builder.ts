@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { packageVersion } from '../../server/version.ts';
+import { packageVersion } from '../../common/process/version.ts';
 import { isNotInstalled, run } from '../local-kubernetes/command.ts';
 import { contentReference, referenceText, type ImageReference } from './image-reference.ts';
 import { temporaryFolder } from './temporary-folder.ts';

@@ -1,4 +1,4 @@
-import { packageVersion } from '../../server/version.ts';
+import { packageVersion } from '../../common/process/version.ts';
 
 const HASH_DIGITS = 12;
 

@@ -9,7 +9,7 @@ import { keyText, type KubernetesObject } from '../../operator/controller/kubern
 import { ObjectStore } from '../../operator/controller/object-store.ts';
 import { Reflector } from '../../operator/controller/reflector.ts';
 import { CLAIMS, VOLUMES } from '../../operator/resources/resource-types.ts';
-import { silentLogger } from '../../proto/model/logger.ts';
+import { silentLogger } from '../../common/logging/logger.ts';
 import { RUN_FOLDER } from './paths.ts';
 import { PROVISIONER, STORAGE_CLASSES } from './storage-classes.ts';
 

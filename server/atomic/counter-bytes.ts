@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
-import { canonicalKey, type Key } from '../../proto/counters/operation.ts';
-import { logicalBytes } from './state/key-chunk.ts';
-import { KEY_AT, keyWords, textWords } from './state/record.ts';
+import { canonicalKey, type Key } from '../../common/counters/operation.ts';
+import { logicalBytes } from './state/table/key-chunk.ts';
+import { KEY_AT, keyWords, textWords } from './state/table/record.ts';
 
 /** Returns how many bytes a key with a counter or with a text counts towards the memory budget. */
 export function counterBytes(key: Key, text = ''): number {

@@ -1,4 +1,4 @@
-import type { WriteId } from '../../proto/counters/write-id.ts';
+import type { WriteId } from '../../common/counters/write-id.ts';
 import type { EvaluatedWrites } from './state/command.ts';
 
 /** A member has few batches pending, so only the sessions of stopped members reach this limit. */

@@ -2,7 +2,7 @@ import type { Clock, Logger, NodeApi, PeerId, Problems, Term } from '../raft/ind
 import { encodeCheckpoint, encodeVerdict } from './state/command.ts';
 import type { Proposal } from './proposal.ts';
 import type { AtomicStateMachine } from './state-machine.ts';
-import { messageOf } from '../../proto/model/error.ts';
+import { messageOf } from '../../common/model/error.ts';
 
 export type SelfCheckOptions = {
   readonly node: Pick<NodeApi<Proposal>, 'apply' | 'isLeader' | 'listPeers' | 'peer'>;

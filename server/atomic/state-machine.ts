@@ -1,4 +1,4 @@
-import { CANCELLED } from '../../proto/counters/results.ts';
+import { CANCELLED } from '../../common/counters/results.ts';
 import type { RaftError } from '../raft/index.ts';
 import {
   fail,

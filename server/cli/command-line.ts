@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { Command, CommanderError } from 'commander';
-import { packageVersion } from '../version.ts';
+import { packageVersion } from '../../common/process/version.ts';
 import { adminCommand } from './commands/admin.ts';
 import { argumentsOf } from './commands/arguments.ts';
 import { benchCommand } from './commands/bench.ts';
@@ -11,7 +11,7 @@ import { reservationCommands } from './commands/reservations.ts';
 import { statusCommand } from './commands/status.ts';
 import { testCommand } from './commands/test.ts';
 import { EXIT, EXIT_CODES_HELP, describeFailure, usageText } from './exit-code.ts';
-import { processOutput } from '../process-output.ts';
+import { processOutput } from '../../common/process/process-output.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Commands that exit with 255 on invalid arguments, like their braft equivalents. */

@@ -1,7 +1,7 @@
 import type { CommanderError } from 'commander';
 import { AtomicError } from '../../client/errors/atomic-error.ts';
 import { MembershipError } from '../../client/errors/membership-error.ts';
-import { messageOf } from '../../proto/model/error.ts';
+import { messageOf } from '../../common/model/error.ts';
 
 /** Exit codes of the commands, as listed by `--help`. */
 export const EXIT = {

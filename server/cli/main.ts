@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-import { checkNodeVersion } from '../node-version.ts';
-import { flushAndExit } from '../process-output.ts';
+import { checkNodeVersion } from '../../common/process/node-version.ts';
+import { flushAndExit } from '../../common/process/process-output.ts';
 
 checkNodeVersion('atomic', 2);
 

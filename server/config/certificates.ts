@@ -1,7 +1,7 @@
-import { messageOf } from '../../proto/model/error.ts';
-import { expiryMs, firstToExpire } from '../../proto/security/certificate-expiry.ts';
-import { faultOf, strictFaults } from '../../proto/security/certificate-faults.ts';
-import { namesIn, type NameRule } from '../../proto/security/name-rule.ts';
+import { messageOf } from '../../common/model/error.ts';
+import { expiryMs, firstToExpire } from '../../common/security/certificate-expiry.ts';
+import { faultOf, strictFaults } from '../../common/security/certificate-faults.ts';
+import { namesIn, type NameRule } from '../../common/security/name-rule.ts';
 import {
   identityOf,
   publicTlsFromFolder,
@@ -9,7 +9,7 @@ import {
   validateCertificate,
   type TlsIdentity,
   type TlsSource,
-} from '../../proto/security/tls-identity.ts';
+} from '../../common/security/tls-identity.ts';
 import type { Clock } from '../raft/clock/clock.ts';
 import type { Logger } from '../raft/index.ts';
 

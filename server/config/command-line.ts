@@ -1,6 +1,6 @@
 import { Command, CommanderError, Option } from 'commander';
 import * as z from 'zod';
-import { RaftError } from '../../proto/model/error.ts';
+import { RaftError } from '../../common/model/error.ts';
 import type { FlagMeta } from './flag-kinds.ts';
 
 /** Invalid flags or an invalid config file. Each line of the message describes one problem. */

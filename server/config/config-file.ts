@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type * as z from 'zod';
 import { camelCase, flagMeta, UsageError, type GivenFlags } from './command-line.ts';
-import { messageOf } from '../../proto/model/error.ts';
+import { messageOf } from '../../common/model/error.ts';
 
 const CONFIG_BYTES_MAX = 1 << 20;
 

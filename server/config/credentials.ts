@@ -1,5 +1,5 @@
-import { SecretFile } from '../../proto/security/secret-file.ts';
-import type { DialingTls } from '../../proto/security/tls-dialing.ts';
+import { SecretFile } from '../../common/security/secret-file.ts';
+import type { DialingTls } from '../../common/security/tls-dialing.ts';
 import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 import { systemClock, type Logger } from '../raft/index.ts';
 

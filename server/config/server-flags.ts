@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { groupNameRejection } from '../../proto/model/group-name.ts';
+import { groupNameRejection } from '../../common/model/group-name.ts';
 import { ELECTION_TIMEOUT_MS_MIN } from '../raft/admin/cli-service.ts';
 import { parsePeerId, parsePeers } from '../raft/index.ts';
 import { boolean, choice, integer, list, text, section } from './flag-kinds.ts';

@@ -1,6 +1,6 @@
 import { isIPv4 } from 'node:net';
 import { resolve } from 'node:path';
-import { withoutBrackets } from '../../proto/model/host-port.ts';
+import { withoutBrackets } from '../../common/model/host-port.ts';
 import {
   readCommandLine,
   snakeCase,
@@ -13,10 +13,10 @@ import { isLoopback } from './loopback.ts';
 import { serverFlagsSchema, type RawServerFlags } from './server-flags.ts';
 import { parsePeerId, parsePeers, peerFields, type PeerId } from '../raft/index.ts';
 import { tlsOptionsOf, type TlsOptions } from './tls.ts';
-import { sequenceRulesSchema } from '../../proto/backup/sequence-rules.ts';
-import type { SequenceRule } from '../../proto/counters/sequences.ts';
-import { messageOf } from '../../proto/model/error.ts';
-import { parseJson } from '../../proto/model/parse-json.ts';
+import { sequenceRulesSchema } from '../../common/backup/sequence-rules.ts';
+import type { SequenceRule } from '../../common/counters/sequences.ts';
+import { messageOf } from '../../common/model/error.ts';
+import { parseJson } from '../../common/files/parse-json.ts';
 
 /** The server's options, parsed and validated both individually and against each other. */
 export type ServerOptions = Omit<

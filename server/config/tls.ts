@@ -3,7 +3,7 @@ import { ServerCertificates } from './certificates.ts';
 import { isLoopback } from './loopback.ts';
 import type { RawServerFlags } from './server-flags.ts';
 import { systemClock, type Logger } from '../raft/index.ts';
-import { NameRule } from '../../proto/security/name-rule.ts';
+import { NameRule } from '../../common/security/name-rule.ts';
 import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 
 /** The TLS configuration from the flags. */

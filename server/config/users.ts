@@ -1,12 +1,12 @@
-import { RaftError, messageOf } from '../../proto/model/error.ts';
-import { FileValue, textOf } from '../../proto/security/file-value.ts';
+import { RaftError, messageOf } from '../../common/model/error.ts';
+import { FileValue, textOf } from '../../common/security/file-value.ts';
 import {
   checkLimitSum,
   keyspaceLimitsOf,
   parseUsersFile,
   usersRevisionOf,
   type UsersFile,
-} from '../../proto/security/users-file.ts';
+} from '../../common/security/users-file.ts';
 import { desiredSettings, memoryLimitBytes } from '../atomic/service/desired-settings.ts';
 import { Users } from '../ports/access/users.ts';
 import { systemClock, type Logger } from '../raft/index.ts';

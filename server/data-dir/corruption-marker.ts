@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { FILE_MODE } from '../../proto/model/file-modes.ts';
-import { messageOf } from '../../proto/model/error.ts';
+import { FILE_MODE } from '../../common/files/file-modes.ts';
+import { messageOf } from '../../common/model/error.ts';
 import type { StateCorruption } from '../atomic/state-machine.ts';
 import { RaftError, type Logger, type Problems } from '../raft/index.ts';
 

@@ -1,16 +1,16 @@
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { DIRECTORY_MODE } from '../../proto/model/file-modes.ts';
+import { DIRECTORY_MODE } from '../../common/files/file-modes.ts';
 import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
 import { RaftError, type Incarnation, type Logger } from '../raft/index.ts';
 import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
 import { replaceFile } from '../raft/storage/meta/meta-file.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { corruptFile, isOutOfSpace } from '../raft/storage/storage-error.ts';
-import { RESTORE_RECORD_FILE } from '../../proto/backup/manifest.ts';
-import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
-import { messageOf } from '../../proto/model/error.ts';
+import { RESTORE_RECORD_FILE } from '../../common/backup/manifest.ts';
+import { sealedJson, unsealedJson } from '../../common/files/sealed-json.ts';
+import { messageOf } from '../../common/model/error.ts';
 
 /**
  * Request file with which a removed server tells its next start to begin with an empty directory.

@@ -1,10 +1,10 @@
 import type { Dirent } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { withoutFileSystemEntries } from '../../proto/backup/empty-directory.ts';
-import { RESTORE_REQUEST_FILE } from '../../proto/backup/manifest.ts';
+import { withoutFileSystemEntries } from '../../common/backup/empty-directory.ts';
+import { RESTORE_REQUEST_FILE } from '../../common/backup/manifest.ts';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { systemErrorCode } from '../../proto/model/error.ts';
+import { systemErrorCode } from '../../common/model/error.ts';
 import { RaftError, type NodeStatus } from '../raft/index.ts';
 import { NEWEST_FORMAT } from '../atomic/service/format-check.ts';
 import { validateSnapshotFiles } from '../atomic/snapshot/files.ts';
@@ -16,7 +16,7 @@ import { hasLostDurableMark, LOST_MARK_MESSAGE } from '../raft/storage/lost-mark
 import { readDisk } from '../raft/storage/read-disk.ts';
 import { replicaToWire } from '../raft/admin/replica-status.ts';
 import { divergenceOnDisk } from './corruption-marker.ts';
-import { packageVersion } from '../version.ts';
+import { packageVersion } from '../../common/process/version.ts';
 
 /** The contents of a data directory, both as a node status and as a GetReplica response. */
 export type InspectedDirectory = {

@@ -1,6 +1,6 @@
 import { mkdir, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { DIRECTORY_MODE } from '../../proto/model/file-modes.ts';
+import { DIRECTORY_MODE } from '../../common/files/file-modes.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { checkUnused } from './inspect-disk.ts';
 

@@ -1,6 +1,6 @@
 import { basename, resolve } from 'node:path';
-import type { BackupSource } from '../../proto/backup/manifest.ts';
-import { messageOf } from '../../proto/model/error.ts';
+import type { BackupSource } from '../../common/backup/manifest.ts';
+import { messageOf } from '../../common/model/error.ts';
 import { NEWEST_FORMAT } from '../atomic/service/format-check.ts';
 import { stateFileOf } from '../atomic/snapshot/files.ts';
 import type { AtomicState } from '../atomic/state/atomic-state.ts';

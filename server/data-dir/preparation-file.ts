@@ -1,9 +1,12 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RaftError } from '../../proto/model/error.ts';
-import { rootOf } from '../../proto/model/lineage-path.ts';
-import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
-import { preparationSchema, type Preparation } from '../atomic/state/sequence-encoding.ts';
+import { RaftError } from '../../common/model/error.ts';
+import { rootOf } from '../../common/model/lineage-path.ts';
+import { sealedJson, unsealedJson } from '../../common/files/sealed-json.ts';
+import {
+  preparationSchema,
+  type Preparation,
+} from '../atomic/state/sequences/sequence-encoding.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { replaceFile } from '../raft/storage/meta/meta-file.ts';
 

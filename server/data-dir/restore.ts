@@ -3,16 +3,16 @@ import { createReadStream, createWriteStream } from 'node:fs';
 import { readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { FILE_MODE } from '../../proto/model/file-modes.ts';
+import { FILE_MODE } from '../../common/files/file-modes.ts';
 import {
   RESTORE_FOLDER,
   RESTORE_RECORD_FILE,
   RESTORE_REQUEST_FILE,
   restoreRequestSchema,
   type RestoreRequest,
-} from '../../proto/backup/manifest.ts';
-import { messageOf, systemErrorCode } from '../../proto/model/error.ts';
-import { parsePeers } from '../../proto/model/peer-id.ts';
+} from '../../common/backup/manifest.ts';
+import { messageOf, systemErrorCode } from '../../common/model/error.ts';
+import { parsePeers } from '../../common/model/peer-id.ts';
 import { validateSnapshotStreams } from '../atomic/snapshot/files.ts';
 import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
 import { LogIndex, peersText, RaftError, Term, type Lineage, type Logger } from '../raft/index.ts';
@@ -22,7 +22,7 @@ import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { openStorage } from '../raft/storage/open-storage.ts';
 import { checkFiles } from '../raft/storage/snapshot/content.ts';
 import { storageError } from '../raft/storage/storage-error.ts';
-import { unsealedJson } from '../../proto/model/sealed-json.ts';
+import { unsealedJson } from '../../common/files/sealed-json.ts';
 import { restoredLineage } from './restored-lineage.ts';
 import { PreparationFile } from './preparation-file.ts';
 

@@ -1,9 +1,9 @@
 // The lineage of a restored group names the state that it began with. Every member stores the
 // lineage, so any later backup can find its parent, whichever members and volumes remain.
 import { createHash } from 'node:crypto';
-import type { Ancestor, RestoreRequest } from '../../proto/backup/manifest.ts';
-import { Lineage } from '../../proto/model/ids.ts';
-import { rootOf } from '../../proto/model/lineage-path.ts';
+import type { Ancestor, RestoreRequest } from '../../common/backup/manifest.ts';
+import { Lineage } from '../../common/model/ids.ts';
+import { rootOf } from '../../common/model/lineage-path.ts';
 
 /** The state from which a group was restored. `tag` is the `tagOf` its group. */
 export type ParentReference = { readonly tag: string; readonly index: number };

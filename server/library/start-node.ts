@@ -1,7 +1,7 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { toPeerId } from '../../proto/model/peer-id.ts';
-import { NameRule } from '../../proto/security/name-rule.ts';
+import { toPeerId } from '../../common/model/peer-id.ts';
+import { NameRule } from '../../common/security/name-rule.ts';
 import { ServerCertificates } from '../config/certificates.ts';
 import { dialingTls, loadSecret } from '../config/credentials.ts';
 import { isLoopback } from '../config/loopback.ts';

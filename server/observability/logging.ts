@@ -1,8 +1,8 @@
 import { createLogger, format, type Logger as WinstonLogger } from 'winston';
 import { AUDIT_MESSAGE } from '../ports/grpc/listener/audit-log.ts';
-import { transportTo, type LogSink } from '../log-transport.ts';
+import { transportTo, type LogSink } from '../../common/process/log-transport.ts';
 import type { LogFields, Logger } from '../raft/index.ts';
-import { RepeatLimit, type RepeatRule } from '../../proto/model/log-limiter.ts';
+import { RepeatLimit, type RepeatRule } from '../../common/logging/log-limiter.ts';
 
 /** The levels, most severe first. */
 const LEVELS = ['error', 'warn', 'info', 'debug'] as const;

@@ -2,7 +2,7 @@ import type {
   GetActivityResponse,
   MonitoringServiceServer,
 } from '../../proto/gen/atomic/v1/monitoring.ts';
-import { joinHostPort } from '../../proto/model/host-port.ts';
+import { joinHostPort } from '../../common/model/host-port.ts';
 import type { ServerOptions } from '../config/server-options.ts';
 import type { GroupServer } from '../group-server.ts';
 import { clusterView, otherMembers, type MemberResponse } from '../ports/http/cluster-view.ts';

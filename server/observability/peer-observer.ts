@@ -3,7 +3,7 @@ import { CliServiceService, type GetStatusResponse } from '../../proto/gen/raft/
 import type { MemberResponse } from '../ports/http/cluster-view.ts';
 import type { MemberStatusView } from '../ports/http/view.ts';
 import type { PeerId } from '../raft/index.ts';
-import { messageOf } from '../../proto/model/error.ts';
+import { messageOf } from '../../common/model/error.ts';
 import type { MemberChannels } from '../raft/transport/member-channels.ts';
 
 /** A member that takes longer to respond is shown as unreachable. */

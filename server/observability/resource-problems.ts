@@ -1,4 +1,4 @@
-import type { LogOutput } from '../log-output.ts';
+import type { LogOutput } from '../../common/process/log-output.ts';
 import type { Clock, Logger, Problems } from '../raft/index.ts';
 
 /** ConnectionLimit stays active for this long after the last rejected connection. */

@@ -1,5 +1,5 @@
 // The API of the Raft library. server/library publishes it as `atomicraft-raft`.
-export { RaftError, type RaftErrorCode } from '../../proto/model/error.ts';
+export { RaftError, type RaftErrorCode } from '../../common/model/error.ts';
 export { fail, unreachable } from './core/assert.ts';
 export type { ReadConsistency } from './core/event.ts';
 export type { FormatStatus } from './core/format-version.ts';
@@ -11,9 +11,9 @@ export {
   type LogId,
   type MonotonicMs,
   type PeerId,
-} from '../../proto/model/ids.ts';
-export type { CommitPosition } from '../../proto/model/commit-position.ts';
-export { continues, type Origin } from '../../proto/model/lineage-path.ts';
+} from '../../common/model/ids.ts';
+export type { CommitPosition } from '../../common/model/commit-position.ts';
+export { continues, type Origin } from '../../common/model/lineage-path.ts';
 export type {
   Configuration,
   ConfigurationRecord,
@@ -28,14 +28,14 @@ export {
   peersText,
   type ParsedPeerId,
   type PeerFields,
-} from '../../proto/model/peer-id.ts';
-export { crc32c } from '../../proto/model/crc32c.ts';
+} from '../../common/model/peer-id.ts';
+export { crc32c } from '../../common/files/crc32c.ts';
 export { systemClock, type Clock } from './clock/clock.ts';
-export { silentLogger, type LogFields, type Logger } from '../../proto/model/logger.ts';
+export { silentLogger, type LogFields, type Logger } from '../../common/logging/logger.ts';
 export { Node } from './node/node.ts';
 export { faultTolerance, isResponsive } from './node/fault-tolerance.ts';
 export { Problems } from './node/health/problems.ts';
-export type { Problem, ProblemKind } from '../../proto/model/problem.ts';
+export type { Problem, ProblemKind } from '../../common/model/problem.ts';
 export { raftStat } from './node/raft-stat.ts';
 export type { ChangeGuard, MembershipResult, NodeApi, ResetPlan } from './node/node-api.ts';
 export type { NodeOptions, Task } from './node/node-options.ts';

@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { writeFile } from 'node:fs/promises';
 import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
-import type { LoadKind } from '../../client/testing/load.ts';
+import type { LoadKind } from '../../server/cli/load/load.ts';
 import { COMPARISON_ROUNDS, COMPARISON_SLOT, measureComparison } from './comparison/rounds.ts';
 import { BASELINE_COMMIT } from './comparison/figures.ts';
 import {

@@ -23,7 +23,7 @@ import type {
   ClaimObject,
 } from '../../operator/observation/kubernetes-objects.ts';
 import { CLAIMS } from '../../operator/resources/resource-types.ts';
-import { SEQUENCE_RULES_MAX, SEQUENCE_PREFIX_BYTES_MAX } from '../../proto/counters/sequences.ts';
+import { SEQUENCE_RULES_MAX, SEQUENCE_PREFIX_BYTES_MAX } from '../../common/counters/sequences.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { FakeMembers } from '../support/operator/fake-members.ts';
 import { RunningOperator } from '../support/operator/running-operator.ts';

@@ -24,12 +24,12 @@ import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.t
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { LogIndex, RaftError, systemClock } from '../../server/raft/index.ts';
 import { AtomicGrpc, called, failureOf } from '../support/counters/atomic-grpc.ts';
-import { encodeRows } from '../../proto/counters/row-writer.ts';
+import { encodeRows } from '../../common/counters/row-writer.ts';
 import { OTHER, peer } from '../support/counters/atomic-node.ts';
 import { int64Values, writes, type Write } from '../support/counters/atomic-writes.ts';
 import { LEADER_STATUS } from '../support/raft/leader-status.ts';
 import { SnapshotFolder } from '../support/counters/snapshot-folder.ts';
-import { unaryCall } from '../../proto/grpc/unary-call.ts';
+import { unaryCall } from '../../common/grpc/unary-call.ts';
 import { until } from '../../scripts/until.ts';
 import { MemberChannels } from '../../server/raft/transport/member-channels.ts';
 

@@ -1,9 +1,9 @@
 import { Client, credentials, status, type ServiceError } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
-import { INT64_MAX, type Operation } from '../../proto/counters/operation.ts';
-import { DONE, MEMORY_FULL, NOT_APPLIED, resultAt } from '../../proto/counters/results.ts';
-import { encodeRows } from '../../proto/counters/row-writer.ts';
+import { INT64_MAX, type Operation } from '../../common/counters/operation.ts';
+import { DONE, MEMORY_FULL, NOT_APPLIED, resultAt } from '../../common/counters/results.ts';
+import { encodeRows } from '../../common/counters/row-writer.ts';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { AtomicGrpc, called, failureOf } from '../support/counters/atomic-grpc.ts';

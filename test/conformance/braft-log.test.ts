@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { configurationOf, initialRecord } from '../../server/raft/core/configuration.ts';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { LogIndex, Term } from '../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../common/model/ids.ts';
 import type { Configuration, ConfigurationRecord } from '../../server/raft/core/membership.ts';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { peer } from '../support/raft/core-cluster.ts';

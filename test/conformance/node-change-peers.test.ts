@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
-import { RaftError } from '../../proto/model/error.ts';
+import { RaftError } from '../../common/model/error.ts';
 import { peer } from '../support/raft/core-cluster.ts';
 import { nodeGroups } from '../support/raft/node-groups.ts';
 

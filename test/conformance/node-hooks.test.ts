@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { RaftError } from '../../proto/model/error.ts';
+import { RaftError } from '../../common/model/error.ts';
 import { peer } from '../support/raft/core-cluster.ts';
 import type { Member } from '../support/raft/node-group.ts';
 import { nodeGroups } from '../support/raft/node-groups.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { silentLogger } from '../../proto/model/logger.ts';
+import { silentLogger } from '../../common/logging/logger.ts';
 import { Node } from '../../server/raft/node/node.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
 import { peer } from '../support/raft/core-cluster.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, Term } from '../../proto/model/ids.ts';
-import { afterPlan } from '../../proto/model/lineage-path.ts';
+import { LogIndex, Term } from '../../common/model/ids.ts';
+import { afterPlan } from '../../common/model/lineage-path.ts';
 import type { ResetPlan } from '../../server/raft/node/reset/planned-reset.ts';
 import { fetchSnapshot } from '../../server/raft/transport/snapshot/copier.ts';
 import { peer } from '../support/raft/core-cluster.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { PeerId } from '../../proto/model/ids.ts';
+import type { PeerId } from '../../common/model/ids.ts';
 import { letterOf, peer } from '../support/raft/core-cluster.ts';
 import type { NodeGroup } from '../support/raft/node-group.ts';
 import { nodeGroups } from '../support/raft/node-groups.ts';

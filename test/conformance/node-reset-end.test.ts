@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { Term } from '../../proto/model/ids.ts';
-import { afterPlan } from '../../proto/model/lineage-path.ts';
+import { Term } from '../../common/model/ids.ts';
+import { afterPlan } from '../../common/model/lineage-path.ts';
 import { peer } from '../support/raft/core-cluster.ts';
 import type { Member, NodeGroup } from '../support/raft/node-group.ts';
 import { nodeGroups } from '../support/raft/node-groups.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex } from '../../proto/model/ids.ts';
+import { LogIndex } from '../../common/model/ids.ts';
 import { Node } from '../../server/raft/node/node.ts';
 import { peer } from '../support/raft/core-cluster.ts';
 import { nodeGroups } from '../support/raft/node-groups.ts';

@@ -1,6 +1,6 @@
 import { connect, type AtomicClient } from '../../client/atomic-client.ts';
 import type { ReadConsistency } from '../../client/api/call-types.ts';
-import type { LoadTarget } from '../../client/testing/load.ts';
+import type { LoadTarget } from '../../server/cli/load/load.ts';
 
 const CLIENTS = 4;
 const TIMEOUT_MS = 1_000;

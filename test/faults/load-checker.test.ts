@@ -3,7 +3,7 @@ import {
   HistoryRecorder,
   type HistoryCall,
   type HistoryResult,
-} from '../../client/testing/history.ts';
+} from '../../server/cli/linearizability/history.ts';
 import { LoadChecker } from './load-checker.ts';
 
 /** In-memory registers that record a history and can return wrong values. */

@@ -3,9 +3,9 @@ import {
   HistoryRecorder,
   type History,
   type HistoryOperation,
-} from '../../client/testing/history.ts';
-import { checkHistory } from '../../client/testing/verdict.ts';
-import type { Key } from '../../proto/counters/operation.ts';
+} from '../../server/cli/linearizability/history.ts';
+import { checkHistory } from '../../server/cli/linearizability/verdict.ts';
+import type { Key } from '../../common/counters/operation.ts';
 
 /** Time after which a read from a healthy group is considered hung. */
 const READ_TIMEOUT_MS = 60_000;

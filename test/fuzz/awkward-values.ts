@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { TTL_MS_MAX } from '../../proto/counters/operation.ts';
+import { TTL_MS_MAX } from '../../common/counters/operation.ts';
 
 const ASTRAL = '\u{1F600}';
 /** Lengths at which a text is likely to be cut or rejected. */

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { LogIndex, Term } from '../../proto/model/ids.ts';
-import { afterPlan } from '../../proto/model/lineage-path.ts';
-import { RaftError } from '../../proto/model/error.ts';
+import { LogIndex, Term } from '../../common/model/ids.ts';
+import { afterPlan } from '../../common/model/lineage-path.ts';
+import { RaftError } from '../../common/model/error.ts';
 import { entryAt, peer } from '../support/raft/core-cluster.ts';
 import {
   CounterMember,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { RaftError } from '../../proto/model/error.ts';
+import { RaftError } from '../../common/model/error.ts';
 import type { DiskContent } from '../../server/raft/storage/disk-content.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
 import type { SimulatedDisk } from '../support/disk/simulated-disk.ts';

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import assert from 'node:assert/strict';
-import type { Operation } from '../../proto/counters/operation.ts';
-import { Rate } from '../../proto/counters/rate.ts';
-import { OVERFLOW } from '../../proto/counters/results.ts';
-import { RowError, decodeRows, parseRows } from '../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../proto/counters/row-writer.ts';
+import type { Operation } from '../../common/counters/operation.ts';
+import { Rate } from '../../common/counters/rate.ts';
+import { OVERFLOW } from '../../common/counters/results.ts';
+import { RowError, decodeRows, parseRows } from '../../common/counters/row-reader.ts';
+import { encodeRows } from '../../common/counters/row-writer.ts';
 import { clientOperation, problemOf } from '../support/counters/client-operation.ts';
 import { MEMBER_ONLY_ROWS } from '../support/counters/member-only-rows.ts';
 import { StateLog } from '../support/counters/state-log.ts';
@@ -20,13 +20,13 @@ import {
   encodeTick,
   encodeVerdict,
 } from '../../server/atomic/state/command.ts';
-import { LogIndex } from '../../proto/model/ids.ts';
+import { LogIndex } from '../../common/model/ids.ts';
 import {
   decodeConfiguration,
   encodeConfiguration,
 } from '../../server/raft/encoding/configuration-payload.ts';
 import { decodeRecords, recordOf } from '../../server/raft/encoding/record.ts';
-import { RaftError } from '../../proto/model/error.ts';
+import { RaftError } from '../../common/model/error.ts';
 import { decodeFrame } from '../../server/raft/transport/codec/frame-decoder.ts';
 import { entryAt, peer } from '../support/raft/core-cluster.ts';
 import { configuration } from '../support/raft/message-arbitraries.ts';
@@ -38,7 +38,7 @@ import { snapshotDecoders } from './snapshots.ts';
 import { framesTo, SAMPLES, sessionRequests } from './sample-messages.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
 import { encodeBraftCommand } from '../support/counters/braft-command.ts';
-import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
 import { inDefault } from '../support/counters/default-keyspace.ts';
 import { allSteps } from '../support/counters/all-steps.ts';
 

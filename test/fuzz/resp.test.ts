@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { TTL_MS_MAX } from '../../proto/counters/operation.ts';
+import { TTL_MS_MAX } from '../../common/counters/operation.ts';
 import { ProtocolError } from '../../server/ports/resp/protocol/errors.ts';
 import { RequestParser } from '../../server/ports/resp/protocol/request-parser.ts';
 import { budget } from '../support/budget.ts';

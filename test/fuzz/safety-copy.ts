@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { RaftError } from '../../proto/model/error.ts';
+import { RaftError } from '../../common/model/error.ts';
 import { openIdentity } from '../../server/raft/storage/meta/identity-file.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
 import { makeSafetyCopy, restoreSafetyCopy } from '../../server/raft/storage/safety-copy.ts';

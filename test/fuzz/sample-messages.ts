@@ -7,7 +7,7 @@ import {
   SessionRequest,
   TransactionRequest,
 } from '../../proto/gen/atomic/v1/atomic.ts';
-import type { PeerId } from '../../proto/model/ids.ts';
+import type { PeerId } from '../../common/model/ids.ts';
 import { encodeFrame } from '../../server/raft/transport/codec/frame-encoder.ts';
 import { anyAddressed } from '../support/raft/message-arbitraries.ts';
 

@@ -1,15 +1,15 @@
-import type { Operation } from '../../proto/counters/operation.ts';
-import { encodeRows } from '../../proto/counters/row-writer.ts';
-import { DATABASE_SHIFT } from '../../proto/counters/rows.ts';
+import type { Operation } from '../../common/counters/operation.ts';
+import { encodeRows } from '../../common/counters/row-writer.ts';
+import { DATABASE_SHIFT } from '../../common/counters/rows.ts';
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
-import type { WriteBatch } from '../../proto/counters/write-batch.ts';
+import type { WriteBatch } from '../../common/counters/write-batch.ts';
 import {
   encodeConfigure,
   encodeRegisterSession,
   encodeSequenceChange,
   encodeWrites,
 } from '../../server/atomic/state/command.ts';
-import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
 import { inDefault } from '../support/counters/default-keyspace.ts';
 import { allSteps } from '../support/counters/all-steps.ts';
 

@@ -1,4 +1,4 @@
-import { encodeRows } from '../../proto/counters/row-writer.ts';
+import { encodeRows } from '../../common/counters/row-writer.ts';
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import {
   BLOCK_HEADER_BYTES,

@@ -7,7 +7,7 @@ import { connect as connectTls } from 'node:tls';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
-import type { PeerId } from '../../proto/model/ids.ts';
+import type { PeerId } from '../../common/model/ids.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { bulk } from '../../server/ports/resp/protocol/reply.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';

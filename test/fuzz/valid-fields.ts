@@ -1,7 +1,7 @@
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { positionText } from '../../proto/model/commit-position.ts';
-import { afterPlan } from '../../proto/model/lineage-path.ts';
-import { peerAddress, toPeerId } from '../../proto/model/peer-id.ts';
+import { positionText } from '../../common/model/commit-position.ts';
+import { afterPlan } from '../../common/model/lineage-path.ts';
+import { peerAddress, toPeerId } from '../../common/model/peer-id.ts';
 import { BATCHES } from './sample-operations.ts';
 
 /** The value of a scalar field. Undefined omits the field. */

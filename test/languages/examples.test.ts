@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
-import { STOPPING, exhausted } from '../../proto/counters/failure.ts';
-import { hashPassword } from '../../proto/security/users-file.ts';
+import { STOPPING, exhausted } from '../../common/counters/failure.ts';
+import { hashPassword } from '../../common/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { WRITE_TIMED_OUT, notLeader } from '../../server/atomic/service/failures.ts';
 import { AtomicGrpc } from '../support/counters/atomic-grpc.ts';

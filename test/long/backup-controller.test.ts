@@ -14,7 +14,7 @@ import { ownerOf } from '../../operator/recovery/recovery-object.ts';
 import { CONTAINERS } from '../../operator/api/names.ts';
 import { JOBS, PODS, SERVICE_ACCOUNTS } from '../../operator/resources/resource-types.ts';
 import { podTemplate } from '../../operator/resources/stateful-set.ts';
-import type { JobResult } from '../../proto/backup/job-result.ts';
+import type { JobResult } from '../../common/backup/job-result.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
 import { BareApiServer } from '../cluster/support/bare-api-server.ts';

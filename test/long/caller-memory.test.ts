@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { connect } from '../../client/index.ts';
-import { encodeRows } from '../../proto/counters/row-writer.ts';
+import { encodeRows } from '../../common/counters/row-writer.ts';
 import {
   AtomicServiceService as Counters,
   ListRequest,

@@ -5,7 +5,7 @@ import { BackupReconciler } from '../../operator/backup/backup-reconciler.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
 import { ClusterStores } from '../../operator/reconciler/cluster-stores.ts';
 import { CORE_EVENTS, JOBS, PODS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
-import { FAILURE_REASONS } from '../../proto/backup/job-result.ts';
+import { FAILURE_REASONS } from '../../common/backup/job-result.ts';
 import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
 import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
 import { flagOf } from '../support/operator/fake-backup-jobs.ts';

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { identityFrom } from '../../client/index.ts';
 import { ForeignObject } from '../../operator/cluster/objects/ownership.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
-import type { TlsParts } from '../../proto/security/tls-identity.ts';
+import type { TlsParts } from '../../common/security/tls-identity.ts';
 import { TestAuthority } from '../../scripts/certificate-authority.ts';
 import { chainOf } from '../support/network/certificate-chains.ts';
 import {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { basename } from 'node:path';
-import { keptOf } from '../../proto/backup/retention.ts';
+import { keptOf } from '../../common/backup/retention.ts';
 import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
 import { admit, keepOf } from '../../operator/backup/admission.ts';

@@ -5,7 +5,7 @@ import { ANNOTATIONS, LABELS } from '../../operator/api/names.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
 import { rulesSchema } from '../../operator/observation/group/member-reports.ts';
 import { JOBS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
-import { ORPHANED_RULES_MAX, type SequenceStatus } from '../../proto/counters/sequences.ts';
+import { ORPHANED_RULES_MAX, type SequenceStatus } from '../../common/counters/sequences.ts';
 import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
 import { flagOf } from '../support/operator/fake-backup-jobs.ts';
 import { FakeRestoreJobs } from '../support/operator/fake-restore-jobs.ts';

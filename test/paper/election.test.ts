@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, MonotonicMs, Term } from '../../proto/model/ids.ts';
+import { LogIndex, MonotonicMs, Term } from '../../common/model/ids.ts';
 import type { Message } from '../../server/raft/core/message.ts';
 import { CoreCluster, diskOf, IDLE_HEARTBEAT_FIELDS, peer } from '../support/raft/core-cluster.ts';
 

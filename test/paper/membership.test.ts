@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, MonotonicMs } from '../../proto/model/ids.ts';
+import { LogIndex, MonotonicMs } from '../../common/model/ids.ts';
 import { CoreCluster, letterOf, peer } from '../support/raft/core-cluster.ts';
 
 const peersOf = (letters: string): ReadonlySet<ReturnType<typeof peer>> =>

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { DONE } from '../../proto/counters/results.ts';
+import { DONE } from '../../common/counters/results.ts';
 import { BlackBox } from './checkers/black-box.ts';
 import type { Seen } from './clients/client-record.ts';
 import type { CounterOperation } from './clients/counter-service.ts';

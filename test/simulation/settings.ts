@@ -1,5 +1,5 @@
 import { SimulationRandom } from './random.ts';
-import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
 
 /** Fault kinds for a group with fixed membership. Each seed draws a subset (swarm testing). */
 const STEADY_KINDS = [

@@ -1,6 +1,6 @@
-import { decide } from '../../proto/session/retry.ts';
-import type { PeerId } from '../../proto/model/ids.ts';
-import { parsePeerId } from '../../proto/model/peer-id.ts';
+import { decide } from '../../common/session/retry.ts';
+import type { PeerId } from '../../common/model/ids.ts';
+import { parsePeerId } from '../../common/model/peer-id.ts';
 import { resetPeer } from '../../server/raft/admin/effective-commands.ts';
 import { faultTolerance } from '../../server/raft/node/fault-tolerance.ts';
 import { checkTolerance } from './checkers/fault-tolerance.ts';
@@ -37,7 +37,7 @@ import { SimulatedOperator } from './servers/simulated-operator.ts';
 import { OTHER_MS, SimulatedServer } from './servers/simulated-server.ts';
 import { DiskTracker } from './observers/disk-tracker.ts';
 import { Trace } from './runtime/trace.ts';
-import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
 
 /** The result of one run. */
 export type SimulationResult = {

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { RowOperation } from '../../proto/counters/operation.ts';
+import type { RowOperation } from '../../common/counters/operation.ts';
 import { UnloggedWrites } from './checkers/unlogged-writes.ts';
 import { KeysModel } from './model/keys-model.ts';
 

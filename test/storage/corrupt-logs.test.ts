@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { LogPBMeta } from '../../proto/gen/braft/storage.ts';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { crc32c } from '../../proto/model/crc32c.ts';
+import { crc32c } from '../../common/files/crc32c.ts';
 import { saveMetaFile } from '../../server/raft/storage/meta/meta-file.ts';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { entryAt } from '../support/raft/core-cluster.ts';

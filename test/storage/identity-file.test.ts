@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { Incarnation, Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
-import { RaftError } from '../../proto/model/error.ts';
-import { sealedJson } from '../../proto/model/sealed-json.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../common/model/ids.ts';
+import { RaftError } from '../../common/model/error.ts';
+import { sealedJson } from '../../common/files/sealed-json.ts';
 import { openIdentity } from '../../server/raft/storage/meta/identity-file.ts';
 import type { Identity } from '../../server/raft/storage/meta/identity-storage.ts';
 import { peer } from '../support/raft/core-cluster.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { LogIndex } from '../../proto/model/ids.ts';
+import { LogIndex } from '../../common/model/ids.ts';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { entryAt } from '../support/raft/core-cluster.ts';
 import { SimulatedDisk } from '../support/disk/simulated-disk.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { StablePBMeta } from '../../proto/gen/braft/storage.ts';
-import { RaftError } from '../../proto/model/error.ts';
-import { Term } from '../../proto/model/ids.ts';
+import { RaftError } from '../../common/model/error.ts';
+import { Term } from '../../common/model/ids.ts';
 import { loadMetaFile, saveMetaFile } from '../../server/raft/storage/meta/meta-file.ts';
 import { openRaftMeta } from '../../server/raft/storage/meta/raft-meta-file.ts';
 import { peer } from '../support/raft/core-cluster.ts';

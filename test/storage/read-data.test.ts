@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex } from '../../proto/model/ids.ts';
+import { LogIndex } from '../../common/model/ids.ts';
 import { openStoredSnapshot, readStoredEntries } from '../../server/raft/storage/read-data.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
 import { SimulatedDisk } from '../support/disk/simulated-disk.ts';

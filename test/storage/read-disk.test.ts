@@ -1,11 +1,11 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
-import { sealedJson } from '../../proto/model/sealed-json.ts';
+import { sealedJson } from '../../common/files/sealed-json.ts';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
+import { Lineage, LogIndex, Term } from '../../common/model/ids.ts';
 import type { ConfigurationRecord } from '../../server/raft/core/membership.ts';
 import { createPrng } from '../../server/raft/core/prng.ts';
-import { RaftError } from '../../proto/model/error.ts';
+import { RaftError } from '../../common/model/error.ts';
 import type { DiskContent } from '../../server/raft/storage/disk-content.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import { hasLostDurableMark } from '../../server/raft/storage/lost-mark.ts';

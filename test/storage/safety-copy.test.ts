@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { LogIndex, Term } from '../../proto/model/ids.ts';
-import { afterPlan } from '../../proto/model/lineage-path.ts';
+import { LogIndex, Term } from '../../common/model/ids.ts';
+import { afterPlan } from '../../common/model/lineage-path.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import { peer } from '../support/raft/core-cluster.ts';
 import { crashes } from '../support/disk/crash-points.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { LogIndex, Term } from '../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../common/model/ids.ts';
 import { createPrng } from '../../server/raft/core/prng.ts';
-import { RaftError } from '../../proto/model/error.ts';
+import { RaftError } from '../../common/model/error.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { SimulatedDisk } from '../support/disk/simulated-disk.ts';

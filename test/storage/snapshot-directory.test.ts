@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, Term } from '../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../common/model/ids.ts';
 import type { SnapshotMeta } from '../../server/raft/core/message.ts';
-import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
+import { checksumText, crc32c } from '../../common/files/crc32c.ts';
 import { SnapshotDirectory } from '../../server/raft/storage/snapshot/snapshot-directory.ts';
 import type { SnapshotFile } from '../../server/raft/storage/snapshot/snapshot-storage.ts';
 import { SimulatedDisk } from '../support/disk/simulated-disk.ts';

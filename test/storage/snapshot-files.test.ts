@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { LocalSnapshotPbMeta } from '../../proto/gen/braft/storage.ts';
 import { assert } from '../../server/raft/core/assert.ts';
-import { LogIndex, Term } from '../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../common/model/ids.ts';
 import { loadMetaFile, saveMetaFile } from '../../server/raft/storage/meta/meta-file.ts';
 import { SnapshotDirectory } from '../../server/raft/storage/snapshot/snapshot-directory.ts';
 import { CoreCluster } from '../support/raft/core-cluster.ts';

@@ -1,4 +1,4 @@
-import { MonotonicMs } from '../../proto/model/ids.ts';
+import { MonotonicMs } from '../../common/model/ids.ts';
 import type { Clock } from '../../server/raft/clock/clock.ts';
 
 type Timer = { readonly at: number; readonly callback: () => void };

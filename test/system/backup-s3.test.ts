@@ -21,7 +21,7 @@ import { findBackup } from '../../server/cli/backup/selection.ts';
 import type { S3Options } from '../../server/cli/backup/s3-connection.ts';
 import { readText, type BackupFolder, type ByteStream } from '../../server/cli/backup/store.ts';
 import { connect } from '../../client/index.ts';
-import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
+import { jobResultSchema, type JobResult } from '../../common/backup/job-result.ts';
 import { TestAuthority, type Pem } from '../../scripts/certificate-authority.ts';
 import {
   bytesOf,

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { AtomicError, connect } from '../../client/index.ts';
-import { hashPassword, parseUsersFile, verifyPassword } from '../../proto/security/users-file.ts';
+import { hashPassword, parseUsersFile, verifyPassword } from '../../common/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { ClusterProcess, type ProgramEnd } from '../support/processes/cluster-process.ts';
 import { HANG_MS, errorOf } from '../support/client/fake-servers.ts';

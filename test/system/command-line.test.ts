@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
 import type { BackupResponse } from '../../proto/gen/atomic/v1/atomic.ts';
-import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
+import { checksumText, crc32c } from '../../common/files/crc32c.ts';
 import { FakeAtomicServer } from '../support/client/fake-atomic-server.ts';
 import { programFile } from '../support/processes/programs.ts';
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { connect } from '../../client/index.ts';
-import { INT64_MAX } from '../../proto/counters/operation.ts';
+import { INT64_MAX } from '../../common/counters/operation.ts';
 import { ClusterProcess, type ProgramEnd } from '../support/processes/cluster-process.ts';
 
 const cluster = new ClusterProcess({ size: 3, firstPort: 29_660 });

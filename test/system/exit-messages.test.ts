@@ -13,8 +13,8 @@ import {
   NO_SPACE,
   UNKNOWN_FLAG,
 } from '../../operator/observation/pods/pod-causes.ts';
-import { jobResultSchema } from '../../proto/backup/job-result.ts';
-import { FIRST_FORMAT } from '../../proto/counters/format.ts';
+import { jobResultSchema } from '../../common/backup/job-result.ts';
+import { FIRST_FORMAT } from '../../common/counters/format.ts';
 import { NEWEST_FORMAT } from '../../server/atomic/service/format-check.ts';
 import { SmallDisk } from '../support/disk/small-disk.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';

@@ -22,12 +22,12 @@ import {
   SessionRequest,
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
-import { MEMBER_METADATA, ORIGIN_METADATA } from '../../proto/grpc/call-metadata.ts';
-import { failureOfCall } from '../../proto/grpc/failure.ts';
+import { MEMBER_METADATA, ORIGIN_METADATA } from '../../common/grpc/call-metadata.ts';
+import { failureOfCall } from '../../common/grpc/failure.ts';
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
-import { RELAY_METADATA } from '../../proto/grpc/unary-call.ts';
-import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
-import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
+import { RELAY_METADATA } from '../../common/grpc/unary-call.ts';
+import { SECRET_METADATA } from '../../common/security/secret-file.ts';
+import { TlsCredentials } from '../../common/security/tls-credentials.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { budget } from '../support/budget.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execPath } from 'node:process';
 import { writeImageFiles } from '../../scripts/image-files.ts';
-import { packageVersion } from '../../server/version.ts';
+import { packageVersion } from '../../common/process/version.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { HealthClient } from '../support/network/health-client.ts';
 import { reflect } from '../support/network/reflection.ts';

@@ -3,7 +3,7 @@ import { credentials, Metadata } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
 import { join } from 'node:path';
 import { CliServiceClient, CliServiceService } from '../../proto/gen/raft/v1/cli.ts';
-import { RELAY_METADATA, unaryCall } from '../../proto/grpc/unary-call.ts';
+import { RELAY_METADATA, unaryCall } from '../../common/grpc/unary-call.ts';
 import type { ClusterView } from '../../server/ports/http/view.ts';
 import { proxyVariables, SilentListener } from '../support/network/silent-listener.ts';
 import { TcpProxy } from '../support/network/tcp-proxy.ts';

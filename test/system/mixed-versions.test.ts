@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AtomicClient } from '../../client/index.ts';
-import { FIRST_FORMAT } from '../../proto/counters/format.ts';
+import { FIRST_FORMAT } from '../../common/counters/format.ts';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceService as CLI } from '../../proto/gen/raft/v1/cli.ts';
 import { NEWEST_FORMAT } from '../../server/atomic/service/format-check.ts';

@@ -3,8 +3,8 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Metadata, credentials, status, type ServiceError } from '@grpc/grpc-js';
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
-import { RELAY_METADATA } from '../../proto/grpc/unary-call.ts';
-import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
+import { RELAY_METADATA } from '../../common/grpc/unary-call.ts';
+import { SECRET_METADATA } from '../../common/security/secret-file.ts';
 import {
   ClusterProcess,
   runProgram,

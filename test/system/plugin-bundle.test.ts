@@ -4,7 +4,7 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { env, execPath } from 'node:process';
-import { packageVersion } from '../../server/version.ts';
+import { packageVersion } from '../../common/process/version.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../..');
 const BUILD_MS = 120_000;

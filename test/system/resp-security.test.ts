@@ -9,7 +9,7 @@ import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 import { status } from '@grpc/grpc-js';
 import { Redis } from 'ioredis';
 import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
-import { hashPassword } from '../../proto/security/users-file.ts';
+import { hashPassword } from '../../common/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 import { GrpcCaller } from '../support/network/grpc-caller.ts';

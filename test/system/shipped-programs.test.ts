@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { spawnSync } from 'node:child_process';
 import { execPath } from 'node:process';
 import { bundleProgram } from '../../scripts/bundle-programs.ts';
-import { packageVersion } from '../../server/version.ts';
+import { packageVersion } from '../../common/process/version.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
 const FIRST_PORT = 28_000;

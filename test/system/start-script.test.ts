@@ -7,7 +7,7 @@ import { join, relative } from 'node:path';
 import { SERVER_ASSIGNMENTS } from '../../scripts/server-environment.ts';
 import { Redis } from 'ioredis';
 import { connect } from '../../client/index.ts';
-import { INT64_MAX } from '../../proto/counters/operation.ts';
+import { INT64_MAX } from '../../common/counters/operation.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { OTHER_PROCESSES, until } from '../../scripts/until.ts';

@@ -2,7 +2,7 @@
 import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect, type AtomicClient } from '../../client/index.ts';
-import type { UnaryMethod } from '../../proto/grpc/unary-call.ts';
+import type { UnaryMethod } from '../../common/grpc/unary-call.ts';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceService as BRAFT } from '../../proto/gen/example/atomic.ts';
 import { GrpcCaller } from '../support/network/grpc-caller.ts';

@@ -9,7 +9,7 @@ import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import { RaftServiceClient } from '../../proto/gen/raft/v1/raft.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { dialingFrom } from '../../client/connection/tls.ts';
-import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
+import { TlsCredentials } from '../../common/security/tls-credentials.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-const FOLDERS = '{client,deploy,docs,examples,helm,operator,proto,scripts,server,test}';
+const FOLDERS = '{client,common,deploy,docs,examples,helm,operator,proto,scripts,server,test}';
 const SOURCES_ONLY = { exclude: ['**/dist/**', '**/node_modules/**'] };
 const PAGES = globSync(['*.md', `${FOLDERS}/**/*.md`], SOURCES_ONLY);
 const SOURCES = globSync(`${FOLDERS}/**/*.{ts,mjs,js,html,yaml,tpl,txt,proto,sh}`, SOURCES_ONLY);

@@ -15,7 +15,7 @@ function siblingsOf(file: string, imported: string): readonly [string, string] |
 function folderImports(): Map<string, Map<string, string>> {
   const imports = new Map<string, Map<string, string>>();
   const exclude = ['**/dist/**', '**/node_modules/**'];
-  for (const file of globSync('{client,operator,proto,server}/**/*.ts', { exclude })) {
+  for (const file of globSync('{client,common,operator,proto,server}/**/*.ts', { exclude })) {
     const paths = readFileSync(file, 'utf8').matchAll(/(?<=(?:from |import\()')\.[^']+/g);
     for (const [path] of paths) {
       const imported = join(dirname(file), path);

@@ -4,11 +4,14 @@ import { existsSync, globSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 
 const SOURCES_ONLY = { exclude: ['**/dist'] };
-const CODE = globSync('{client,operator,scripts,server,test}/**/*.{ts,mjs,js}', SOURCES_ONLY);
+const CODE = globSync(
+  '{client,common,operator,scripts,server,test}/**/*.{ts,mjs,js}',
+  SOURCES_ONLY,
+);
 const TEXT = globSync(
   [
     '*.{md,json,js,cjs,mjs}',
-    '{client,deploy,docs,helm,operator,scripts,server,test}/**/*.{ts,mjs,js,md,html,yaml}',
+    '{client,common,deploy,docs,helm,operator,scripts,server,test}/**/*.{ts,mjs,js,md,html,yaml}',
     'proto/**/*.{proto,yaml}',
   ],
   SOURCES_ONLY,

@@ -1,4 +1,4 @@
-import type { ProblemKind } from '../../../proto/model/problem.ts';
+import type { ProblemKind } from '../../../common/model/problem.ts';
 import { conflictText, openConflict } from '../../observation/group/history-conflict.ts';
 import type { Observed, ProblemView } from '../../observation/observed.ts';
 import { DATA_PROBLEMS } from '../../observation/group/problems.ts';

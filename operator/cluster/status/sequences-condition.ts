@@ -1,4 +1,4 @@
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import type { ReasonOf } from '../../api/condition-reasons.ts';
 import { ruleName, type RuleStatus, type SequencesStatus } from '../../api/sequences.ts';
 import type { Observed } from '../../observation/observed.ts';

@@ -2,11 +2,11 @@
 // numbers and lists outside the limits make a report invalid; free text is shortened instead.
 import { z } from 'zod';
 import type { ReplicaStatus } from '../../../client/index.ts';
-import { ORPHANED_RULES_MAX, SEQUENCE_RULES_MAX } from '../../../proto/counters/sequences.ts';
+import { ORPHANED_RULES_MAX, SEQUENCE_RULES_MAX } from '../../../common/counters/sequences.ts';
 import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import { parsePosition } from '../../../proto/model/commit-position.ts';
-import { LINEAGE_LENGTH_MAX } from '../../../proto/model/lineage-path.ts';
-import { printableLine } from '../../../proto/model/printable.ts';
+import { parsePosition } from '../../../common/model/commit-position.ts';
+import { LINEAGE_LENGTH_MAX } from '../../../common/model/lineage-path.ts';
+import { printableLine } from '../../../common/text/printable.ts';
 import { ruleKeySchema } from '../../api/sequences.ts';
 import { REPLICAS_MAX } from '../../api/voters.ts';
 import { ordinalOfPeer, podName, type ClusterName } from '../../api/names.ts';

@@ -1,5 +1,5 @@
 import type { ReplicaStatus } from '../../../client/index.ts';
-import { PROBLEM_KINDS, type ProblemKind } from '../../../proto/model/problem.ts';
+import { PROBLEM_KINDS, type ProblemKind } from '../../../common/model/problem.ts';
 import { quorumOf } from '../../api/voters.ts';
 import { ordinalOfPeer, type ClusterName } from '../../api/names.ts';
 import { participating, podOf } from './membership.ts';

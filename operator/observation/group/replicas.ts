@@ -5,9 +5,9 @@ import {
   type ReplicaStatus,
   type ReplicaTls,
 } from '../../../client/index.ts';
-import type { SequenceStatus } from '../../../proto/counters/sequences.ts';
+import type { SequenceStatus } from '../../../common/counters/sequences.ts';
 import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import { joinHostPort } from '../../../proto/model/host-port.ts';
+import { joinHostPort } from '../../../common/model/host-port.ts';
 import { GROUP, PORTS, type ClusterName } from '../../api/names.ts';
 import {
   checkReport,

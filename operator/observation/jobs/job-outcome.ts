@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { jobResultSchema, type JobResult } from '../../../proto/backup/job-result.ts';
+import { jobResultSchema, type JobResult } from '../../../common/backup/job-result.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import {
   byAge,

@@ -1,5 +1,5 @@
-import { derivedBudgetMib } from '../../../proto/model/memory-budget.ts';
-import { checkLimitSum } from '../../../proto/security/users-file.ts';
+import { derivedBudgetMib } from '../../../common/model/memory-budget.ts';
+import { checkLimitSum } from '../../../common/security/users-file.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { fileEntryOf, type UserSpec } from '../../api/users.ts';
 import {

@@ -1,4 +1,4 @@
-import { messageOf } from '../../../proto/model/error.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { delay } from '../../controller/clock.ts';
 import { identityFrom, type ReplicaTls } from '../../../client/index.ts';
 import { secretToSend, tlsPartsIn, type SecretObject } from '../../resources/secret-content.ts';

@@ -1,7 +1,7 @@
 import process from 'node:process';
 import { createInterface } from 'node:readline/promises';
-import { processOutput } from '../../../server/process-output.ts';
-import { printable } from '../../../proto/model/printable.ts';
+import { processOutput } from '../../../common/process/process-output.ts';
+import { printable } from '../../../common/text/printable.ts';
 
 /** The commands' access to standard input and output, signals and the exit code. */
 export type Terminal = {

@@ -1,6 +1,6 @@
 import { KubeConfig } from '@kubernetes/client-node';
 import { ReplicaClient } from '../../../client/index.ts';
-import { messageOf } from '../../../proto/model/error.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { ApiClient } from '../../controller/api-client.ts';
 import { systemClock } from '../../controller/clock.ts';
 import { pathOf } from '../../controller/kubernetes-object.ts';

@@ -1,6 +1,6 @@
-import type { ProblemKind } from '../../../proto/model/problem.ts';
+import type { ProblemKind } from '../../../common/model/problem.ts';
 import type { Logger, NodeApi, NodeStatus, PeerId, Problems } from '../../raft/index.ts';
-import { STOPPING, notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import { STOPPING, notProposed, type Failure } from '../../../common/counters/failure.ts';
 import { LeaderProbe, type Ping } from './leader-probe.ts';
 
 /** Time is counted in ticks, so a pause of this process does not make the leader seem absent. */

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../raft/index.ts';
-import type { Call } from '../../../proto/counters/service.ts';
+import type { Call } from '../../../common/counters/service.ts';
 
 const PING_INTERVAL_MS = 500;
 /** The text comes from the network, and becomes part of a problem's message. */

@@ -4,17 +4,17 @@ import {
   TOO_MANY_OPERATIONS,
   notProposed,
   type Failure,
-} from '../../../proto/counters/failure.ts';
-import { BATCH_PROCEDURES_MAX } from '../../../proto/counters/procedures.ts';
-import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
-import type { Call, LinkService } from '../../../proto/counters/service.ts';
-import { fitsShare, type Use } from '../../../proto/model/fair-share.ts';
-import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
-import type { Caller } from '../../../proto/session/batch.ts';
-import { OPERATION_BYTES_MAX, type Pacer } from '../../../proto/session/lane.ts';
-import type { Route, RoutedBatch } from '../../../proto/session/route.ts';
-import { Sender } from '../../../proto/session/sender.ts';
-import { MEMBER_WINDOW } from '../../../proto/session/window.ts';
+} from '../../../common/counters/failure.ts';
+import { BATCH_PROCEDURES_MAX } from '../../../common/counters/procedures.ts';
+import { NAME_BYTES_MAX } from '../../../common/counters/operation.ts';
+import type { Call, LinkService } from '../../../common/counters/service.ts';
+import { fitsShare, type Use } from '../../../common/scheduling/fair-share.ts';
+import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
+import type { Caller } from '../../../common/session/batch.ts';
+import { OPERATION_BYTES_MAX, type Pacer } from '../../../common/session/lane.ts';
+import type { Route, RoutedBatch } from '../../../common/session/route.ts';
+import { Sender } from '../../../common/session/sender.ts';
+import { MEMBER_WINDOW } from '../../../common/session/window.ts';
 import type { Clock, NodeApi, Origin, PeerId } from '../../raft/index.ts';
 import { BatchPacer } from '../service/batch-pacer.ts';
 import type { Availability } from './availability.ts';
@@ -43,7 +43,7 @@ export type RouterLimits = {
   readonly bytesMax: number;
   /** The size above which the leader rejects a batch. */
   readonly batchBytesMax: number;
-  /** See proto/session/window.ts. */
+  /** See common/session/window.ts. */
   readonly window: number;
 };
 

@@ -1,7 +1,7 @@
-import { TTL_MS_MAX } from '../../../proto/counters/operation.ts';
-import { RowReader } from '../../../proto/counters/row-reader.ts';
-import { ABSOLUTE, FLAGS_AT, type Rows } from '../../../proto/counters/rows.ts';
-import { writeSigned, writeUint16 } from '../../../proto/counters/words.ts';
+import { TTL_MS_MAX } from '../../../common/counters/operation.ts';
+import { RowReader } from '../../../common/counters/row-reader.ts';
+import { ABSOLUTE, FLAGS_AT, type Rows } from '../../../common/counters/rows.ts';
+import { writeSigned, writeUint16 } from '../../../common/counters/words.ts';
 
 /**
  * Replaces the absolute times in valid rows with TTLs from 0 to 100 years, counted from the Unix

@@ -1,17 +1,17 @@
 import {
   REQUEST_ID_BYTES_MAX,
   TRANSACTION_OPERATIONS_MAX,
-} from '../../../proto/counters/operation.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
-import type { WriteId } from '../../../proto/counters/write-id.ts';
+} from '../../../common/counters/operation.ts';
+import type { WriteBatch } from '../../../common/counters/write-batch.ts';
+import type { WriteId } from '../../../common/counters/write-id.ts';
 import {
   TOO_MANY_OPERATIONS,
   exhausted,
   invalid,
   type Failure,
-} from '../../../proto/counters/failure.ts';
-import { OVERDRAFT_FACTOR, SharedCapacity } from '../../../proto/model/fair-share.ts';
-import type { Load } from '../../../proto/session/lane.ts';
+} from '../../../common/counters/failure.ts';
+import { OVERDRAFT_FACTOR, SharedCapacity } from '../../../common/scheduling/fair-share.ts';
+import type { Load } from '../../../common/session/lane.ts';
 
 /** The most that an entry's header and a batch's header, without its names, take together. */
 export const BATCH_HEADER_BYTES = 52;

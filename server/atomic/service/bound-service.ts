@@ -6,7 +6,7 @@ import type {
   ReadCall,
   RegisterCall,
   WriteCall,
-} from '../../../proto/counters/service.ts';
+} from '../../../common/counters/service.ts';
 
 /** The calls of `LinkService`, each after the name of its keyspace. */
 export type GroupService = {

@@ -1,6 +1,6 @@
 import type { Clock } from '../../raft/index.ts';
-import { LinkedList, type Link } from '../../../proto/model/linked-list.ts';
-import { nextTickAt } from '../../../proto/model/next-tick.ts';
+import { LinkedList, type Link } from '../../../common/scheduling/linked-list.ts';
+import { nextTickAt } from '../../../common/scheduling/next-tick.ts';
 
 /**
  * A passed deadline is detected within one and a half of these. It is a multiple of the senders' tick,

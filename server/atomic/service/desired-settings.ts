@@ -1,6 +1,6 @@
 import { totalmem } from 'node:os';
 import process from 'node:process';
-import { derivedBudgetMib } from '../../../proto/model/memory-budget.ts';
+import { derivedBudgetMib } from '../../../common/model/memory-budget.ts';
 import type { MemberSettings, Settings } from '../state/settings.ts';
 
 export const MIB = 1 << 20;

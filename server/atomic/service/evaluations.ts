@@ -1,15 +1,15 @@
-import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
+import { SECOND_FORMAT } from '../../../common/counters/format.ts';
 import {
   DEFERRED,
   packedBytes,
   packParts,
   unpackParts,
   type Payload,
-} from '../../../proto/counters/procedures.ts';
-import { DONE } from '../../../proto/counters/results.ts';
-import type { Rows } from '../../../proto/counters/rows.ts';
-import type { EvaluateCall } from '../../../proto/counters/service.ts';
-import type { Load } from '../../../proto/session/lane.ts';
+} from '../../../common/counters/procedures.ts';
+import { DONE } from '../../../common/counters/results.ts';
+import type { Rows } from '../../../common/counters/rows.ts';
+import type { EvaluateCall } from '../../../common/counters/service.ts';
+import type { Load } from '../../../common/session/lane.ts';
 import type { Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import { encodeEvaluated, type EvaluatedWrites } from '../state/command.ts';

@@ -1,4 +1,4 @@
-import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
+import { SECOND_FORMAT } from '../../../common/counters/format.ts';
 import type { Clock, Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';

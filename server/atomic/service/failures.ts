@@ -1,8 +1,8 @@
 // The failures that the counter service reports.
-import { exhausted, invalid, notProposed, type Failure } from '../../../proto/counters/failure.ts';
-import * as status from '../../../proto/counters/results.ts';
-import { KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
-import { CLIENT_WINDOW } from '../../../proto/session/window.ts';
+import { exhausted, invalid, notProposed, type Failure } from '../../../common/counters/failure.ts';
+import * as status from '../../../common/counters/results.ts';
+import { KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
+import { CLIENT_WINDOW } from '../../../common/session/window.ts';
 import { RaftError, type RaftErrorCode } from '../../raft/index.ts';
 import type { RegistrationResult } from '../state/atomic-state.ts';
 

@@ -1,8 +1,8 @@
-import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
-import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
-import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
-import { formatOfRows } from '../../../proto/counters/row-reader.ts';
-import type { Rows } from '../../../proto/counters/rows.ts';
+import { notProposed, type Failure } from '../../../common/counters/failure.ts';
+import { SECOND_FORMAT } from '../../../common/counters/format.ts';
+import { OPERATIONS } from '../../../common/counters/operations/table.ts';
+import { formatOfRows } from '../../../common/counters/row-reader.ts';
+import type { Rows } from '../../../common/counters/rows.ts';
 import type { Term } from '../../raft/index.ts';
 import type { ServiceNode } from './service-node.ts';
 

@@ -1,4 +1,4 @@
-import { LAYOUTS, wordsOf } from '../../../proto/counters/operations/table.ts';
+import { LAYOUTS, wordsOf } from '../../../common/counters/operations/table.ts';
 import {
   ADD_TOO_LARGE,
   CANCELLED,
@@ -18,11 +18,11 @@ import {
   SEQUENCE_REUSED,
   SESSION_UNKNOWN,
   WINDOW_EXCEEDED,
-} from '../../../proto/counters/results.ts';
-import { RowReader } from '../../../proto/counters/row-reader.ts';
-import type { Rows } from '../../../proto/counters/rows.ts';
-import type { Failure } from '../../../proto/counters/failure.ts';
-import { KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
+} from '../../../common/counters/results.ts';
+import { RowReader } from '../../../common/counters/row-reader.ts';
+import type { Rows } from '../../../common/counters/rows.ts';
+import type { Failure } from '../../../common/counters/failure.ts';
+import { KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
 
 const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [DONE, 'done'],

@@ -1,9 +1,9 @@
-import type { RowOperation } from '../../../proto/counters/operation.ts';
-import { CLIENT_OPERATIONS, isOperationType } from '../../../proto/counters/operations/table.ts';
-import { DONE, resultAt } from '../../../proto/counters/results.ts';
-import { decodeRows } from '../../../proto/counters/row-reader.ts';
-import { DATABASE_FLAGS, DATABASE_SHIFT } from '../../../proto/counters/rows.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
+import { CLIENT_OPERATIONS, isOperationType } from '../../../common/counters/operations/table.ts';
+import { DONE, resultAt } from '../../../common/counters/results.ts';
+import { decodeRows } from '../../../common/counters/row-reader.ts';
+import { DATABASE_FLAGS, DATABASE_SHIFT } from '../../../common/counters/rows.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import type { Logger } from '../../raft/index.ts';
 import { BATCH_FAILURES } from './failures.ts';
 import type { Results } from '../state/results.ts';

@@ -1,6 +1,6 @@
-import type { Failure } from '../../../proto/counters/failure.ts';
-import type { Call } from '../../../proto/counters/service.ts';
-import type { Link } from '../../../proto/model/linked-list.ts';
+import type { Failure } from '../../../common/counters/failure.ts';
+import type { Call } from '../../../common/counters/service.ts';
+import type { Link } from '../../../common/scheduling/linked-list.ts';
 import type { CommitPosition } from '../../raft/index.ts';
 import type { AdmittedLoad } from './admission.ts';
 import type { BatcherDependencies } from './batching.ts';

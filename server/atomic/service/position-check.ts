@@ -1,8 +1,8 @@
-import { positionText, type CommitPosition } from '../../../proto/model/commit-position.ts';
+import { positionText, type CommitPosition } from '../../../common/model/commit-position.ts';
 import type { Clock, Logger, Problems } from '../../raft/index.ts';
-import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import { notProposed, type Failure } from '../../../common/counters/failure.ts';
 import type { ServiceNode } from './service-node.ts';
-import { LogLimiter } from '../../../proto/model/log-limiter.ts';
+import { LogLimiter } from '../../../common/logging/log-limiter.ts';
 
 const CAUSE_AND_REMEDY =
   'Unless the position is wrong, acknowledged writes are missing, for example because an older ' +

@@ -1,4 +1,4 @@
-import type { Load } from '../../../proto/session/lane.ts';
+import type { Load } from '../../../common/session/lane.ts';
 import { loadOf, type AdmittedLoad } from './admission.ts';
 import type { BatcherDependencies } from './batching.ts';
 import { ScriptTime } from './script-time.ts';

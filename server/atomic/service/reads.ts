@@ -1,11 +1,11 @@
 import type { ReadConsistency, Term } from '../../raft/index.ts';
 import type { BatcherDependencies } from './batching.ts';
-import type { Call, ListCall, ReadCall } from '../../../proto/counters/service.ts';
-import { FairQueue } from '../../../proto/model/fair-queue.ts';
-import type { Link } from '../../../proto/model/linked-list.ts';
-import { TurnQueue } from '../../../proto/model/turn-queue.ts';
+import type { Call, ListCall, ReadCall } from '../../../common/counters/service.ts';
+import { FairQueue } from '../../../common/scheduling/fair-queue.ts';
+import type { Link } from '../../../common/scheduling/linked-list.ts';
+import { TurnQueue } from '../../../common/scheduling/turn-queue.ts';
 import type { Waiting } from './deadlines.ts';
-import { DEADLINE_PASSED, type Failure } from '../../../proto/counters/failure.ts';
+import { DEADLINE_PASSED, type Failure } from '../../../common/counters/failure.ts';
 import { RELEASE_PENDING, failureOfRead, notLeader } from './failures.ts';
 
 /** The group cannot write, so its time stands still and no key expires. */

@@ -1,19 +1,19 @@
 import { isDeepStrictEqual } from 'node:util';
-import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
+import { SECOND_FORMAT } from '../../../common/counters/format.ts';
 import {
   covers,
   overlaps,
   ruleText,
   type SequenceRule,
   type SequenceStatus,
-} from '../../../proto/counters/sequences.ts';
-import { RaftError, messageOf, throwAsNotProposed } from '../../../proto/model/error.ts';
+} from '../../../common/counters/sequences.ts';
+import { RaftError, messageOf, throwAsNotProposed } from '../../../common/model/error.ts';
 import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeSequenceChange } from '../state/command.ts';
-import type { Preparation, SequenceChange } from '../state/sequence-encoding.ts';
-import { isOrphaned } from '../state/sequences.ts';
+import type { Preparation, SequenceChange } from '../state/sequences/sequence-encoding.ts';
+import { isOrphaned } from '../state/sequences/sequences.ts';
 import type { ServiceNode } from './service-node.ts';
 
 /** What a member knows about sequences besides the replicated state. */

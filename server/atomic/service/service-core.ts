@@ -16,7 +16,7 @@ import {
 } from '../state/command.ts';
 import type { KeyspaceSummary } from '../state/keyspaces.ts';
 import type { KeyspaceLimits, MemberSettings } from '../state/settings.ts';
-import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
+import { checkKeyspaceName } from '../../../common/model/keyspace.ts';
 import type { Proposal } from '../proposal.ts';
 import {
   Admission,
@@ -39,18 +39,18 @@ import type {
   ReadCall,
   RegisterCall,
   WriteCall,
-} from '../../../proto/counters/service.ts';
+} from '../../../common/counters/service.ts';
 import { DeadlineSweep } from './deadlines.ts';
 import { DEFAULT_SETTINGS } from './desired-settings.ts';
 import type { Evaluator } from './evaluations.ts';
-import { packedBytes } from '../../../proto/counters/procedures.ts';
+import { packedBytes } from '../../../common/counters/procedures.ts';
 import { Expiry } from './expiry.ts';
 import {
   STOPPING,
   DEADLINE_PASSED,
   invalid,
   type Failure,
-} from '../../../proto/counters/failure.ts';
+} from '../../../common/counters/failure.ts';
 import {
   REGISTRATION_FAILURES,
   RESULT_LOST,

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { RaftError, messageOf, throwAsNotProposed } from '../../../proto/model/error.ts';
-import { BUDGET_MIB_MIN } from '../../../proto/model/memory-budget.ts';
+import { RaftError, messageOf, throwAsNotProposed } from '../../../common/model/error.ts';
+import { BUDGET_MIB_MIN } from '../../../common/model/memory-budget.ts';
 import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeConfigure } from '../state/command.ts';

@@ -1,5 +1,5 @@
 import type { Term } from '../../raft/index.ts';
-import { POSITIONS, type PositionRange } from '../state/key-table.ts';
+import { POSITIONS, type PositionRange } from '../state/table/key-table.ts';
 import type { Usage } from '../state/keyspace.ts';
 
 export const INTERVAL_MS_MIN = 25;

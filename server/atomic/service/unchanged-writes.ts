@@ -1,10 +1,10 @@
 // Writes that would change nothing, such as rejected ones, are served like reads and stay out of the
 // log. See docs/design/reads.md.
-import type { Failure } from '../../../proto/counters/failure.ts';
-import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
-import type { ResultColumns } from '../../../proto/counters/results.ts';
-import { RowReader } from '../../../proto/counters/row-reader.ts';
-import type { WriteCall } from '../../../proto/counters/service.ts';
+import type { Failure } from '../../../common/counters/failure.ts';
+import { OPERATIONS } from '../../../common/counters/operations/table.ts';
+import type { ResultColumns } from '../../../common/counters/results.ts';
+import { RowReader } from '../../../common/counters/row-reader.ts';
+import type { WriteCall } from '../../../common/counters/service.ts';
 import type { Term } from '../../raft/index.ts';
 import type { BatcherDependencies } from './batching.ts';
 import { Draft } from './draft.ts';

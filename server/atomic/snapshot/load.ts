@@ -1,8 +1,8 @@
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { AtomicState } from '../state/atomic-state.ts';
-import { KeyedHashing } from '../state/hashing.ts';
-import { KeyTable } from '../state/key-table.ts';
-import { WORD_BYTES } from '../state/record.ts';
+import { KeyedHashing } from '../state/table/hashing.ts';
+import { KeyTable } from '../state/table/key-table.ts';
+import { WORD_BYTES } from '../state/table/record.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 import type { KeyspaceHeader, SnapshotHeader } from './format.ts';
 import { parseBraftText, parseSnapshot, type FileChunks, type KeyspaceSink } from './parse.ts';

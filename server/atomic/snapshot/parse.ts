@@ -1,9 +1,9 @@
-import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
-import { readWord } from '../../../proto/counters/words.ts';
-import { KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
-import { WORD_BYTES, recordEnd } from '../state/record.ts';
-import type { SessionImage } from '../state/session.ts';
-import { TABLE_NAMES, type PerTable } from '../state/tables.ts';
+import { INT64_MAX, INT64_MIN } from '../../../common/counters/operation.ts';
+import { readWord } from '../../../common/counters/words.ts';
+import { KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
+import { WORD_BYTES, recordEnd } from '../state/table/record.ts';
+import type { SessionImage } from '../state/retries/session.ts';
+import { TABLE_NAMES, type PerTable } from '../state/table/tables.ts';
 import {
   decodeBlock,
   decodeHeader,

@@ -1,8 +1,8 @@
 import { TableDigest, combinedHash, type KeyspaceDigests } from '../state/digest.ts';
-import { KeyedHashing, type Hashing } from '../state/hashing.ts';
-import { KEY_AT, compareKeys, valueAt } from '../state/record.ts';
-import { SessionDigest, type SessionImage } from '../state/session.ts';
-import { perTable } from '../state/tables.ts';
+import { KeyedHashing, type Hashing } from '../state/table/hashing.ts';
+import { KEY_AT, compareKeys, valueAt } from '../state/table/record.ts';
+import { SessionDigest, type SessionImage } from '../state/retries/session.ts';
+import { perTable } from '../state/table/tables.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 import { SnapshotFormatError } from './format.ts';
 import {

@@ -2,16 +2,16 @@ import { isDeepStrictEqual } from 'node:util';
 import { executeBatch } from './batch-executor.ts';
 import { TableDigest, combinedHash, type StateScalars } from './digest.ts';
 import type { LoggedBatch } from './fingerprint.ts';
-import { KeyedHashing, type Seed } from './hashing.ts';
-import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
-import { KeyTable } from './key-table.ts';
+import { KeyedHashing, type Seed } from './table/hashing.ts';
+import { NO_RECORD, type KeyChunk } from './table/key-chunk.ts';
+import { KeyTable } from './table/key-table.ts';
 import type { Keyspace, Usage } from './keyspace.ts';
 import { Keyspaces } from './keyspaces.ts';
 import { ScratchResults, type Results } from './results.ts';
-import type { Registration } from './sessions.ts';
+import type { Registration } from './retries/sessions.ts';
 import type { Settings } from './settings.ts';
 import type { Steps } from './steps.ts';
-import { Sequences } from './sequences.ts';
+import { Sequences } from './sequences/sequences.ts';
 
 /** The seed until the first `configure` entry. Only imported counters exist before it. */
 const NO_SEED: Seed = { low: 0, high: 0 };

@@ -4,7 +4,7 @@ import {
   KEYSPACES_FULL,
   isRejection,
   RELEASE_PENDING,
-} from '../../../proto/counters/results.ts';
+} from '../../../common/counters/results.ts';
 import type { EvaluatedWrites } from './command.ts';
 import { fingerprintOf, type LoggedBatch } from './fingerprint.ts';
 import type { Keyspace } from './keyspace.ts';

@@ -1,17 +1,17 @@
 import { Buffer } from 'node:buffer';
-import { REQUEST_ID_BYTES_MAX, type Operation } from '../../../proto/counters/operation.ts';
-import { RowError, parseRows } from '../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import { FIELD_BYTES, type Rows } from '../../../proto/counters/rows.ts';
-import type { WriteId } from '../../../proto/counters/write-id.ts';
+import { REQUEST_ID_BYTES_MAX, type Operation } from '../../../common/counters/operation.ts';
+import { RowError, parseRows } from '../../../common/counters/row-reader.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import { FIELD_BYTES, type Rows } from '../../../common/counters/rows.ts';
+import type { WriteId } from '../../../common/counters/write-id.ts';
 import {
   CompareExchangeRequest,
   ExchangeRequest,
   GetRequest,
 } from '../../../proto/gen/example/atomic.ts';
-import { DEVELOPMENT_DATA } from '../../../proto/model/development-data.ts';
-import { messageOf } from '../../../proto/model/error.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEVELOPMENT_DATA } from '../../../common/files/development-data.ts';
+import { messageOf } from '../../../common/model/error.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import {
   FieldReader,
   FieldWriter,
@@ -20,12 +20,16 @@ import {
   settingsBytes,
 } from './fields.ts';
 import type { LoggedBatch } from './fingerprint.ts';
-import { SEED_BYTES, type Seed } from './hashing.ts';
-import { POSITIONS, type PositionRange } from './key-table.ts';
+import { SEED_BYTES, type Seed } from './table/hashing.ts';
+import { POSITIONS, type PositionRange } from './table/key-table.ts';
 import type { Sweep } from './keyspaces.ts';
 import type { Settings } from './settings.ts';
-import type { Registration } from './sessions.ts';
-import { decodeSequenceChange, encodeSequences, type SequenceChange } from './sequence-encoding.ts';
+import type { Registration } from './retries/sessions.ts';
+import {
+  decodeSequenceChange,
+  encodeSequences,
+  type SequenceChange,
+} from './sequences/sequence-encoding.ts';
 
 // Command types, the first byte of a log entry's data. The first three are those of braft's
 // example. Never reuse a number.

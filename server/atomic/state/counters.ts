@@ -1,8 +1,8 @@
-import { INT64_MAX, INT64_MIN, type Key } from '../../../proto/counters/operation.ts';
-import { saturatedSum } from '../../../proto/counters/operations/add.ts';
-import type { Field } from '../../../proto/counters/operations/layout.ts';
-import { OPERATIONS, type OperationType } from '../../../proto/counters/operations/table.ts';
-import { NANOS_PER_MS, Rate } from '../../../proto/counters/rate.ts';
+import { INT64_MAX, INT64_MIN, type Key } from '../../../common/counters/operation.ts';
+import { saturatedSum } from '../../../common/counters/operations/add.ts';
+import type { Field } from '../../../common/counters/operations/layout.ts';
+import { OPERATIONS, type OperationType } from '../../../common/counters/operations/table.ts';
+import { NANOS_PER_MS, Rate } from '../../../common/counters/rate.ts';
 import {
   CANCELLED,
   DONE,
@@ -16,9 +16,9 @@ import {
   OVERFLOW,
   resultAt,
   type ResultColumns,
-} from '../../../proto/counters/results.ts';
-import { RowReader } from '../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+} from '../../../common/counters/results.ts';
+import { RowReader } from '../../../common/counters/row-reader.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import {
   DATABASE_SHIFT,
   IF_EARLIER,
@@ -29,19 +29,20 @@ import {
   LINKED,
   REPLACE_TTL,
   type Rows,
-} from '../../../proto/counters/rows.ts';
-import { readInt64, readWord } from '../../../proto/counters/words.ts';
+} from '../../../common/counters/rows.ts';
+import { readInt64, readWord } from '../../../common/counters/words.ts';
 import { fail } from '../../raft/index.ts';
-import { CounterCursor, PAST, type Environment, type Tables } from './counter-cursor.ts';
-import type { KeyTable, RecordTable } from './key-table.ts';
-import type { KeyVersions } from './key-versions.ts';
-import { NEVER, isExpired, setRowKey } from './record.ts';
-import { Reservations, reportPlain } from './reservations.ts';
+import type { Environment } from './environment.ts';
+import { CounterCursor, PAST, type Tables } from './values/cursor.ts';
+import type { KeyTable, RecordTable } from './table/key-table.ts';
+import type { KeyVersions } from './table/key-versions.ts';
+import { NEVER, isExpired, setRowKey } from './table/record.ts';
+import { Reservations, reportPlain } from './reservations/reservations.ts';
 import { Results } from './results.ts';
-import { sequenceOf, type Sequence } from './sequence.ts';
-import { Settlements } from './settlements.ts';
+import { sequenceOf, type Sequence } from './sequences/sequence.ts';
+import { Settlements } from './reservations/settlements.ts';
 import type { Steps } from './steps.ts';
-import { UndoLog } from './undo-log.ts';
+import { UndoLog } from './table/undo-log.ts';
 
 export type ReadResult = {
   readonly results: ResultColumns;

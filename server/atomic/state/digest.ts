@@ -1,13 +1,13 @@
 // A digest summarizes one part of the state. The state updates its digests with every change, so
 // they describe what the data should be. A digest computed from the data shows what it is.
-import { DATABASES } from '../../../proto/counters/rows.ts';
-import type { Hashing, Seed } from './hashing.ts';
-import { databaseOf, expires, recordEnd } from './record.ts';
-import type { SessionDigest } from './session.ts';
+import { DATABASES } from '../../../common/counters/rows.ts';
+import type { Hashing, Seed } from './table/hashing.ts';
+import { databaseOf, expires, recordEnd } from './table/record.ts';
+import type { SessionDigest } from './retries/session.ts';
 import type { Settings } from './settings.ts';
 import { StateHash } from './state-hash.ts';
-import { encodeSequences, type SequencesImage } from './sequence-encoding.ts';
-import type { PerTable } from './tables.ts';
+import { encodeSequences, type SequencesImage } from './sequences/sequence-encoding.ts';
+import type { PerTable } from './table/tables.ts';
 
 const TABLE_HASH_SEED = 1;
 const COMBINED_HASH_SEED = 4;

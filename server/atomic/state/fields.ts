@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
-import { readUnsigned, readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
-import { KEYSPACES_MAX, checkKeyspaceName } from '../../../proto/model/keyspace.ts';
-import type { Seed } from './hashing.ts';
+import { readUnsigned, readWord, writeSigned, writeWord } from '../../../common/counters/words.ts';
+import { KEYSPACES_MAX, checkKeyspaceName } from '../../../common/model/keyspace.ts';
+import type { Seed } from './table/hashing.ts';
 import type { Settings } from './settings.ts';
-import type { WriteId } from '../../../proto/counters/write-id.ts';
+import type { WriteId } from '../../../common/counters/write-id.ts';
 
 // Sequential access to the little-endian fields of log entries and snapshot blocks.
 

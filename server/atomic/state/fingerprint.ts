@@ -1,5 +1,5 @@
-import { readWord } from '../../../proto/counters/words.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import { readWord } from '../../../common/counters/words.ts';
+import type { WriteBatch } from '../../../common/counters/write-batch.ts';
 
 /** A batch as a log entry holds it. */
 export type LoggedBatch = WriteBatch & {

@@ -1,18 +1,18 @@
-import { RowReader } from '../../../proto/counters/row-reader.ts';
-import type { Rows } from '../../../proto/counters/rows.ts';
-import type { CounterPage, ListQuery } from '../../../proto/counters/service.ts';
+import { RowReader } from '../../../common/counters/row-reader.ts';
+import type { Rows } from '../../../common/counters/rows.ts';
+import type { CounterPage, ListQuery } from '../../../common/counters/service.ts';
 import { fail } from '../../raft/index.ts';
 import { Counters, type ReadResult } from './counters.ts';
 import type { KeyspaceDigests, GroupScalars } from './digest.ts';
-import { KeyedHashing } from './hashing.ts';
-import { KeyTable, type PositionRange } from './key-table.ts';
+import { KeyedHashing } from './table/hashing.ts';
+import { KeyTable, type PositionRange } from './table/key-table.ts';
 import { listCounters, listReservations } from './list.ts';
 import { Allotment, type Quota } from './quota.ts';
-import { Requests } from './requests.ts';
-import { dueReservations } from './reservations.ts';
-import { Sessions } from './sessions.ts';
-import type { Sequence } from './sequence.ts';
-import { perTable, type PerTable } from './tables.ts';
+import { Requests } from './retries/requests.ts';
+import { dueReservations } from './reservations/reservations.ts';
+import { Sessions } from './retries/sessions.ts';
+import type { Sequence } from './sequences/sequence.ts';
+import { perTable, type PerTable } from './table/tables.ts';
 
 /** Working on this many words of a reservation takes about as long as a plain operation. */
 const WORDS_PER_OPERATION = 16;

@@ -1,12 +1,12 @@
-import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
 import { fail } from '../../raft/index.ts';
-import { KeyedHashing } from './hashing.ts';
-import { KeyTable, type PositionRange } from './key-table.ts';
+import { KeyedHashing } from './table/hashing.ts';
+import { KeyTable, type PositionRange } from './table/key-table.ts';
 import { Keyspace, type KeyspaceGroup } from './keyspace.ts';
 import { MemoryPlan, evictMemberSessions, type Quota } from './quota.ts';
-import { ENTRY_HOLDS_MAX } from './reservations.ts';
-import type { Sequence } from './sequence.ts';
-import { forgetOldest } from './settlements.ts';
+import { ENTRY_HOLDS_MAX } from './reservations/reservations.ts';
+import type { Sequence } from './sequences/sequence.ts';
+import { forgetOldest } from './reservations/settlements.ts';
 
 /** A keyspace as an administrator sees it. */
 export type KeyspaceSummary = {

@@ -1,6 +1,6 @@
-import type { ReservationInfo } from '../../../proto/counters/reservations.ts';
-import type { CounterPage, ListQuery } from '../../../proto/counters/service.ts';
-import type { KeyTable } from './key-table.ts';
+import type { ReservationInfo } from '../../../common/counters/reservations.ts';
+import type { CounterPage, ListQuery } from '../../../common/counters/service.ts';
+import type { KeyTable } from './table/key-table.ts';
 import {
   databaseOf,
   expiryOf,
@@ -13,8 +13,8 @@ import {
   recordEnd,
   valueAt,
   WORD_BYTES,
-} from './record.ts';
-import { describeReservation, GENERATION_AT, holdsOf } from './reservation-record.ts';
+} from './table/record.ts';
+import { describeReservation, GENERATION_AT, holdsOf } from './reservations/reservation-record.ts';
 import type { Settings } from './settings.ts';
 
 /** A page ends after this many keys were examined, even if few of them had the prefix. */

@@ -1,6 +1,6 @@
 // How keyspaces divide a group's memory; see docs/design/keyspaces.md. All members must admit and
 // evict the same data, so these rules and sizes are part of the data format.
-import type { Sessions } from './sessions.ts';
+import type { Sessions } from './retries/sessions.ts';
 import type { Settings } from './settings.ts';
 
 /** The logical size of the client sessions of all keyspaces without a limit: 43 full windows. */

@@ -1,9 +1,9 @@
 // Raises counters, before a state is restored or when a reset group is reopened.
-import type { Raise } from '../../../proto/backup/raise.ts';
-import { INT64_MAX } from '../../../proto/counters/operation.ts';
-import { PrefixTest, updateCounters, withValue } from './key-scan.ts';
+import type { Raise } from '../../../common/backup/raise.ts';
+import { INT64_MAX } from '../../../common/counters/operation.ts';
+import { PrefixTest, updateCounters, withValue } from './values/key-scan.ts';
 import type { Keyspaces } from './keyspaces.ts';
-import { int64At, keyText, valueAt } from './record.ts';
+import { int64At, keyText, valueAt } from './table/record.ts';
 import type { Steps } from './steps.ts';
 
 export type RaiseResult = {

@@ -1,10 +1,10 @@
-import type { ResultColumns } from '../../../proto/counters/results.ts';
-import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
-import { writeSigned, writeWord } from '../../../proto/counters/words.ts';
+import type { ResultColumns } from '../../../common/counters/results.ts';
+import { FIELD_BYTES } from '../../../common/counters/rows.ts';
+import { writeSigned, writeWord } from '../../../common/counters/words.ts';
 
 /** The results of the operations of one log entry, in columns. */
 export class Results {
-  /** The statuses of proto/counters/results.ts; 0 while not applied. */
+  /** The statuses of common/counters/results.ts; 0 while not applied. */
   readonly statuses: Uint8Array;
   readonly values: Uint8Array;
   readonly ttls: Uint8Array;

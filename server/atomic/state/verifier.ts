@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AtomicState } from './atomic-state.ts';
 import { TableDigest, combinedHash, type KeyspaceDigests, type StateScalars } from './digest.ts';
-import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
-import { POSITIONS } from './key-table.ts';
-import { recordEnd } from './record.ts';
-import { SessionDigest } from './session.ts';
-import { perTable, type PerTable } from './tables.ts';
+import { NO_RECORD, type KeyChunk } from './table/key-chunk.ts';
+import { POSITIONS } from './table/key-table.ts';
+import { recordEnd } from './table/record.ts';
+import { SessionDigest } from './retries/session.ts';
+import { perTable, type PerTable } from './table/tables.ts';
 
 /** The state in memory has changed without a log entry. */
 export class CorruptStateError extends Error {

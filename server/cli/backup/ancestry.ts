@@ -1,6 +1,10 @@
 // Every manifest lists all ancestors of its group, so deleting backups never separates the rest.
-import { ANCESTORS_MAX, type Ancestor, type BackupSource } from '../../../proto/backup/manifest.ts';
-import { rootOf } from '../../../proto/model/lineage-path.ts';
+import {
+  ANCESTORS_MAX,
+  type Ancestor,
+  type BackupSource,
+} from '../../../common/backup/manifest.ts';
+import { rootOf } from '../../../common/model/lineage-path.ts';
 import { parentReferenceOf, tagOf } from '../../data-dir/restored-lineage.ts';
 import { clusterEntries, isComplete, listEntries } from './catalog.ts';
 import { positionOf } from './order.ts';

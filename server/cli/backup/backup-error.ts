@@ -1,4 +1,4 @@
-import type { FailureReason } from '../../../proto/backup/job-result.ts';
+import type { FailureReason } from '../../../common/backup/job-result.ts';
 
 const NAMES_SHOWN_MAX = 3;
 

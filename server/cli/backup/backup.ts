@@ -6,10 +6,10 @@ import {
   type BackupManifest,
   type RestoreRequest,
   type BackupSource,
-} from '../../../proto/backup/manifest.ts';
-import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
-import { messageOf } from '../../../proto/model/error.ts';
-import { sealedJson, unsealedJson } from '../../../proto/model/sealed-json.ts';
+} from '../../../common/backup/manifest.ts';
+import { checksumText, crc32c } from '../../../common/files/crc32c.ts';
+import { messageOf } from '../../../common/model/error.ts';
+import { sealedJson, unsealedJson } from '../../../common/files/sealed-json.ts';
 import { BackupError, isAccessFailure, reasonOf } from './backup-error.ts';
 import { readText, type BackupReader, type BackupWriter, type ByteStream } from './store.ts';
 

@@ -1,7 +1,7 @@
 // Finds the backups that `atomic admin backup --into` stores as DESTINATION/CLUSTER_ID/NAME.
 import { randomBytes } from 'node:crypto';
-import { isPlainName, type BackupManifest } from '../../../proto/backup/manifest.ts';
-import { messageOf } from '../../../proto/model/error.ts';
+import { isPlainName, type BackupManifest } from '../../../common/backup/manifest.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { isAccessFailure, reasonOf } from './backup-error.ts';
 import { readManifest } from './backup.ts';
 import type { BackupFolder } from './store.ts';

@@ -13,15 +13,15 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { FILE_MODE } from '../../../proto/model/file-modes.ts';
-import { withoutFileSystemEntries } from '../../../proto/backup/empty-directory.ts';
-import type { FailureReason } from '../../../proto/backup/job-result.ts';
+import { FILE_MODE } from '../../../common/files/file-modes.ts';
+import { withoutFileSystemEntries } from '../../../common/backup/empty-directory.ts';
+import type { FailureReason } from '../../../common/backup/job-result.ts';
 import {
   MANIFEST_FILE,
   RESTORE_FOLDER,
   RESTORE_REQUEST_FILE,
-} from '../../../proto/backup/manifest.ts';
-import { messageOf, systemErrorCode } from '../../../proto/model/error.ts';
+} from '../../../common/backup/manifest.ts';
+import { messageOf, systemErrorCode } from '../../../common/model/error.ts';
 import { lockDirectory } from '../../raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../raft/storage/fs/node-file-system.ts';
 import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';

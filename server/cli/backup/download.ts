@@ -1,12 +1,16 @@
 import { setTimeout } from 'node:timers/promises';
-import { isPlainName, type SourceFile, type BackupSource } from '../../../proto/backup/manifest.ts';
+import {
+  isPlainName,
+  type SourceFile,
+  type BackupSource,
+} from '../../../common/backup/manifest.ts';
 import type { BackupResponse } from '../../../proto/gen/atomic/v1/atomic.ts';
-import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
-import { messageOf } from '../../../proto/model/error.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
+import { checksumText, crc32c } from '../../../common/files/crc32c.ts';
+import { messageOf } from '../../../common/model/error.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { MembershipError } from '../../../client/errors/membership-error.ts';
-import { backoffMs } from '../../../proto/session/retry.ts';
+import { backoffMs } from '../../../common/session/retry.ts';
 import { BackupError, checkNotInterrupted } from './backup-error.ts';
 
 export type DownloadOptions = {

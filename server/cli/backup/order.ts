@@ -1,7 +1,7 @@
 // Orders backups by ancestry, lineage and log position. The order is partial: of two groups that
 // are unrelated or have diverged, neither has the newer backup.
-import type { Ancestor, BackupSource } from '../../../proto/backup/manifest.ts';
-import { descendsFrom } from '../../../proto/model/lineage-path.ts';
+import type { Ancestor, BackupSource } from '../../../common/backup/manifest.ts';
+import { descendsFrom } from '../../../common/model/lineage-path.ts';
 
 type Backup = { readonly name: string; readonly manifest: BackupSource['description'] };
 

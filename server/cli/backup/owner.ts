@@ -2,7 +2,7 @@
 // counts. Only one writer can create the next one, so concurrent changes are serialized.
 import { randomBytes } from 'node:crypto';
 import * as z from 'zod';
-import { messageOf } from '../../../proto/model/error.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { BackupError, isAccessFailure } from './backup-error.ts';
 import { readText, type BackupFolder } from './store.ts';
 

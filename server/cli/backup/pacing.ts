@@ -1,6 +1,6 @@
 // Limits the rate of a backup, so that it leaves CPU time and bandwidth to the group's callers.
 import { setTimeout } from 'node:timers/promises';
-import type { SourceFile, BackupSource } from '../../../proto/backup/manifest.ts';
+import type { SourceFile, BackupSource } from '../../../common/backup/manifest.ts';
 import type { ValidateContent } from './backup.ts';
 import type { ByteStream } from './store.ts';
 

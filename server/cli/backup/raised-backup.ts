@@ -1,8 +1,8 @@
 // A restore with raises first saves the raised state as a backup of the new cluster, and then stages
 // that backup. The next restore therefore starts from the raised values, whenever it happens.
 import { isDeepStrictEqual } from 'node:util';
-import type { BackupSource } from '../../../proto/backup/manifest.ts';
-import type { Raise } from '../../../proto/backup/raise.ts';
+import type { BackupSource } from '../../../common/backup/manifest.ts';
+import type { Raise } from '../../../common/backup/raise.ts';
 import { loadSnapshotStreams, stateFileOf } from '../../atomic/snapshot/files.ts';
 import type { AtomicState } from '../../atomic/state/atomic-state.ts';
 import { raiseCounters } from '../../atomic/state/raise.ts';

@@ -1,6 +1,6 @@
-import { MANIFEST_FILE, type BackupManifest } from '../../../proto/backup/manifest.ts';
-import { keptOf, type Kept, type Retention } from '../../../proto/backup/retention.ts';
-import { messageOf } from '../../../proto/model/error.ts';
+import { MANIFEST_FILE, type BackupManifest } from '../../../common/backup/manifest.ts';
+import { keptOf, type Kept, type Retention } from '../../../common/backup/retention.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { clusterEntries, isComplete, timeInName, type CompleteEntry } from './catalog.ts';
 import { precedes } from './order.ts';
 import type { BackupFolder } from './store.ts';

@@ -1,8 +1,8 @@
 import type { Agent } from 'node:http';
 import { env, getBuiltinModule } from 'node:process';
 import type { PutObjectRequest, S3 } from '@aws-sdk/client-s3';
-import type { FailureReason } from '../../../proto/backup/job-result.ts';
-import { messageOf, systemErrorCode } from '../../../proto/model/error.ts';
+import type { FailureReason } from '../../../common/backup/job-result.ts';
+import { messageOf, systemErrorCode } from '../../../common/model/error.ts';
 import { BackupError } from './backup-error.ts';
 
 export type S3Options = {

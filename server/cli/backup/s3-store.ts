@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
-import { MANIFEST_FILE } from '../../../proto/backup/manifest.ts';
-import { backoffMs } from '../../../proto/session/retry.ts';
+import { MANIFEST_FILE } from '../../../common/backup/manifest.ts';
+import { backoffMs } from '../../../common/session/retry.ts';
 import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';
 import {
   connectToS3,

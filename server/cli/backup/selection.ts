@@ -3,8 +3,8 @@ import {
   MANIFEST_FILE,
   type BackupManifest,
   type BackupSource,
-} from '../../../proto/backup/manifest.ts';
-import { messageOf } from '../../../proto/model/error.ts';
+} from '../../../common/backup/manifest.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { BackupError, isAccessFailure } from './backup-error.ts';
 import { verifyBackup } from './backup.ts';
 import {

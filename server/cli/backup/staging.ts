@@ -1,12 +1,12 @@
 // Copies the source of `atomic admin restore` into a data directory, with a restore request.
-import type { BackupSource, RestoreRequest } from '../../../proto/backup/manifest.ts';
+import type { BackupSource, RestoreRequest } from '../../../common/backup/manifest.ts';
 import { saveBackup, stageBackup } from './backup.ts';
 import { stagingWriter } from './directory-store.ts';
 import { positionOf } from './order.ts';
 import type { RaiseTask } from './raised-backup.ts';
 import { findBackup, type FoundBackup } from './selection.ts';
 import type { BackupFolder, BackupWriter } from './store.ts';
-import type { RangeEnd } from '../../../proto/backup/sequence-rules.ts';
+import type { RangeEnd } from '../../../common/backup/sequence-rules.ts';
 
 /** The fields of a request that describe the new group. */
 export type NewGroup = Pick<RestoreRequest, 'restoreId' | 'voters' | 'newClusterId'>;

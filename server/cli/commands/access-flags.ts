@@ -3,8 +3,8 @@ import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { AccessOptions } from '../../../client/connection/access.ts';
 import type { ClientTls } from '../../../client/connection/tls.ts';
 import { URL_VARIABLE, parseUrl, type ConnectionUrl } from '../../../client/connection/url.ts';
-import { messageOf } from '../../../proto/model/error.ts';
-import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
+import { messageOf } from '../../../common/model/error.ts';
+import { checkKeyspaceName } from '../../../common/model/keyspace.ts';
 import { ExitError, EXIT } from '../exit-code.ts';
 
 export type AccessFlags = {

@@ -15,7 +15,7 @@ import {
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { accessOptionsOf, withAccessFlags, type AccessFlags } from './access-flags.ts';
 import { groupOption, wholeNumber } from './arguments.ts';
-import { parsePeers, toPeerId } from '../../../proto/model/peer-id.ts';
+import { parsePeers, toPeerId } from '../../../common/model/peer-id.ts';
 import { backupCommand } from './backup.ts';
 import { hashPasswordCommand } from './hash-password.ts';
 import { inspectCommand } from './inspect.ts';

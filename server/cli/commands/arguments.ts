@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
-import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
-import { LAYOUTS, wordsOf } from '../../../proto/counters/operations/table.ts';
+import { INT64_MAX, INT64_MIN } from '../../../common/counters/operation.ts';
+import { LAYOUTS, wordsOf } from '../../../common/counters/operations/table.ts';
 import { DEFAULT_GROUP } from '../../../client/api/connect-options.ts';
 import { withAccessFlags, type AccessFlags } from './access-flags.ts';
 

@@ -1,8 +1,8 @@
 import { Command, Option } from 'commander';
-import { isPlainName, type BackupSource } from '../../../proto/backup/manifest.ts';
-import { DAILY_MAX, HOURLY_MAX } from '../../../proto/backup/retention.ts';
-import { messageOf } from '../../../proto/model/error.ts';
-import { peerAddress, toPeerId } from '../../../proto/model/peer-id.ts';
+import { isPlainName, type BackupSource } from '../../../common/backup/manifest.ts';
+import { DAILY_MAX, HOURLY_MAX } from '../../../common/backup/retention.ts';
+import { messageOf } from '../../../common/model/error.ts';
+import { peerAddress, toPeerId } from '../../../common/model/peer-id.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { findAncestors } from '../backup/ancestry.ts';
 import { saveBackup, sizeOf, warningsOf, validateContent } from '../backup/backup.ts';

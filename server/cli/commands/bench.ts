@@ -2,16 +2,11 @@ import { writeFile } from 'node:fs/promises';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { connect, type AtomicClient } from '../../../client/atomic-client.ts';
 import { ExitError, EXIT } from '../exit-code.ts';
-import { historyToJson, type History } from '../../../client/testing/history.ts';
-import { latencyText } from '../../../client/testing/latencies.ts';
-import {
-  runLoad,
-  type LoadKind,
-  type LoadOptions,
-  type LoadReport,
-} from '../../../client/testing/load.ts';
+import { historyToJson, type History } from '../linearizability/history.ts';
+import { latencyText } from '../load/latencies.ts';
+import { runLoad, type LoadKind, type LoadOptions, type LoadReport } from '../load/load.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
-import { checkHistory, operationText, type Verdict } from '../../../client/testing/verdict.ts';
+import { checkHistory, operationText, type Verdict } from '../linearizability/verdict.ts';
 import { int64, seconds, wholeNumber } from './arguments.ts';
 import {
   connectOptionsOf,
@@ -19,7 +14,7 @@ import {
   withExactlyOnceFlags,
   type CounterFlags,
 } from './counter-flags.ts';
-import { messageOf } from '../../../proto/model/error.ts';
+import { messageOf } from '../../../common/model/error.ts';
 
 type Mix = Readonly<Record<LoadKind | 'add' | 'varied', number>>;
 

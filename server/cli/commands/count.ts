@@ -1,9 +1,9 @@
 import { performance } from 'node:perf_hooks';
 import { Command } from 'commander';
 import { connect, type AtomicClient } from '../../../client/atomic-client.ts';
-import { Counter, CounterBroken, type CountStep } from '../../../client/testing/counter.ts';
+import { Counter, CounterBroken, type CountStep } from '../load/counter.ts';
 import { ExitError, EXIT } from '../exit-code.ts';
-import { Latencies, latencyText } from '../../../client/testing/latencies.ts';
+import { Latencies, latencyText } from '../load/latencies.ts';
 import { jsonOf, pauseFor, type Terminal } from '../terminal.ts';
 import { seconds, wholeNumber } from './arguments.ts';
 import {

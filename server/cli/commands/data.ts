@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import type { Key } from '../../../proto/counters/operation.ts';
-import { isRead } from '../../../proto/counters/operations/table.ts';
+import type { Key } from '../../../common/counters/operation.ts';
+import { isRead } from '../../../common/counters/operations/table.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
 import { connect } from '../../../client/atomic-client.ts';
 import { EXIT } from '../exit-code.ts';

@@ -1,6 +1,6 @@
 import type { AtomicClient } from '../../../client/atomic-client.ts';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
-import type { CountStep } from '../../../client/testing/counter.ts';
+import type { CountStep } from '../load/counter.ts';
 
 /**
  * The worker of `count --add`, which `npm start` runs. It continues from whatever value other

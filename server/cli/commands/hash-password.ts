@@ -6,7 +6,7 @@ import {
   checkPassword,
   hashPassword,
   type Access,
-} from '../../../proto/security/users-file.ts';
+} from '../../../common/security/users-file.ts';
 import { ExitError, EXIT } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { keyspaceName } from './access-flags.ts';

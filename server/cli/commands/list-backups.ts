@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { BackupManifest } from '../../../proto/backup/manifest.ts';
+import type { BackupManifest } from '../../../common/backup/manifest.ts';
 import { sizeOf } from '../backup/backup.ts';
 import { listEntries, type CatalogEntry } from '../backup/catalog.ts';
 import { withCommandError } from '../exit-code.ts';

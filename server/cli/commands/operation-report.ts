@@ -1,6 +1,6 @@
 import prettyMs from 'pretty-ms';
-import type { Key, Operation } from '../../../proto/counters/operation.ts';
-import { CLIENT_OPERATIONS } from '../../../proto/counters/operations/table.ts';
+import type { Key, Operation } from '../../../common/counters/operation.ts';
+import { CLIENT_OPERATIONS } from '../../../common/counters/operations/table.ts';
 import type { OperationResults } from '../../../client/api/call-types.ts';
 import { ExitError, EXIT } from '../exit-code.ts';
 import { printableName } from '../terminal.ts';

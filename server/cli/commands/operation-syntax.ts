@@ -6,15 +6,15 @@ import {
   TTL_MS_MAX,
   type Key,
   type Operation,
-} from '../../../proto/counters/operation.ts';
-import { findField, type Field } from '../../../proto/counters/operations/layout.ts';
+} from '../../../common/counters/operation.ts';
+import { findField, type Field } from '../../../common/counters/operations/layout.ts';
 import {
   CLIENT_OPERATIONS,
   OPERATION_TYPES,
   wordsOf,
   type OperationType,
-} from '../../../proto/counters/operations/table.ts';
-import { checkKey, operationOf, type Dialect } from '../../../proto/counters/validation.ts';
+} from '../../../common/counters/operations/table.ts';
+import { checkKey, operationOf, type Dialect } from '../../../common/counters/validation.ts';
 import { ExitError, EXIT } from '../exit-code.ts';
 import { flagOf, int64 } from './arguments.ts';
 

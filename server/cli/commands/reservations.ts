@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { Command, InvalidArgumentError } from 'commander';
-import type { Key } from '../../../proto/counters/operation.ts';
+import type { Key } from '../../../common/counters/operation.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
 import { connect, type ReservationInfo } from '../../../client/index.ts';

@@ -11,12 +11,12 @@ import {
   RESTORE_REQUEST_FILE,
   restoreRequestSchema,
   type RestoreRequest,
-} from '../../../proto/backup/manifest.ts';
-import { raisesSchema, type Raise } from '../../../proto/backup/raise.ts';
-import { messageOf } from '../../../proto/model/error.ts';
-import { groupNameRejection } from '../../../proto/model/group-name.ts';
-import { parsePeers, peersText } from '../../../proto/model/peer-id.ts';
-import { unsealedJson } from '../../../proto/model/sealed-json.ts';
+} from '../../../common/backup/manifest.ts';
+import { raisesSchema, type Raise } from '../../../common/backup/raise.ts';
+import { messageOf } from '../../../common/model/error.ts';
+import { groupNameRejection } from '../../../common/model/group-name.ts';
+import { parsePeers, peersText } from '../../../common/model/peer-id.ts';
+import { unsealedJson } from '../../../common/files/sealed-json.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import { warningsOf } from '../backup/backup.ts';
 import { discardUnfinishedStaging } from '../backup/directory-store.ts';
@@ -42,7 +42,7 @@ import {
   type BackupOutcome,
   type EmptyOutcome,
 } from './termination-log.ts';
-import { parseJson } from '../../../proto/model/parse-json.ts';
+import { parseJson } from '../../../common/files/parse-json.ts';
 import { sourceRanges } from '../sequences/source-ranges.ts';
 
 type RestoreFlags = StorageFlags &

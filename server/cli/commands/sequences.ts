@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
-import { DATABASES } from '../../../proto/counters/rows.ts';
+import { DATABASES } from '../../../common/counters/rows.ts';
 import {
   largest,
   remainderOf,
@@ -8,7 +8,7 @@ import {
   type KeyPrefix,
   type RangeGrant,
   type SequenceStatus,
-} from '../../../proto/counters/sequences.ts';
+} from '../../../common/counters/sequences.ts';
 import { claimDestination, type Writer } from '../backup/owner.ts';
 import { fromGroup, missingRules, takeRanges, type TakenRanges } from '../sequences/take-ranges.ts';
 import { ExitError, EXIT, withCommandError } from '../exit-code.ts';

@@ -5,7 +5,7 @@ import { MembershipError } from '../../../client/errors/membership-error.ts';
 import { jsonOf, tableText, type Terminal } from '../terminal.ts';
 import { accessOptionsOf } from './access-flags.ts';
 import { withGroupFlags, type GroupFlags } from './arguments.ts';
-import { parsePeers } from '../../../proto/model/peer-id.ts';
+import { parsePeers } from '../../../common/model/peer-id.ts';
 
 type Row = {
   readonly peer: string;

@@ -1,10 +1,10 @@
 import { writeFile } from 'node:fs/promises';
 import { Option } from 'commander';
-import type { JobResult } from '../../../proto/backup/job-result.ts';
-import type { BackupManifest } from '../../../proto/backup/manifest.ts';
-import type { Kept } from '../../../proto/backup/retention.ts';
-import { messageOf } from '../../../proto/model/error.ts';
-import { shortened } from '../../../proto/model/shortened.ts';
+import type { JobResult } from '../../../common/backup/job-result.ts';
+import type { BackupManifest } from '../../../common/backup/manifest.ts';
+import type { Kept } from '../../../common/backup/retention.ts';
+import { messageOf } from '../../../common/model/error.ts';
+import { shortened } from '../../../common/text/shortened.ts';
 import { DestinationInUseError, reasonOf } from '../backup/backup-error.ts';
 import { sizeOf } from '../backup/backup.ts';
 import type { TakenRanges } from '../sequences/take-ranges.ts';

@@ -1,5 +1,5 @@
 import { CommanderError } from 'commander';
-import { TRANSACTION_OPERATIONS_MAX, type Operation } from '../../../proto/counters/operation.ts';
+import { TRANSACTION_OPERATIONS_MAX, type Operation } from '../../../common/counters/operation.ts';
 import type { TransactionResult } from '../../../client/api/call-types.ts';
 import { ExitError, EXIT, usageText } from '../exit-code.ts';
 import { jsonOf } from '../terminal.ts';

@@ -6,12 +6,12 @@ import {
   endFor,
   rangeEndsSchema,
   type RangeEnd,
-} from '../../../proto/backup/sequence-rules.ts';
-import { INT64_MAX } from '../../../proto/counters/operation.ts';
-import { largest, ruleText, type SequenceStatus } from '../../../proto/counters/sequences.ts';
-import { messageOf } from '../../../proto/model/error.ts';
-import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
-import { sealedJson, unsealedJson } from '../../../proto/model/sealed-json.ts';
+} from '../../../common/backup/sequence-rules.ts';
+import { INT64_MAX } from '../../../common/counters/operation.ts';
+import { largest, ruleText, type SequenceStatus } from '../../../common/counters/sequences.ts';
+import { messageOf } from '../../../common/model/error.ts';
+import { checkKeyspaceName } from '../../../common/model/keyspace.ts';
+import { sealedJson, unsealedJson } from '../../../common/files/sealed-json.ts';
 import { BackupError, isAccessFailure } from '../backup/backup-error.ts';
 
 import { readText, type BackupFolder } from '../backup/store.ts';

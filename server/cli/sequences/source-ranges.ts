@@ -1,4 +1,4 @@
-import { messageOf } from '../../../proto/model/error.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { reasonOf } from '../backup/backup-error.ts';
 import { timeInName } from '../backup/catalog.ts';
 import type { Location } from '../backup/location.ts';

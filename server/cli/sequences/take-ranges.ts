@@ -1,14 +1,14 @@
 import type { MembershipClient } from '../../../client/admin/membership-client.ts';
-import type { FailureReason } from '../../../proto/backup/job-result.ts';
-import { endFor } from '../../../proto/backup/sequence-rules.ts';
+import type { FailureReason } from '../../../common/backup/job-result.ts';
+import { endFor } from '../../../common/backup/sequence-rules.ts';
 import {
   needsRange,
   overlaps,
   ruleText,
   type RangeGrant,
   type SequenceStatus,
-} from '../../../proto/counters/sequences.ts';
-import { messageOf } from '../../../proto/model/error.ts';
+} from '../../../common/counters/sequences.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import type { BackupFolder } from '../backup/store.ts';
 import {

@@ -1,5 +1,5 @@
-import { KEYSPACE_NAME_BYTES_MAX, checkKeyspaceName } from '../../../proto/model/keyspace.ts';
-import { DEFAULT_USER, PASSWORD_BYTES_MAX } from '../../../proto/security/users-file.ts';
+import { KEYSPACE_NAME_BYTES_MAX, checkKeyspaceName } from '../../../common/model/keyspace.ts';
+import { DEFAULT_USER, PASSWORD_BYTES_MAX } from '../../../common/security/users-file.ts';
 
 /** Byte strings, as a caller has sent them. Never log either: a mistake can swap them. */
 export type Credentials = { readonly user: string; readonly password: string };

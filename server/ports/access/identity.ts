@@ -1,4 +1,4 @@
-import type { Access } from '../../../proto/security/users-file.ts';
+import type { Access } from '../../../common/security/users-file.ts';
 
 /** What a caller may do, and where. `user` is for messages. */
 export type Grant = { readonly user: string; readonly keyspace: string; readonly access: Access };

@@ -6,7 +6,7 @@ import {
   parsePasswordHash,
   verifyPassword,
   type User,
-} from '../../../proto/security/users-file.ts';
+} from '../../../common/security/users-file.ts';
 import { interpretationsOf, type Credentials } from './credentials.ts';
 
 /** The password hashes of the users, and the passwords that are known to match them. */

@@ -1,5 +1,5 @@
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
-import type { User, UsersFile } from '../../../proto/security/users-file.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
+import type { User, UsersFile } from '../../../common/security/users-file.ts';
 import type { Clock } from '../../raft/clock/clock.ts';
 import type { CallerIdentity } from '../tls/caller-role.ts';
 import { boundedCopyOf, interpretationsOf, type Credentials } from './credentials.ts';

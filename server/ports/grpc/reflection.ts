@@ -7,7 +7,7 @@ import {
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
 import { FILE_DESCRIPTORS } from '../../../proto/gen/descriptors.ts';
-import { messageOf } from '../../../proto/model/error.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { fail } from '../../raft/index.ts';
 import type { GrpcPort } from './listener/grpc-port.ts';
 

@@ -3,7 +3,7 @@ import type { RouterStats } from '../../atomic/forwarding/router.ts';
 import type { OperationCounts } from '../../atomic/service/operation-counts.ts';
 import type { AtomicState } from '../../atomic/state/atomic-state.ts';
 import type { ScrapedMetric } from './scraped-metrics.ts';
-import { remainderOf } from '../../../proto/counters/sequences.ts';
+import { remainderOf } from '../../../common/counters/sequences.ts';
 
 /** The counter service of one group on this server. */
 export type CounterMeasurements = {

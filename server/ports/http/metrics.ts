@@ -7,7 +7,7 @@ import {
   expiryMs,
   lifetimeMs,
   type CertificateChain,
-} from '../../../proto/security/certificate-expiry.ts';
+} from '../../../common/security/certificate-expiry.ts';
 import type { NodeStatus } from '../../raft/index.ts';
 import type { Users } from '../access/users.ts';
 import type { CallerMemory } from '../resources/caller-memory.ts';

@@ -1,4 +1,4 @@
-import { PROBLEM_KINDS } from '../../../proto/model/problem.ts';
+import { PROBLEM_KINDS } from '../../../common/model/problem.ts';
 import {
   faultTolerance,
   isResponsive,

@@ -1,5 +1,5 @@
 import process from 'node:process';
-import { SharedCapacity } from '../../../proto/model/fair-share.ts';
+import { SharedCapacity } from '../../../common/scheduling/fair-share.ts';
 
 const MIB = 1 << 20;
 /** The holders are checked whenever this share of the limit has been added. */

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { Server } from 'node:net';
-import { messageOf, RaftError, systemErrorCode } from '../../../proto/model/error.ts';
-import { joinHostPort } from '../../../proto/model/host-port.ts';
+import { messageOf, RaftError, systemErrorCode } from '../../../common/model/error.ts';
+import { joinHostPort } from '../../../common/model/host-port.ts';
 
 /** The flags or options that chose an address and a port, for the remedy of an error. */
 export type ListenSettings = { readonly host: string; readonly port: string };

@@ -1,4 +1,4 @@
-import { LinkedList, type Link } from '../../../proto/model/linked-list.ts';
+import { LinkedList, type Link } from '../../../common/scheduling/linked-list.ts';
 
 type Entry<Value> = { readonly key: string; readonly value: Value };
 

@@ -1,7 +1,7 @@
-import { ResultReader } from '../../../proto/counters/result-reader.ts';
-import { HOLDS_TEXT, isRejection, type ResultColumns } from '../../../proto/counters/results.ts';
-import type { RowWriter } from '../../../proto/counters/row-writer.ts';
-import type { Failure } from '../../../proto/counters/failure.ts';
+import { ResultReader } from '../../../common/counters/result-reader.ts';
+import { HOLDS_TEXT, isRejection, type ResultColumns } from '../../../common/counters/results.ts';
+import type { RowWriter } from '../../../common/counters/row-writer.ts';
+import type { Failure } from '../../../common/counters/failure.ts';
 import { NONE, appended } from '../resources/short-list.ts';
 import {
   rejectionMessage,

@@ -1,4 +1,4 @@
-import { RowWriter } from '../../../proto/counters/row-writer.ts';
+import { RowWriter } from '../../../common/counters/row-writer.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import type { Client, LoginChange, LoginState, Scan, ServerFacts } from './commands/command.ts';
 import { selectedBy } from './commands/server.ts';

@@ -1,7 +1,7 @@
-import type { ResultReader } from '../../../proto/counters/result-reader.ts';
-import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
-import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
-import { formatOfRows, RowReader } from '../../../proto/counters/row-reader.ts';
+import type { ResultReader } from '../../../common/counters/result-reader.ts';
+import { NAME_BYTES_MAX } from '../../../common/counters/operation.ts';
+import { FIRST_FORMAT } from '../../../common/counters/format.ts';
+import { formatOfRows, RowReader } from '../../../common/counters/row-reader.ts';
 import { NONE } from '../resources/short-list.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import { compactKey, UPGRADE_PENDING } from './commands/arguments.ts';

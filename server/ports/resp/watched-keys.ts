@@ -1,4 +1,4 @@
-import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { NAME_BYTES_MAX } from '../../../common/counters/operation.ts';
 import { compactKey } from './commands/arguments.ts';
 import { ownStep, type PendingStep } from './procedures/pending-step.ts';
 import { modeOf } from './procedures/step.ts';

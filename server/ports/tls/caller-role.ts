@@ -1,4 +1,4 @@
-import type { NameRule } from '../../../proto/security/name-rule.ts';
+import type { NameRule } from '../../../common/security/name-rule.ts';
 
 /** The caller roles, from the most to the least privileged. */
 const CALLER_ROLES = ['peer', 'admin', 'client', 'unknown'] as const;

@@ -1,4 +1,4 @@
-import { MEMBERS_PROTOCOL } from '../../../proto/security/tls-dialing.ts';
+import { MEMBERS_PROTOCOL } from '../../../common/security/tls-dialing.ts';
 
 /** The length of a TLS record's header, and the largest length of its content (RFC 8446 §5.1). */
 export const RECORD_BYTES = { header: 5, contentMax: 16_384 } as const;

@@ -1,14 +1,14 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import { namesIn } from '../../../proto/security/name-rule.ts';
+import { namesIn } from '../../../common/security/name-rule.ts';
 import type { Clock } from '../../raft/clock/clock.ts';
 import { publicNameIn, RECORD_BYTES } from './client-hello.ts';
 import { peek, TLS_HANDSHAKE } from './peek.ts';
 import { SOCKET_BUFFER_BYTES } from '../resources/connection-memory.ts';
 import { PASSWORD_CALLER, roleOf, type CallerIdentity, type RoleRules } from './caller-role.ts';
-import type { TlsIdentity, TlsSource } from '../../../proto/security/tls-identity.ts';
-import { systemErrorCode } from '../../../proto/model/error.ts';
-import { shortened } from '../../../proto/model/shortened.ts';
+import type { TlsIdentity, TlsSource } from '../../../common/security/tls-identity.ts';
+import { systemErrorCode } from '../../../common/model/error.ts';
+import { shortened } from '../../../common/text/shortened.ts';
 
 const NAME_LENGTH_MAX = 256;
 

@@ -1,11 +1,11 @@
 import type { handleUnaryCall, Metadata } from '@grpc/grpc-js';
 import type * as wire from '../../../proto/gen/raft/v1/cli.ts';
-import { parsePosition, positionText } from '../../../proto/model/commit-position.ts';
-import { LogIndex, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
+import { parsePosition, positionText } from '../../../common/model/commit-position.ts';
+import { LogIndex, type Incarnation, type PeerId } from '../../../common/model/ids.ts';
 import { membersOf } from '../core/configuration.ts';
-import { ANY_PEER, peerFields, samePeer, toPeerId } from '../../../proto/model/peer-id.ts';
-import { RaftError } from '../../../proto/model/error.ts';
-import type { Logger } from '../../../proto/model/logger.ts';
+import { ANY_PEER, peerFields, samePeer, toPeerId } from '../../../common/model/peer-id.ts';
+import { RaftError } from '../../../common/model/error.ts';
+import type { Logger } from '../../../common/logging/logger.ts';
 import type { ChangeGuard, MembershipResult, NodeApi } from '../node/node-api.ts';
 import type { NodeStatus } from '../node/node-status.ts';
 import { resetPeer, saveSnapshot } from './effective-commands.ts';

@@ -1,7 +1,7 @@
 // Node keeps braft's behaviour for these commands. An administrator also needs an error if a
 // command would do harm, or would do nothing.
-import { RaftError } from '../../../proto/model/error.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
+import { RaftError } from '../../../common/model/error.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import { beganWithReset } from '../node/lineage.ts';
 import type { NodeApi } from '../node/node-api.ts';
 

@@ -1,5 +1,5 @@
 import type { FollowerStatus, GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import { unavailableVoters } from '../node/fault-tolerance.ts';
 import type { NodeStatus, PeerStatus } from '../node/node-status.ts';
 

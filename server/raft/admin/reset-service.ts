@@ -7,8 +7,8 @@ import {
   Term,
   type LogId,
   type PeerId,
-} from '../../../proto/model/ids.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+} from '../../../common/model/ids.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import type { NodeApi, ResetPlan } from '../node/node-api.ts';
 
 /**

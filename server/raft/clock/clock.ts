@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import { MonotonicMs } from '../../../proto/model/ids.ts';
+import { MonotonicMs } from '../../../common/model/ids.ts';
 
 /** Monotonic time and timers. The simulator injects its own implementation. */
 export type Clock = {

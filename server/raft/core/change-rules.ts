@@ -1,13 +1,13 @@
 import { isVoter } from './configuration.ts';
 import { unreachable } from './assert.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type {
   Configuration,
   ConfigurationOperation,
   IndexedConfiguration,
   MembershipChange,
 } from './membership.ts';
-import type { RaftErrorCode, Rejection } from '../../../proto/model/rejection.ts';
+import type { RaftErrorCode, Rejection } from '../../../common/model/rejection.ts';
 import type { Change, Leader, RaftState } from './state.ts';
 
 /** The decision on a membership change request (braft: the checks before its first stage). */

@@ -1,12 +1,12 @@
 import { bindMembers, votersChanged } from './configuration.ts';
 import { electionsWithOwn } from './elections.ts';
 import type { RequestId } from './event.ts';
-import { next, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
+import { next, type Incarnation, type PeerId } from '../../../common/model/ids.ts';
 import { CONFIGURATION_OPERATIONS_MAX } from './membership.ts';
 import type { Configuration, ConfigurationRecord, MembershipChange } from './membership.ts';
 import { checkChange, sameSet, targetOf } from './change-rules.ts';
 import { ANNOUNCEMENT_GRACE_MS, commonFormat, formatMismatch } from './format-version.ts';
-import type { Rejection } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../common/model/rejection.ts';
 import type { Outbox } from './outbox.ts';
 import { appendAsLeader, replicate, syncProgress } from './replication.ts';
 import { progressOf, type Change, type Leader, type RaftState } from './state.ts';

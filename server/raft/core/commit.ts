@@ -1,5 +1,5 @@
 import { advanceChange } from './change.ts';
-import { LogIndex, type LogId } from '../../../proto/model/ids.ts';
+import { LogIndex, type LogId } from '../../../common/model/ids.ts';
 import { releaseMemberReads } from './member-reads.ts';
 import type { Outbox } from './outbox.ts';
 import { quorumValue } from './quorum.ts';

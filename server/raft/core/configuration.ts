@@ -1,4 +1,4 @@
-import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
+import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../common/model/ids.ts';
 import type { Configuration, ConfigurationRecord, IndexedConfiguration } from './membership.ts';
 
 /** Returns a stable configuration with no learners and no bound incarnations (§6). */

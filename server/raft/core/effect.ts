@@ -1,9 +1,9 @@
 import type { LogWrite } from './entry.ts';
 import type { HardState, RequestId } from './event.ts';
-import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
+import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../common/model/ids.ts';
 import type { IndexedConfiguration } from './membership.ts';
 import type { Message, SnapshotMeta } from './message.ts';
-import type { Rejection } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../common/model/rejection.ts';
 
 /**
  * An action that the driver must perform. Effects are performed in order, except that messages may

@@ -1,13 +1,13 @@
 import { assert } from './assert.ts';
 import { firstConfiguration } from './change.ts';
 import { membersOf } from './configuration.ts';
-import { LogIndex, MonotonicMs, next, Term } from '../../../proto/model/ids.ts';
-import type { Incarnation, PeerId } from '../../../proto/model/ids.ts';
+import { LogIndex, MonotonicMs, next, Term } from '../../../common/model/ids.ts';
+import type { Incarnation, PeerId } from '../../../common/model/ids.ts';
 import type { DisruptedLeader, TimeoutNow, VoteRequest, VoteResponse } from './message.ts';
 import { envelope, replyEnvelope, type Outbox } from './outbox.ts';
 import { hasQuorum } from './quorum.ts';
 import { startRound } from './reads.ts';
-import type { Rejection } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../common/model/rejection.ts';
 import { appendAsLeader, syncProgress } from './replication.ts';
 import {
   configurationOfState,

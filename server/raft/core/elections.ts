@@ -1,6 +1,6 @@
 // An extension. Raft identifies an entry by its term and index (§5.3), which assumes that no
 // majority forgets its votes. Older copies of disks can elect a second leader for the same term.
-import { next, type LogId } from '../../../proto/model/ids.ts';
+import { next, type LogId } from '../../../common/model/ids.ts';
 import type { Election } from './membership.ts';
 import type { AppendRequest, InstallSnapshotRequest } from './message.ts';
 import { createPrng } from './prng.ts';

@@ -1,4 +1,4 @@
-import type { LogId, LogIndex } from '../../../proto/model/ids.ts';
+import type { LogId, LogIndex } from '../../../common/model/ids.ts';
 import type { ConfigurationRecord } from './membership.ts';
 
 /**

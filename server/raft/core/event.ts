@@ -6,7 +6,7 @@ import type {
   MonotonicMs,
   PeerId,
   Term,
-} from '../../../proto/model/ids.ts';
+} from '../../../common/model/ids.ts';
 import type { MembershipChange } from './membership.ts';
 import type { Message, SnapshotMeta } from './message.ts';
 

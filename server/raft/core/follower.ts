@@ -2,7 +2,7 @@ import { commitTo } from './commit.ts';
 import type { LogEntry, LogWrite } from './entry.ts';
 import type { OfferedSnapshot } from './event.ts';
 import { detectConflict, detectOwnRegression, logReport } from './history.ts';
-import { LogIndex, type LogId } from '../../../proto/model/ids.ts';
+import { LogIndex, type LogId } from '../../../common/model/ids.ts';
 import type {
   AppendOutcome,
   AppendRequest,

@@ -1,5 +1,5 @@
 // The negotiation of format versions is an extension; neither the Raft paper nor braft has one.
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import { membersOf } from './configuration.ts';
 import type { Configuration } from './membership.ts';
 import type { RaftState } from './state.ts';

@@ -7,7 +7,7 @@
  * before the leader knows anything about its log. The leader checks each heartbeat response, because
  * only probes and snapshots list the elections, and replication can start or resume without a probe.
  */
-import { LogIndex, next, Term, type LogId } from '../../../proto/model/ids.ts';
+import { LogIndex, next, Term, type LogId } from '../../../common/model/ids.ts';
 import { membersOf } from './configuration.ts';
 import { foreignElection } from './elections.ts';
 import type {

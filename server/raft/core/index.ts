@@ -35,7 +35,7 @@ export {
   messageText,
   statusText,
 } from './text.ts';
-export { parsePeerId } from '../../../proto/model/peer-id.ts';
+export { parsePeerId } from '../../../common/model/peer-id.ts';
 export {
   Incarnation,
   LogIndex,
@@ -43,11 +43,11 @@ export {
   Term,
   type LogId,
   type PeerId,
-} from '../../../proto/model/ids.ts';
+} from '../../../common/model/ids.ts';
 export type { Effect } from './effect.ts';
 export type { LogEntry } from './entry.ts';
 export type { Event, HardState, Proposal, ReadConsistency, RequestId } from './event.ts';
 export type { Configuration, ConfigurationRecord, MembershipChange } from './membership.ts';
 export type { Message, SnapshotMeta } from './message.ts';
 export type { Recovered } from './recovered.ts';
-export type { Rejection } from '../../../proto/model/rejection.ts';
+export type { Rejection } from '../../../common/model/rejection.ts';

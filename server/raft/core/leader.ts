@@ -3,7 +3,7 @@ import { advanceCommitAsLeader } from './commit.ts';
 import type { LogEntry } from './entry.ts';
 import type { Proposal } from './event.ts';
 import { checkFollowerLog } from './history.ts';
-import { LogIndex, next, MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
+import { LogIndex, next, MonotonicMs, type PeerId } from '../../../common/model/ids.ts';
 import type {
   AppendResponse,
   HeartbeatResponse,
@@ -13,7 +13,7 @@ import type {
 import type { Outbox } from './outbox.ts';
 import { becomeProbe, becomeReplicate, type Progress } from './progress.ts';
 import { confirmRounds, heardQuorum, startRound } from './reads.ts';
-import type { RaftErrorCode, Rejection } from '../../../proto/model/rejection.ts';
+import type { RaftErrorCode, Rejection } from '../../../common/model/rejection.ts';
 import {
   acceptsResponseFrom,
   appendAsLeader,

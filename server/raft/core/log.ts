@@ -1,6 +1,6 @@
 import { assert, fail } from './assert.ts';
 import { entryBytes, type LogEntry } from './entry.ts';
-import { LogIndex, next, Term, type LogId } from '../../../proto/model/ids.ts';
+import { LogIndex, next, Term, type LogId } from '../../../common/model/ids.ts';
 import type { RecoveredLog, TermRun } from './recovered.ts';
 
 /** The id of the entry before the first one in the log. Term 0 means that the term is unknown. */

@@ -1,8 +1,8 @@
 import type { RequestId } from './event.ts';
-import { MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
+import { MonotonicMs, type PeerId } from '../../../common/model/ids.ts';
 import type { ReadIndexResponse } from './message.ts';
 import { envelope, type Outbox } from './outbox.ts';
-import type { Rejection } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../common/model/rejection.ts';
 import { heartbeatIntervalMs, type RaftState } from './state.ts';
 
 /** Number of heartbeat intervals after which a read index request is resent. */

@@ -1,4 +1,4 @@
-import type { Incarnation, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
+import type { Incarnation, LogIndex, PeerId, Term } from '../../../common/model/ids.ts';
 
 /**
  * The members of a group, as stored in one CONFIGURATION entry (§6; dissertation §4). A node uses a

@@ -1,7 +1,7 @@
 import type { Effect } from './effect.ts';
 import { entryBytes, type LogEntry } from './entry.ts';
 import type { Event, HardState } from './event.ts';
-import { LogIndex, next, Term, type LogId } from '../../../proto/model/ids.ts';
+import { LogIndex, next, Term, type LogId } from '../../../common/model/ids.ts';
 import type { SnapshotMeta } from './message.ts';
 import type { Recovered, RecoveredLog, TermRun } from './recovered.ts';
 

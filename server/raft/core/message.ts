@@ -1,5 +1,5 @@
 import type { LogEntry } from './entry.ts';
-import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
+import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../common/model/ids.ts';
 import type { ConfigurationRecord, Election } from './membership.ts';
 
 /**

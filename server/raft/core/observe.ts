@@ -1,5 +1,5 @@
 import { membersOf } from './configuration.ts';
-import type { MonotonicMs } from '../../../proto/model/ids.ts';
+import type { MonotonicMs } from '../../../common/model/ids.ts';
 import type { Progress } from './progress.ts';
 import { configurationOfState, type RaftState } from './state.ts';
 

@@ -1,4 +1,4 @@
-import type { Incarnation, PeerId } from '../../../proto/model/ids.ts';
+import type { Incarnation, PeerId } from '../../../common/model/ids.ts';
 
 /** Settings of the Raft core. Durations are in milliseconds. */
 export type CoreOptions = {

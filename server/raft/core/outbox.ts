@@ -2,9 +2,9 @@ import { assert, fail } from './assert.ts';
 import type { Effect } from './effect.ts';
 import type { LogEntry } from './entry.ts';
 import type { RequestId } from './event.ts';
-import type { Incarnation, LogIndex, PeerId } from '../../../proto/model/ids.ts';
+import type { Incarnation, LogIndex, PeerId } from '../../../common/model/ids.ts';
 import type { Message, SnapshotMeta } from './message.ts';
-import type { Rejection } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../common/model/rejection.ts';
 import { configurationOfState, type RaftState } from './state.ts';
 
 /**

@@ -5,7 +5,7 @@ import {
   type LogId,
   type MonotonicMs,
   type PeerId,
-} from '../../../proto/model/ids.ts';
+} from '../../../common/model/ids.ts';
 
 /**
  * The leader's replication state for one follower (figure 2: nextIndex, matchIndex; dissertation

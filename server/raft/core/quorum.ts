@@ -1,5 +1,5 @@
 import { assert, fail } from './assert.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { Configuration } from './membership.ts';
 
 type Voters = Pick<Configuration, 'voters' | 'outgoing'>;

@@ -1,5 +1,5 @@
 import { assert } from './assert.ts';
-import { LogIndex, MonotonicMs, Term } from '../../../proto/model/ids.ts';
+import { LogIndex, MonotonicMs, Term } from '../../../common/model/ids.ts';
 import type { ReadConsistency, RequestId } from './event.ts';
 import { requestReadIndex } from './member-reads.ts';
 import type { ReadIndexRequest } from './message.ts';

@@ -1,5 +1,5 @@
 import type { HardState } from './event.ts';
-import type { LogId, LogIndex, MonotonicMs, PeerId, Term } from '../../../proto/model/ids.ts';
+import type { LogId, LogIndex, MonotonicMs, PeerId, Term } from '../../../common/model/ids.ts';
 import type { IndexedConfiguration } from './membership.ts';
 import type { SnapshotMeta } from './message.ts';
 

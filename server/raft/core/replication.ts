@@ -1,7 +1,13 @@
 import { membersOf } from './configuration.ts';
 import { entryBytes, type LogEntry } from './entry.ts';
 import { formatMismatch } from './format-version.ts';
-import { LogIndex, next, previous, type Incarnation, type Term } from '../../../proto/model/ids.ts';
+import {
+  LogIndex,
+  next,
+  previous,
+  type Incarnation,
+  type Term,
+} from '../../../common/model/ids.ts';
 import { envelope, type Outbox } from './outbox.ts';
 import { becomeProbe, createProgress, type Progress } from './progress.ts';
 import { hasQuorum } from './quorum.ts';

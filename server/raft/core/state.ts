@@ -16,7 +16,7 @@ import {
   type LogId,
   type PeerId,
   type Term,
-} from '../../../proto/model/ids.ts';
+} from '../../../common/model/ids.ts';
 import { RaftLog } from './log.ts';
 import type { Configuration, ConfigurationOperation, IndexedConfiguration } from './membership.ts';
 import type { DisruptedLeader, ReadIndexRequest, SnapshotMeta } from './message.ts';

@@ -1,7 +1,7 @@
 import type { Role } from './effect.ts';
-import type { MonotonicMs, PeerId, Term } from '../../../proto/model/ids.ts';
+import type { MonotonicMs, PeerId, Term } from '../../../common/model/ids.ts';
 import type { Outbox } from './outbox.ts';
-import type { Rejection, RaftErrorCode } from '../../../proto/model/rejection.ts';
+import type { Rejection, RaftErrorCode } from '../../../common/model/rejection.ts';
 import { resetElectionDeadline, type Leader, type RaftState, type RoleState } from './state.ts';
 
 /** Creates the reason for a role change or for rejecting a request that was not proposed. */

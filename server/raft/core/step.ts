@@ -19,7 +19,7 @@ import {
   handleSnapshotDownloaded,
   handleSnapshotDownloadFailed,
 } from './follower.ts';
-import { LogIndex, MonotonicMs, type LogIndex as Index } from '../../../proto/model/ids.ts';
+import { LogIndex, MonotonicMs, type LogIndex as Index } from '../../../common/model/ids.ts';
 import {
   handleAppendResponse,
   handleFetched,

@@ -2,10 +2,10 @@ import { unreachable } from './assert.ts';
 import type { Effect, RoleChanged } from './effect.ts';
 import type { LogEntry } from './entry.ts';
 import type { HardState } from './event.ts';
-import type { LogId, PeerId } from '../../../proto/model/ids.ts';
+import type { LogId, PeerId } from '../../../common/model/ids.ts';
 import type { Configuration } from './membership.ts';
 import type { DisruptedLeader, HeartbeatResponse, Message } from './message.ts';
-import type { Rejection } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../common/model/rejection.ts';
 import type { RaftState } from './state.ts';
 import { roleName } from './step-down.ts';
 

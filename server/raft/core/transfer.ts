@@ -1,10 +1,10 @@
 import { isVoter } from './configuration.ts';
 import type { RequestId } from './event.ts';
-import { MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
+import { MonotonicMs, type PeerId } from '../../../common/model/ids.ts';
 import { envelope, type Outbox } from './outbox.ts';
 import { isRegressed, type Progress } from './progress.ts';
 import { hasQuorum } from './quorum.ts';
-import type { RaftErrorCode, Rejection } from '../../../proto/model/rejection.ts';
+import type { RaftErrorCode, Rejection } from '../../../common/model/rejection.ts';
 import { configurationOfState, type Leader, type RaftState } from './state.ts';
 import { becomeFollower, reasonOf, setTransfer } from './step-down.ts';
 

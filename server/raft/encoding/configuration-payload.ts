@@ -1,9 +1,9 @@
 import * as braft from '../../../proto/gen/braft/storage.ts';
-import { Incarnation, LogIndex, Term, type PeerId } from '../../../proto/model/ids.ts';
+import { Incarnation, LogIndex, Term, type PeerId } from '../../../common/model/ids.ts';
 import type { ConfigurationOperation, ConfigurationRecord, Election } from '../core/membership.ts';
 import type { SnapshotMeta } from '../core/message.ts';
-import { parsePeerId } from '../../../proto/model/peer-id.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import { parsePeerId } from '../../../common/model/peer-id.ts';
+import { RaftError } from '../../../common/model/error.ts';
 
 /** braft's configuration fields plus the Atomicraft extension. */
 type ConfigurationFields = Pick<braft.ConfigurationPBMeta, 'peers' | 'oldPeers' | 'extension'>;

@@ -1,10 +1,10 @@
 import { unreachable } from '../core/assert.ts';
 import type { LogEntry } from '../core/entry.ts';
-import { LogIndex, Term, type LogId } from '../../../proto/model/ids.ts';
+import { LogIndex, Term, type LogId } from '../../../common/model/ids.ts';
 import type { ConfigurationRecord } from '../core/membership.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import { decodeConfiguration, encodeConfiguration } from './configuration-payload.ts';
-import { crc32cBetween } from '../../../proto/model/crc32c.ts';
+import { crc32cBetween } from '../../../common/files/crc32c.ts';
 import { murmurHash3 } from './murmur-hash3.ts';
 
 /**

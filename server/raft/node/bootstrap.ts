@@ -1,5 +1,5 @@
-import { Term } from '../../../proto/model/ids.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import { Term } from '../../../common/model/ids.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
 import { soleFounderLineage } from './lineage.ts';
 import type { NodeEngine } from './node-engine.ts';

@@ -1,5 +1,5 @@
-import type { Lineage } from '../../../proto/model/ids.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import type { Lineage } from '../../../common/model/ids.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import type { Conflict, Identity } from '../storage/meta/identity-storage.ts';
 
 /** Why a healthy node is isolated from its peers and serves no requests. */

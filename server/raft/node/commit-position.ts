@@ -1,5 +1,5 @@
-import type { CommitPosition } from '../../../proto/model/commit-position.ts';
-import { LogIndex } from '../../../proto/model/ids.ts';
+import type { CommitPosition } from '../../../common/model/commit-position.ts';
+import { LogIndex } from '../../../common/model/ids.ts';
 import { committedElectionAt } from '../core/elections.ts';
 import type { RaftState } from '../core/state.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';

@@ -1,4 +1,4 @@
-import { LogIndex } from '../../../proto/model/ids.ts';
+import { LogIndex } from '../../../common/model/ids.ts';
 import type { RaftState } from '../core/state.ts';
 import type { LogStorage } from '../storage/log/log-storage.ts';
 

@@ -1,4 +1,4 @@
-import type { Incarnation, PeerId } from '../../../proto/model/ids.ts';
+import type { Incarnation, PeerId } from '../../../common/model/ids.ts';
 import { CORE_DEFAULTS, type CoreOptions } from '../core/options.ts';
 import type { NodeOptions } from './node-options.ts';
 

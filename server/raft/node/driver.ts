@@ -1,7 +1,7 @@
 import type { Effect } from '../core/effect.ts';
 import type { Event } from '../core/event.ts';
-import type { MonotonicMs } from '../../../proto/model/ids.ts';
-import { nextTickAt } from '../../../proto/model/next-tick.ts';
+import type { MonotonicMs } from '../../../common/model/ids.ts';
+import { nextTickAt } from '../../../common/scheduling/next-tick.ts';
 import type { Message } from '../core/message.ts';
 import { heartbeatIntervalMs, type RaftState } from '../core/state.ts';
 import type { step } from '../core/step.ts';

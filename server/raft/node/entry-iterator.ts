@@ -1,5 +1,5 @@
 import type { LogEntry } from '../core/entry.ts';
-import type { LogId, LogIndex, Term } from '../../../proto/model/ids.ts';
+import type { LogId, LogIndex, Term } from '../../../common/model/ids.ts';
 import { assert } from '../core/assert.ts';
 import type { ApplyIterator } from './state-machine.ts';
 

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { NodeStatus, PeerStatus } from './node-status.ts';
 
 /** A peer counts as unavailable after this many election timeouts without a response. */

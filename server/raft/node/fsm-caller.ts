@@ -1,8 +1,8 @@
 import type { LogEntry } from '../core/entry.ts';
-import { LogIndex, next, type LogId, type Term } from '../../../proto/model/ids.ts';
+import { LogIndex, next, type LogId, type Term } from '../../../common/model/ids.ts';
 import type { Configuration } from '../core/membership.ts';
 import type { SnapshotMeta } from '../core/message.ts';
-import { asRaftError, RaftError } from '../../../proto/model/error.ts';
+import { asRaftError, RaftError } from '../../../common/model/error.ts';
 import type { SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { Clock } from '../clock/clock.ts';
 import { EntryIterator } from './entry-iterator.ts';

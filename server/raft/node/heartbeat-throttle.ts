@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { HeartbeatRequest, HeartbeatResponse, Message } from '../core/message.ts';
 import { heartbeatIntervalMs, type RaftState } from '../core/state.ts';
 

@@ -1,8 +1,8 @@
-import { LogIndex, MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
-import { ANY_PEER, parsePeerId } from '../../../proto/model/peer-id.ts';
+import { LogIndex, MonotonicMs, type PeerId } from '../../../common/model/ids.ts';
+import { ANY_PEER, parsePeerId } from '../../../common/model/peer-id.ts';
 import type { Recovered, RecoveredLog } from '../core/recovered.ts';
 import { createState } from '../core/state.ts';
-import { asRaftError } from '../../../proto/model/error.ts';
+import { asRaftError } from '../../../common/model/error.ts';
 import type { DiskContent } from '../storage/disk-content.ts';
 import { conflictMessage } from './closed-disk.ts';
 import { coreOptionsOf } from './defaults.ts';

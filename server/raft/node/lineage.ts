@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { Lineage, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
-import { afterPlainReset, LINEAGE_LENGTH_MAX } from '../../../proto/model/lineage-path.ts';
-import { peersText } from '../../../proto/model/peer-id.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import { Lineage, type Incarnation, type PeerId } from '../../../common/model/ids.ts';
+import { afterPlainReset, LINEAGE_LENGTH_MAX } from '../../../common/model/lineage-path.ts';
+import { peersText } from '../../../common/model/peer-id.ts';
+import { RaftError } from '../../../common/model/error.ts';
 
 /** Returns the lineage of a new group. It is the same on every member with the same `voters`. */
 export function firstLineage(group: string, voters: ReadonlySet<PeerId>): Lineage {

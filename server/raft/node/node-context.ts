@@ -1,5 +1,5 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
-import type { Logger } from '../../../proto/model/logger.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
+import type { Logger } from '../../../common/logging/logger.ts';
 import type { Clock } from '../clock/clock.ts';
 import type { Event } from '../core/event.ts';
 import type { RaftState } from '../core/state.ts';

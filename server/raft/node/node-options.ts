@@ -1,9 +1,9 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { step } from '../core/step.ts';
 import type { NodeStorage } from '../storage/node-storage.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Clock } from '../clock/clock.ts';
-import type { Logger } from '../../../proto/model/logger.ts';
+import type { Logger } from '../../../common/logging/logger.ts';
 import type { Problems } from './health/problems.ts';
 import type { CopySnapshot } from './snapshot/executor.ts';
 import type { StateMachine } from './state-machine.ts';

@@ -1,9 +1,9 @@
 import { initialRecord } from '../core/configuration.ts';
 import type { HardState } from '../core/event.ts';
-import { LogIndex, type Lineage, type PeerId } from '../../../proto/model/ids.ts';
-import { peerFields } from '../../../proto/model/peer-id.ts';
+import { LogIndex, type Lineage, type PeerId } from '../../../common/model/ids.ts';
+import { peerFields } from '../../../common/model/peer-id.ts';
 import type { Recovered } from '../core/recovered.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import type { NodeStorage } from '../storage/node-storage.ts';
 import type { Clock } from '../clock/clock.ts';
 import { formatVersionMaxOf } from './defaults.ts';

@@ -1,5 +1,5 @@
-import type { Incarnation, Lineage, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
-import type { Problem } from '../../../proto/model/problem.ts';
+import type { Incarnation, Lineage, LogIndex, PeerId, Term } from '../../../common/model/ids.ts';
+import type { Problem } from '../../../common/model/problem.ts';
 import type { IndexedConfiguration } from '../core/membership.ts';
 import type { ResetPhase } from '../storage/meta/identity-storage.ts';
 

@@ -1,5 +1,5 @@
 import { changeStage, deadlines, followersOf, isReadonly, leaseState } from '../core/observe.ts';
-import { LogIndex, Term } from '../../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../../common/model/ids.ts';
 import { isRegressed, type Progress } from '../core/progress.ts';
 import type { RaftState } from '../core/state.ts';
 import { roleName } from '../core/step-down.ts';

@@ -1,13 +1,13 @@
 import { isUint8Array } from 'node:util/types';
-import type { CommitPosition } from '../../../proto/model/commit-position.ts';
+import type { CommitPosition } from '../../../common/model/commit-position.ts';
 import { formatStatus, type FormatStatus } from '../core/format-version.ts';
 import { isLeaseValid, isReadonly } from '../core/observe.ts';
-import { LogIndex, Term, type LogId, type PeerId } from '../../../proto/model/ids.ts';
-import type { Origin } from '../../../proto/model/lineage-path.ts';
+import { LogIndex, Term, type LogId, type PeerId } from '../../../common/model/ids.ts';
+import type { Origin } from '../../../common/model/lineage-path.ts';
 import type { MembershipChange } from '../core/membership.ts';
 import type { Proposal, ReadConsistency } from '../core/event.ts';
-import { toPeerId } from '../../../proto/model/peer-id.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import { toPeerId } from '../../../common/model/peer-id.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import type { Receiver } from '../transport/transport.ts';
 import { bootstrap } from './bootstrap.ts';
 import { commitPositionOf, lacksPosition } from './commit-position.ts';

@@ -1,5 +1,5 @@
-import type { Lineage } from '../../../proto/model/ids.ts';
-import { rootOf, supersedes } from '../../../proto/model/lineage-path.ts';
+import type { Lineage } from '../../../common/model/ids.ts';
+import { rootOf, supersedes } from '../../../common/model/lineage-path.ts';
 import type { Message } from '../core/message.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
 import type { AddressedMessage, RejectionReason } from '../transport/transport.ts';

@@ -1,7 +1,7 @@
-import type { Incarnation, Lineage, PeerId } from '../../../proto/model/ids.ts';
-import { supersedes } from '../../../proto/model/lineage-path.ts';
+import type { Incarnation, Lineage, PeerId } from '../../../common/model/ids.ts';
+import { supersedes } from '../../../common/model/lineage-path.ts';
 import type { Message } from '../core/message.ts';
-import { asRaftError, RaftError } from '../../../proto/model/error.ts';
+import { asRaftError, RaftError } from '../../../common/model/error.ts';
 import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import type {
   AddressedMessage,

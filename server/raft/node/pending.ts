@@ -1,6 +1,6 @@
 import type { RequestId } from '../core/event.ts';
-import type { LogId, LogIndex } from '../../../proto/model/ids.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import type { LogId, LogIndex } from '../../../common/model/ids.ts';
+import { RaftError } from '../../../common/model/error.ts';
 
 type PendingTask<Context> = {
   readonly context: Context | undefined;

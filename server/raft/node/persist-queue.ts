@@ -1,9 +1,9 @@
 import type { Effect } from '../core/effect.ts';
 import { entryBytes } from '../core/entry.ts';
 import type { HardState } from '../core/event.ts';
-import { LogIndex, type Lineage, type LogId } from '../../../proto/model/ids.ts';
+import { LogIndex, type Lineage, type LogId } from '../../../common/model/ids.ts';
 import type { Message } from '../core/message.ts';
-import { asRaftError, RaftError } from '../../../proto/model/error.ts';
+import { asRaftError, RaftError } from '../../../common/model/error.ts';
 import type { LogStorage } from '../storage/log/log-storage.ts';
 import type { MetaStorage } from '../storage/meta/meta-storage.ts';
 import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { NodeStatus, PeerStatus } from './node-status.ts';
 
 /** Formats a node's status like braft's /raft_stat page. Every line ends with a newline. */

@@ -1,6 +1,6 @@
 import type { Event, ReadConsistency, RequestId } from '../core/event.ts';
-import type { LogIndex, MonotonicMs } from '../../../proto/model/ids.ts';
-import type { RaftError } from '../../../proto/model/error.ts';
+import type { LogIndex, MonotonicMs } from '../../../common/model/ids.ts';
+import type { RaftError } from '../../../common/model/error.ts';
 
 type Waiter = {
   readonly resolve: (index: LogIndex) => void;

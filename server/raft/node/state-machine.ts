@@ -1,5 +1,5 @@
-import type { RaftError } from '../../../proto/model/error.ts';
-import type { LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
+import type { RaftError } from '../../../common/model/error.ts';
+import type { LogIndex, PeerId, Term } from '../../../common/model/ids.ts';
 import type { Configuration } from '../core/membership.ts';
 import type {
   SnapshotFiles,

@@ -1,6 +1,6 @@
-import { LogIndex } from '../../../proto/model/ids.ts';
-import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
-import { asRaftError, messageOf } from '../../../proto/model/error.ts';
+import { LogIndex } from '../../../common/model/ids.ts';
+import { checksumText, crc32c } from '../../../common/files/crc32c.ts';
+import { asRaftError, messageOf } from '../../../common/model/error.ts';
 import type { NodeStorage } from '../storage/node-storage.ts';
 import type { SnapshotFile, SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { StateMachine } from './state-machine.ts';

@@ -1,4 +1,4 @@
-import type { LogIndex } from '../../../proto/model/ids.ts';
+import type { LogIndex } from '../../../common/model/ids.ts';
 import type { HardState } from '../core/event.ts';
 import type { SnapshotMeta } from '../core/message.ts';
 import type { RecoveredLog } from '../core/recovered.ts';

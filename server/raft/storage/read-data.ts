@@ -1,5 +1,5 @@
-import { RaftError } from '../../../proto/model/error.ts';
-import { LogIndex } from '../../../proto/model/ids.ts';
+import { RaftError } from '../../../common/model/error.ts';
+import { LogIndex } from '../../../common/model/ids.ts';
 import type { LogEntry } from '../core/entry.ts';
 import { RecordCursor } from '../encoding/record.ts';
 import type { FileSystem } from './fs/file-system.ts';

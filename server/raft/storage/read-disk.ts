@@ -1,5 +1,5 @@
-import { LogIndex, Term } from '../../../proto/model/ids.ts';
-import { asRaftError } from '../../../proto/model/error.ts';
+import { LogIndex, Term } from '../../../common/model/ids.ts';
+import { asRaftError } from '../../../common/model/error.ts';
 import type { DiskContent } from './disk-content.ts';
 import type { FileSystem } from './fs/file-system.ts';
 import { firstIdentity, readIdentity } from './meta/identity-file.ts';

@@ -1,5 +1,5 @@
-import { sealedJson, unsealedJson } from '../../../proto/model/sealed-json.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import { sealedJson, unsealedJson } from '../../../common/files/sealed-json.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import { makeDurableDirectory } from './fs/durable-directory.ts';
 import type { FileSystem } from './fs/file-system.ts';
 import type { IdentityStorage } from './meta/identity-storage.ts';

@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { RaftError, systemErrorCode, messageOf } from '../../../proto/model/error.ts';
+import { RaftError, systemErrorCode, messageOf } from '../../../common/model/error.ts';
 
 /** Whether a file system error means that blocks, inodes or a quota are exhausted. */
 export function isOutOfSpace(error: unknown): boolean {

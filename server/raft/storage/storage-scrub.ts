@@ -1,4 +1,4 @@
-import type { LogIndex } from '../../../proto/model/ids.ts';
+import type { LogIndex } from '../../../common/model/ids.ts';
 import type { SnapshotReader } from './snapshot/snapshot-storage.ts';
 
 /** Called before each read with its size. It delays the read, or rejects to end the scrub. */

@@ -1,4 +1,4 @@
-import { withoutBrackets } from '../../../proto/model/host-port.ts';
+import { withoutBrackets } from '../../../common/model/host-port.ts';
 
 /** Returns the caller's IP address, without the port. */
 export function callerAddress(call: { getPeer(): string }): string {

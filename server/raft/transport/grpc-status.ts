@@ -1,6 +1,6 @@
 import { Metadata, status, type ServiceError, type StatusObject } from '@grpc/grpc-js';
-import { RAFT_ERROR_NUMBERS } from '../../../proto/model/rejection.ts';
-import { RaftError, type RaftErrorCode } from '../../../proto/model/error.ts';
+import { RAFT_ERROR_NUMBERS } from '../../../common/model/rejection.ts';
+import { RaftError, type RaftErrorCode } from '../../../common/model/error.ts';
 
 /** Trailers that carry what a gRPC status cannot. */
 export const RAFT_ERROR_TRAILERS = {

@@ -1,8 +1,8 @@
 import { Client, type ChannelCredentials, type ChannelOptions, type Metadata } from '@grpc/grpc-js';
-import { ChannelPool } from '../../../proto/grpc/channel-pool.ts';
-import { unaryCall, type UnaryMethod } from '../../../proto/grpc/unary-call.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
-import { peerAddress } from '../../../proto/model/peer-id.ts';
+import { ChannelPool } from '../../../common/grpc/channel-pool.ts';
+import { unaryCall, type UnaryMethod } from '../../../common/grpc/unary-call.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
+import { peerAddress } from '../../../common/model/peer-id.ts';
 import { metadataWith, type SharedSecret } from './shared-secret.ts';
 
 /** The HTTP/2 flow-control window between peers, for a stream and for a connection. */

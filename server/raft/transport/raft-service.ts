@@ -5,10 +5,10 @@ import {
   type ReadSnapshotFileRequest,
   type ReadSnapshotFileResponse,
 } from '../../../proto/gen/raft/v1/raft.ts';
-import { toPeerId } from '../../../proto/model/peer-id.ts';
-import { crc32c } from '../../../proto/model/crc32c.ts';
-import { RaftError } from '../../../proto/model/error.ts';
-import type { Logger } from '../../../proto/model/logger.ts';
+import { toPeerId } from '../../../common/model/peer-id.ts';
+import { crc32c } from '../../../common/files/crc32c.ts';
+import { RaftError } from '../../../common/model/error.ts';
+import type { Logger } from '../../../common/logging/logger.ts';
 import { callerAddress } from './caller-address.ts';
 import { grpcErrorOf } from './grpc-status.ts';
 import { STREAM_FRAMES } from './peer/frame-stream.ts';

@@ -1,5 +1,5 @@
 import { Metadata } from '@grpc/grpc-js';
-import { SECRET_METADATA } from '../../../proto/security/secret-file.ts';
+import { SECRET_METADATA } from '../../../common/security/secret-file.ts';
 
 /** The secret with which a cluster's servers and administrators authenticate. */
 export type SharedSecret = {

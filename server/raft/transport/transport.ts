@@ -1,4 +1,4 @@
-import type { Incarnation, Lineage, PeerId } from '../../../proto/model/ids.ts';
+import type { Incarnation, Lineage, PeerId } from '../../../common/model/ids.ts';
 import type { Message } from '../core/message.ts';
 import type { SnapshotFile } from '../storage/snapshot/snapshot-storage.ts';
 

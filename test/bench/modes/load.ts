@@ -1,4 +1,4 @@
-import type { LoadKind } from '../../../client/testing/load.ts';
+import type { LoadKind } from '../../../server/cli/load/load.ts';
 import {
   comparisonOf,
   markdownOf,

@@ -1,4 +1,4 @@
-import type { LoadTarget } from '../../../client/testing/load.ts';
+import type { LoadTarget } from '../../../server/cli/load/load.ts';
 import { ratioOf, resultOf, type Result } from '../report/results.ts';
 import { table } from '../report/table.ts';
 import { fillBy, loadBy } from '../systems/atomicraft-client.ts';

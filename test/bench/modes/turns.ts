@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { messageOf } from '../../../proto/model/error.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { table } from '../report/table.ts';
 import { holds, verdictTable, type Goal } from '../report/verdict.ts';
 import { BACKLOG_CASES, type BacklogCase } from '../turns/backlog-cases.ts';

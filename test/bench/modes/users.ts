@@ -3,7 +3,7 @@ import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MembershipClient } from '../../../client/index.ts';
-import { hashPassword } from '../../../proto/security/users-file.ts';
+import { hashPassword } from '../../../common/security/users-file.ts';
 import { median } from '../report/median.ts';
 import { ratioOf } from '../report/results.ts';
 import { table } from '../report/table.ts';

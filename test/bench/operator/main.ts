@@ -1,12 +1,12 @@
 import { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { wholeNumber } from '../../../server/cli/commands/arguments.ts';
-import { Latencies } from '../../../client/testing/latencies.ts';
+import { Latencies } from '../../../server/cli/load/latencies.ts';
 import { connectReplica } from '../../../operator/observation/group/replicas.ts';
 import { systemClock } from '../../../operator/controller/clock.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { PORTS } from '../../../operator/api/names.ts';
-import type { Logger } from '../../../proto/model/logger.ts';
+import type { Logger } from '../../../common/logging/logger.ts';
 import { RunningOperator } from '../../support/operator/running-operator.ts';
 import { KubernetesClient } from './kubernetes-client.ts';
 import type { Progress } from './kubernetes-process.ts';

@@ -1,5 +1,5 @@
 import { connect, type AtomicClient, type ConnectOptions } from '../../../client/index.ts';
-import { runLoad, type LoadTarget } from '../../../client/testing/load.ts';
+import { runLoad, type LoadTarget } from '../../../server/cli/load/load.ts';
 import { FILL_IN_FLIGHT, HANG_GUARD_MS, type LoadOutcome, type LoadPlan } from './target.ts';
 
 export const CLIENT_TIMEOUT_MS = 10_000;

@@ -1,4 +1,4 @@
-import { Latencies } from '../../../client/testing/latencies.ts';
+import { Latencies } from '../../../server/cli/load/latencies.ts';
 import type { LoadOutcome } from './target.ts';
 
 /** Client-side results of a load in which every call increments a counter. */

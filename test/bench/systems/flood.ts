@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { credentials, status, type ClientDuplexStream } from '@grpc/grpc-js';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import { Latencies } from '../../../client/testing/latencies.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import { Latencies } from '../../../server/cli/load/latencies.ts';
 import {
   AtomicServiceClient,
   OperationBatch,

@@ -1,4 +1,4 @@
-import type { LoadKind } from '../../../client/testing/load.ts';
+import type { LoadKind } from '../../../server/cli/load/load.ts';
 import { cpuTimeUs, memoryOf } from './process-usage.ts';
 import type { ServerPids, System, Target } from './target.ts';
 

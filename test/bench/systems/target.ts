@@ -1,4 +1,4 @@
-import type { LoadKind } from '../../../client/testing/load.ts';
+import type { LoadKind } from '../../../server/cli/load/load.ts';
 
 /**
  * The system under test. `atomicraft-unary` is our servers with a standard gRPC client and one call

@@ -1,6 +1,6 @@
 // Work that accumulates while a member is away, and that it finds all at once when it returns.
-import type { RowOperation } from '../../../proto/counters/operation.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import { HELD_KEYS, HOUR_MS, idOf, longKey, shortKey, times } from './data.ts';
 import { UNLIMITED } from './group-settings.ts';

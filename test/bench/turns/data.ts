@@ -1,6 +1,6 @@
 // The keys and reservations that the cases use, and the Redis commands that create them.
-import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
-import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
+import { NAME_BYTES_MAX } from '../../../common/counters/operation.ts';
+import { HOLDS_MAX } from '../../../common/counters/operations/reservation-rows.ts';
 import type { Request } from '../../support/resp/raw-client.ts';
 import type { Setup } from './case.ts';
 

@@ -7,7 +7,7 @@ import {
   MaintenanceServiceService,
   type KeyspaceUsage,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
-import { SECRET_METADATA } from '../../../proto/security/secret-file.ts';
+import { SECRET_METADATA } from '../../../common/security/secret-file.ts';
 import type { Request } from '../../support/resp/raw-client.ts';
 import { GrpcCaller } from '../../support/network/grpc-caller.ts';
 import type { ClusterProcess, ServerProcess } from '../../support/processes/cluster-process.ts';

@@ -1,6 +1,6 @@
 // Every gRPC method that a user may call, except Session, with its most expensive request.
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
-import { TRANSACTION_OPERATIONS_MAX } from '../../../proto/counters/operation.ts';
+import { TRANSACTION_OPERATIONS_MAX } from '../../../common/counters/operation.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import * as braft from '../../../proto/gen/example/atomic.ts';
 import { CliServiceService } from '../../../proto/gen/raft/v1/cli.ts';

@@ -1,5 +1,5 @@
 // Every Redis command with its most expensive arguments. redis-shapes.ts multiplies each row.
-import { TEXT_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { TEXT_BYTES_MAX } from '../../../common/counters/operation.ts';
 import { digestOf } from '../../../server/ports/resp/commands/script-cache.ts';
 import type { Request } from '../../support/resp/raw-client.ts';
 import type { Case } from './case.ts';

@@ -1,7 +1,7 @@
 // Every row type and batch kind of the Session stream. session-shapes.ts multiplies each row.
-import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
-import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type { Key, RowOperation } from '../../../common/counters/operation.ts';
+import { HOLDS_MAX } from '../../../common/counters/operations/reservation-rows.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import {
   ListRequest,
   ListReservationsRequest,

@@ -4,9 +4,9 @@ import {
   REQUEST_ID_BYTES_MAX,
   TRANSACTION_OPERATIONS_MAX,
   type RowOperation,
-} from '../../../proto/counters/operation.ts';
-import { DONE } from '../../../proto/counters/results.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+} from '../../../common/counters/operation.ts';
+import { DONE } from '../../../common/counters/results.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import {
   AtomicServiceService,
   OperationBatch,

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { packageVersion } from '../../../server/version.ts';
+import { packageVersion } from '../../../common/process/version.ts';
 import { Project } from '../../packages/project.ts';
 import { shell } from '../../support/documents/readme-commands.ts';
 import { FIRST_RELEASE } from '../../support/releases/builds.ts';

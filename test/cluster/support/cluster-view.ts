@@ -14,7 +14,7 @@ import type {
 import { ObjectStore } from '../../../operator/controller/object-store.ts';
 import { Reflector } from '../../../operator/controller/reflector.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../../../operator/resources/resource-types.ts';
-import { silentLogger } from '../../../proto/model/logger.ts';
+import { silentLogger } from '../../../common/logging/logger.ts';
 
 function byNamespace<T extends KubernetesObject>(): ObjectStore<T> {
   return new ObjectStore<T>(({ metadata }) => metadata.namespace);

@@ -4,7 +4,7 @@ import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import type { PodObject } from '../../../operator/observation/kubernetes-objects.ts';
 import { claimName, CONTAINERS, type ClusterName } from '../../../operator/api/names.ts';
 import { PODS } from '../../../operator/resources/resource-types.ts';
-import type { JobResult } from '../../../proto/backup/job-result.ts';
+import type { JobResult } from '../../../common/backup/job-result.ts';
 import { destinationResult, exitWith } from '../../support/operator/fake-restore-jobs.ts';
 import type { ClusterView } from './cluster-view.ts';
 

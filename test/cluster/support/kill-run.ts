@@ -4,7 +4,7 @@ import type { ApiClient } from '../../../operator/controller/api-client.ts';
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { ANNOTATIONS, ordinalOf, type ClusterName } from '../../../operator/api/names.ts';
-import type { Logger } from '../../../proto/model/logger.ts';
+import type { Logger } from '../../../common/logging/logger.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { KillableOperator } from './killable-operator.ts';
 import { FakeServerProcesses } from './fake-server-processes.ts';

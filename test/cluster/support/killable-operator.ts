@@ -9,7 +9,7 @@ import type { ObjectKey, ResourceType } from '../../../operator/controller/kuber
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { ordinalOf, ordinalOfPeer, type ClusterName } from '../../../operator/api/names.ts';
 import { CLAIMS, JOBS, PODS, STATEFUL_SETS } from '../../../operator/resources/resource-types.ts';
-import type { Logger } from '../../../proto/model/logger.ts';
+import type { Logger } from '../../../common/logging/logger.ts';
 import { SafetyChecker } from '../../model/safety-checker.ts';
 import { Rejected, type Guard, type Server } from '../../model/raft-group.ts';
 import { noResets } from '../../support/operator/no-resets.ts';

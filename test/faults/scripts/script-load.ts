@@ -1,6 +1,6 @@
 import { connect } from '../../../client/atomic-client.ts';
-import { HistoryRecorder, type History } from '../../../client/testing/history.ts';
-import { runNamed } from '../../../client/testing/named-calls.ts';
+import { HistoryRecorder, type History } from '../../../server/cli/linearizability/history.ts';
+import { runNamed } from '../../../server/cli/load/named-calls.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { pauseFor } from '../../../server/cli/terminal.ts';
 import type { SimulationRandom } from '../../simulation/random.ts';

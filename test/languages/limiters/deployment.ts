@@ -1,5 +1,5 @@
 import { expect } from '@jest/globals';
-import { DEADLINE_PASSED } from '../../../proto/counters/failure.ts';
+import { DEADLINE_PASSED } from '../../../common/counters/failure.ts';
 import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import type { Command } from '../programs.ts';
 import type { RespGroup } from '../redis/group.ts';

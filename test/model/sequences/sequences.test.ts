@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { DONE } from '../../../proto/counters/results.ts';
-import { needsRange, type RangeGrant } from '../../../proto/counters/sequences.ts';
+import { DONE } from '../../../common/counters/results.ts';
+import { needsRange, type RangeGrant } from '../../../common/counters/sequences.ts';
 import { Counters } from '../../../server/atomic/state/counters.ts';
 import { Keyspaces } from '../../../server/atomic/state/keyspaces.ts';
-import type { SequenceChange } from '../../../server/atomic/state/sequence-encoding.ts';
-import { Sequence } from '../../../server/atomic/state/sequence.ts';
-import { Sequences } from '../../../server/atomic/state/sequences.ts';
+import type { SequenceChange } from '../../../server/atomic/state/sequences/sequence-encoding.ts';
+import { Sequence } from '../../../server/atomic/state/sequences/sequence.ts';
+import { Sequences } from '../../../server/atomic/state/sequences/sequences.ts';
 import type { BackupFolder } from '../../../server/cli/backup/store.ts';
 import { RangeRecords } from '../../../server/cli/sequences/range-records.ts';
 import { World } from './world.ts';

@@ -1,11 +1,11 @@
 // Two live groups, with their real services, state machines and `takeRanges`, share one bucket. A seed
 // chooses the order of their requests, the lost responses and the disasters.
-import { endFor } from '../../../proto/backup/sequence-rules.ts';
-import type { RowOperation } from '../../../proto/counters/operation.ts';
-import { DONE } from '../../../proto/counters/results.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import type { RangeGrant, SequenceRule } from '../../../proto/counters/sequences.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { endFor } from '../../../common/backup/sequence-rules.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
+import { DONE } from '../../../common/counters/results.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import type { RangeGrant, SequenceRule } from '../../../common/counters/sequences.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { encodeWrites } from '../../../server/atomic/state/command.ts';
 import { BackupError } from '../../../server/cli/backup/backup-error.ts';
 import { readRangeEnds } from '../../../server/cli/sequences/range-records.ts';

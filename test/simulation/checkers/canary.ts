@@ -1,4 +1,4 @@
-import type { Result } from '../../../proto/counters/results.ts';
+import type { Result } from '../../../common/counters/results.ts';
 import { check } from './violation.ts';
 
 /**

@@ -5,7 +5,7 @@ import {
   type LogId,
   type PeerId,
   type Term,
-} from '../../../proto/model/ids.ts';
+} from '../../../common/model/ids.ts';
 import type { RaftLog } from '../../../server/raft/core/log.ts';
 import type { Configuration } from '../../../server/raft/core/membership.ts';
 import type { DurableState } from './durable-state.ts';

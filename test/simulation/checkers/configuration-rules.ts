@@ -1,6 +1,6 @@
 import type { LogEntry } from '../../../server/raft/core/entry.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
-import { peersText } from '../../../proto/model/peer-id.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
+import { peersText } from '../../../common/model/peer-id.ts';
 import type { Configuration } from '../../../server/raft/core/membership.ts';
 import { check } from './violation.ts';
 

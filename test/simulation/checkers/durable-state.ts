@@ -1,6 +1,6 @@
 import type { LogEntry, LogWrite } from '../../../server/raft/core/entry.ts';
 import type { HardState } from '../../../server/raft/core/event.ts';
-import { LogIndex, Term, type LogId } from '../../../proto/model/ids.ts';
+import { LogIndex, Term, type LogId } from '../../../common/model/ids.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
 import type { RecoveredLog } from '../../../server/raft/core/recovered.ts';
 import { check } from './violation.ts';

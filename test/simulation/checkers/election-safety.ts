@@ -1,4 +1,4 @@
-import type { PeerId, Term } from '../../../proto/model/ids.ts';
+import type { PeerId, Term } from '../../../common/model/ids.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
 import { check } from './violation.ts';
 

@@ -1,5 +1,5 @@
 import type { LogEntry } from '../../../server/raft/core/entry.ts';
-import { peersText } from '../../../proto/model/peer-id.ts';
+import { peersText } from '../../../common/model/peer-id.ts';
 import { textHash } from '../random.ts';
 
 /** Returns a 32-bit hash of an entry's content. */

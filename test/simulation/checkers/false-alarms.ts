@@ -1,4 +1,4 @@
-import type { ProblemKind } from '../../../proto/model/problem.ts';
+import type { ProblemKind } from '../../../common/model/problem.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import { check } from './violation.ts';
 

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { NodeStatus } from '../../../server/raft/node/node-status.ts';
 import type { ReportedTolerance } from '../mutants/bug.ts';
 import type { SimulationRandom } from '../random.ts';

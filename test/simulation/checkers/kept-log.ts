@@ -1,4 +1,4 @@
-import type { LogId } from '../../../proto/model/ids.ts';
+import type { LogId } from '../../../common/model/ids.ts';
 import type { CommittedLog } from './committed-log.ts';
 import type { LogMatching } from './log-matching.ts';
 import { check } from './violation.ts';

@@ -1,6 +1,6 @@
-import { expiresAtOf, valueOf } from '../../../client/testing/counter-model.ts';
-import { DONE, HOLDS_TEXT, type Result } from '../../../proto/counters/results.ts';
-import type { CounterPage } from '../../../proto/counters/service.ts';
+import { expiresAtOf, valueOf } from '../../../server/cli/linearizability/counter-model.ts';
+import { DONE, HOLDS_TEXT, type Result } from '../../../common/counters/results.ts';
+import type { CounterPage } from '../../../common/counters/service.ts';
 import { describe, identityOf, isUnique, type Write } from '../clients/write-identity.ts';
 import type { KeysModel } from '../model/keys-model.ts';
 import { databaseAt, keyAt, placeIn, USED_DATABASES, type Place } from '../model/place.ts';

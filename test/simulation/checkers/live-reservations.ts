@@ -1,4 +1,4 @@
-import type { ReservationInfo } from '../../../proto/counters/reservations.ts';
+import type { ReservationInfo } from '../../../common/counters/reservations.ts';
 import { describe } from '../clients/write-identity.ts';
 import type { Reservation } from '../model/keys-model.ts';
 import { check } from './violation.ts';

@@ -1,5 +1,5 @@
 import type { LogEntry } from '../../../server/raft/core/entry.ts';
-import { LogIndex, Term, type LogId, type PeerId } from '../../../proto/model/ids.ts';
+import { LogIndex, Term, type LogId, type PeerId } from '../../../common/model/ids.ts';
 import { entryHash } from './entry-hash.ts';
 import { check } from './violation.ts';
 

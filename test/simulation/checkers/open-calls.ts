@@ -1,4 +1,4 @@
-import type { Call } from '../../../proto/counters/service.ts';
+import type { Call } from '../../../common/counters/service.ts';
 import type { Verifier } from './verifier.ts';
 import { check } from './violation.ts';
 

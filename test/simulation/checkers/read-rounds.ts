@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
 import type { RaftState } from '../../../server/raft/core/state.ts';
 import { check } from './violation.ts';

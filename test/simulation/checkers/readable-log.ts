@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import { decodeCommand } from '../../../server/atomic/state/command.ts';
 import type { Effect } from '../../../server/raft/core/effect.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';

@@ -1,6 +1,6 @@
-import { NOT_APPLIED, type Result } from '../../../proto/counters/results.ts';
-import { decodeRows } from '../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { NOT_APPLIED, type Result } from '../../../common/counters/results.ts';
+import { decodeRows } from '../../../common/counters/row-reader.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { Write } from '../clients/write-identity.ts';
 import { KeysModel } from '../model/keys-model.ts';
 

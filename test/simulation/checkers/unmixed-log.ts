@@ -1,4 +1,4 @@
-import type { LogId, PeerId } from '../../../proto/model/ids.ts';
+import type { LogId, PeerId } from '../../../common/model/ids.ts';
 import type { LogMatching } from './log-matching.ts';
 import { check } from './violation.ts';
 

@@ -1,5 +1,5 @@
-import { INT64_MAX, type Key, type RowOperation } from '../../../proto/counters/operation.ts';
-import { LINKED } from '../../../proto/counters/rows.ts';
+import { INT64_MAX, type Key, type RowOperation } from '../../../common/counters/operation.ts';
+import { LINKED } from '../../../common/counters/rows.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Write } from './write-identity.ts';
 

@@ -4,9 +4,9 @@ import {
   type HistoryCall,
   type HistoryOperation,
   type HistoryResult,
-} from '../../../client/testing/history.ts';
-import { canonicalKey, type RowOperation } from '../../../proto/counters/operation.ts';
-import { CANCELLED, DONE, MEMORY_FULL, OVERFLOW } from '../../../proto/counters/results.ts';
+} from '../../../server/cli/linearizability/history.ts';
+import { canonicalKey, type RowOperation } from '../../../common/counters/operation.ts';
+import { CANCELLED, DONE, MEMORY_FULL, OVERFLOW } from '../../../common/counters/results.ts';
 import { clientOperation } from '../../support/counters/client-operation.ts';
 import type { CounterOperation, CounterResult } from './counter-service.ts';
 import { isMarker } from './write-identity.ts';

@@ -1,4 +1,4 @@
-import type { CounterPage } from '../../../proto/counters/service.ts';
+import type { CounterPage } from '../../../common/counters/service.ts';
 import { ClientLineage } from '../checkers/client-lineage.ts';
 import { type ClientRecord, type Seen } from './client-record.ts';
 import type { ClientProfile } from './client-workload.ts';

@@ -1,6 +1,6 @@
-import { Numbering, type Numbers } from '../../../proto/session/numbering.ts';
-import { CLIENT_WINDOW } from '../../../proto/session/window.ts';
-import type { WriteId } from '../../../proto/counters/write-id.ts';
+import { Numbering, type Numbers } from '../../../common/session/numbering.ts';
+import { CLIENT_WINDOW } from '../../../common/session/window.ts';
+import type { WriteId } from '../../../common/counters/write-id.ts';
 
 /** The exactly-once session of a client that has at most one write in flight. */
 export class ClientSession {

@@ -5,8 +5,8 @@ import {
   type Key,
   type Operation,
   type RowOperation,
-} from '../../../proto/counters/operation.ts';
-import { DONE } from '../../../proto/counters/results.ts';
+} from '../../../common/counters/operation.ts';
+import { DONE } from '../../../common/counters/results.ts';
 import {
   IF_EARLIER,
   IF_EXISTS,
@@ -15,7 +15,7 @@ import {
   IF_TTL,
   LINKED,
   REPLACE_TTL,
-} from '../../../proto/counters/rows.ts';
+} from '../../../common/counters/rows.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import { CANARY } from '../checkers/canary.ts';
 import { inDatabase, USED_DATABASES } from '../model/place.ts';

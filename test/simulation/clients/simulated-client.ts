@@ -1,19 +1,19 @@
 import { Metadata, status } from '@grpc/grpc-js';
-import { callMetadata, reportedOrigin } from '../../../proto/grpc/call-metadata.ts';
-import { failureOfCall, failureOfDetail } from '../../../proto/grpc/failure.ts';
+import { callMetadata, reportedOrigin } from '../../../common/grpc/call-metadata.ts';
+import { failureOfCall, failureOfDetail } from '../../../common/grpc/failure.ts';
 import { LineageGuard } from '../../../client/routing/lineage-guard.ts';
 import {
   backoffMs,
   type decide,
   type Decision,
   type FailedAttempt,
-} from '../../../proto/session/retry.ts';
-import type { Failure } from '../../../proto/counters/failure.ts';
+} from '../../../common/session/retry.ts';
+import type { Failure } from '../../../common/counters/failure.ts';
 import { RouteTable } from '../../../client/routing/route-table.ts';
 import { SeenPositions } from '../../../client/routing/seen-positions.ts';
-import { parsePosition } from '../../../proto/model/commit-position.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
-import type { CounterPage } from '../../../proto/counters/service.ts';
+import { parsePosition } from '../../../common/model/commit-position.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
+import type { CounterPage } from '../../../common/counters/service.ts';
 import type { Seen } from './client-record.ts';
 import { ClientSession } from './client-session.ts';
 import {

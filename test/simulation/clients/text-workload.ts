@@ -1,5 +1,5 @@
-import { TEXT_BYTES_MAX, type Key, type RowOperation } from '../../../proto/counters/operation.ts';
-import { IF_EXISTS, LINKED, REPLACE_TTL } from '../../../proto/counters/rows.ts';
+import { TEXT_BYTES_MAX, type Key, type RowOperation } from '../../../common/counters/operation.ts';
+import { IF_EXISTS, LINKED, REPLACE_TTL } from '../../../common/counters/rows.ts';
 import type { SimulationRandom } from '../random.ts';
 
 /** Several differ only in their length, and some of those only by the zeros that pad a stored text. */

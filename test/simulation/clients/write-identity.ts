@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import type { RowOperation } from '../../../proto/counters/operation.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
 
 /** The operations of one call that are applied together. */
 export type Write = { readonly operations: readonly RowOperation[]; readonly transaction: boolean };

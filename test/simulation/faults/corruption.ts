@@ -1,4 +1,4 @@
-import { crc32c } from '../../../proto/model/crc32c.ts';
+import { crc32c } from '../../../common/files/crc32c.ts';
 import { RECORD_HEADER_BYTES, RecordCursor } from '../../../server/raft/encoding/record.ts';
 import { decodeDurableMark } from '../../../server/raft/storage/log/durable-mark.ts';
 import type { SimulatedDisk } from '../../support/disk/simulated-disk.ts';

@@ -1,6 +1,6 @@
 import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
-import { NO_RECORD } from '../../../server/atomic/state/key-chunk.ts';
-import { keyText, valueAt } from '../../../server/atomic/state/record.ts';
+import { NO_RECORD } from '../../../server/atomic/state/table/key-chunk.ts';
+import { keyText, valueAt } from '../../../server/atomic/state/table/record.ts';
 import { CANARY } from '../checkers/canary.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import type { Details } from './fault-targets.ts';

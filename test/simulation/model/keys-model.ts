@@ -1,7 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
-import type { PlainOperation } from '../../../client/testing/history.ts';
-import type { RowOperation } from '../../../proto/counters/operation.ts';
+import {
+  expiresAtOf,
+  valueOf,
+  type KeyState,
+} from '../../../server/cli/linearizability/counter-model.ts';
+import type { PlainOperation } from '../../../server/cli/linearizability/history.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
@@ -12,8 +16,8 @@ import {
   NOT_APPLIED,
   OVERFLOW,
   type Result,
-} from '../../../proto/counters/results.ts';
-import { LINKED } from '../../../proto/counters/rows.ts';
+} from '../../../common/counters/results.ts';
+import { LINKED } from '../../../common/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
 import { atFasterRate, debtOf, isBucket, taken, type Bucket } from './bucket.ts';
 import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';

@@ -1,7 +1,7 @@
 // The logical sizes that the memory budget and the request capacity limit. They are part of the
 // data format, so the model states them independently of the server.
 import { Buffer } from 'node:buffer';
-import type { Key } from '../../../proto/counters/operation.ts';
+import type { Key } from '../../../common/counters/operation.ts';
 
 const RECORD_BYTES = 50;
 const BYTES_PER_WORD = 6;

@@ -1,7 +1,7 @@
-import { FIRST_FORMAT, SECOND_FORMAT } from '../../../proto/counters/format.ts';
-import type { RowOperation } from '../../../proto/counters/operation.ts';
-import { decodeRows } from '../../../proto/counters/row-reader.ts';
-import { DATABASE_FLAGS } from '../../../proto/counters/rows.ts';
+import { FIRST_FORMAT, SECOND_FORMAT } from '../../../common/counters/format.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
+import { decodeRows } from '../../../common/counters/row-reader.ts';
+import { DATABASE_FLAGS } from '../../../common/counters/rows.ts';
 import type { Formats } from '../../../server/atomic/service/format-check.ts';
 
 /** The second format, with the invention that `expire` and `delete` are new operations in it. */

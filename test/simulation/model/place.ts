@@ -1,5 +1,5 @@
-import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
-import { DATABASE_FLAGS, DATABASE_SHIFT } from '../../../proto/counters/rows.ts';
+import { canonicalKey, type Key } from '../../../common/counters/operation.ts';
+import { DATABASE_FLAGS, DATABASE_SHIFT } from '../../../common/counters/rows.ts';
 
 /** The databases that simulated clients use. */
 export const USED_DATABASES = [0, 1, 15] as const;

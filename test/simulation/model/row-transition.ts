@@ -1,7 +1,11 @@
 // The specification of what the modifiers and the texts add to the operations on one key.
-import { expiresAtOf, transition, type KeyState } from '../../../client/testing/counter-model.ts';
-import { callOf, type PlainOperation } from '../../../client/testing/history.ts';
-import type { RowOperation } from '../../../proto/counters/operation.ts';
+import {
+  expiresAtOf,
+  transition,
+  type KeyState,
+} from '../../../server/cli/linearizability/counter-model.ts';
+import { callOf, type PlainOperation } from '../../../server/cli/linearizability/history.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
 import {
   IF_EARLIER,
   IF_EXISTS,
@@ -9,7 +13,7 @@ import {
   IF_NO_TTL,
   IF_TTL,
   REPLACE_TTL,
-} from '../../../proto/counters/rows.ts';
+} from '../../../common/counters/rows.ts';
 
 /** A key that exists. With a text, its value is 0. */
 export type Stored = NonNullable<KeyState> & { readonly text?: string | undefined };

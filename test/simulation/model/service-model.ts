@@ -1,5 +1,5 @@
-import { MEMORY_FULL, type Result } from '../../../proto/counters/results.ts';
-import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { MEMORY_FULL, type Result } from '../../../common/counters/results.ts';
+import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { decodeCommand, type Command } from '../../../server/atomic/state/command.ts';
 import type { Sweep } from '../../../server/atomic/state/keyspaces.ts';
 import type { Settings } from '../../../server/atomic/state/settings.ts';

@@ -1,5 +1,5 @@
-import type { WriteId } from '../../../proto/counters/write-id.ts';
-import type { Registration } from '../../../server/atomic/state/sessions.ts';
+import type { WriteId } from '../../../common/counters/write-id.ts';
+import type { Registration } from '../../../server/atomic/state/retries/sessions.ts';
 import { sessionBytes } from './logical-size.ts';
 
 type Batch = { readonly identity: string; operations: number };

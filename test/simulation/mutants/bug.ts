@@ -1,11 +1,11 @@
-import type { decide } from '../../../proto/session/retry.ts';
+import type { decide } from '../../../common/session/retry.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { Formats } from '../../../server/atomic/service/format-check.ts';
-import type { ResultColumns } from '../../../proto/counters/results.ts';
-import type { Call, CounterService, LinkService } from '../../../proto/counters/service.ts';
+import type { ResultColumns } from '../../../common/counters/results.ts';
+import type { Call, CounterService, LinkService } from '../../../common/counters/service.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { Clock } from '../../../server/raft/clock/clock.ts';
-import type { Lineage } from '../../../proto/model/ids.ts';
+import type { Lineage } from '../../../common/model/ids.ts';
 import type { resetPeer } from '../../../server/raft/admin/effective-commands.ts';
 import type { step } from '../../../server/raft/core/step.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';

@@ -1,6 +1,6 @@
-import { decide } from '../../../proto/session/retry.ts';
-import type { Failure } from '../../../proto/counters/failure.ts';
-import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { decide } from '../../../common/session/retry.ts';
+import type { Failure } from '../../../common/counters/failure.ts';
+import type { ResultColumns } from '../../../common/counters/results.ts';
 import { replaced } from './bug.ts';
 import type { Mutant } from './mutant.ts';
 

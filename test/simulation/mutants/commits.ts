@@ -1,4 +1,4 @@
-import { LogIndex } from '../../../proto/model/ids.ts';
+import { LogIndex } from '../../../common/model/ids.ts';
 import { quorumValue } from '../../../server/raft/core/quorum.ts';
 import { configurationOfState, matchIndexOf } from '../../../server/raft/core/state.ts';
 import { step } from '../../../server/raft/core/step.ts';

@@ -1,19 +1,19 @@
-import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
-import { decodeRows } from '../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import { LINKED } from '../../../proto/counters/rows.ts';
+import { FIRST_FORMAT } from '../../../common/counters/format.ts';
+import { decodeRows } from '../../../common/counters/row-reader.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import { LINKED } from '../../../common/counters/rows.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { decodeCommand, encodeWrites } from '../../../server/atomic/state/command.ts';
 import type { LoggedBatch } from '../../../server/atomic/state/fingerprint.ts';
-import { Requests } from '../../../server/atomic/state/requests.ts';
+import { Requests } from '../../../server/atomic/state/retries/requests.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
 import { LONG_WINDOW_MS, type Settings } from '../settings.ts';
 import { replaced } from './bug.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';
 import type { Mutant } from './mutant.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 
 const NAMED: Partial<Settings> = { namedShare: 0.9 };
 const MODIFIED: Partial<Settings> = { ...NAMED, modifierShare: 0.6 };

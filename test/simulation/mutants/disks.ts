@@ -1,5 +1,5 @@
 import { RecordCursor } from '../../../server/raft/encoding/record.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import type { FileHandle, FileSystem } from '../../../server/raft/storage/fs/file-system.ts';
 import { replaced } from './bug.ts';
 import { forgeSomeRecord } from '../faults/corruption.ts';

@@ -1,4 +1,4 @@
-import { Term } from '../../../proto/model/ids.ts';
+import { Term } from '../../../common/model/ids.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from './bug.ts';
 import { unsynced } from './disks.ts';

@@ -1,4 +1,4 @@
-import { LogIndex } from '../../../proto/model/ids.ts';
+import { LogIndex } from '../../../common/model/ids.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from './bug.ts';
 import { POWER_CUTS, SMALL_APPENDS, type Mutant } from './mutant.ts';

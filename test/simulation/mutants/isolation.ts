@@ -1,6 +1,6 @@
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import type { Keyspace } from '../../../server/atomic/state/keyspace.ts';
-import { POSITIONS } from '../../../server/atomic/state/key-table.ts';
+import { POSITIONS } from '../../../server/atomic/state/table/key-table.ts';
 import { KEYSPACES, LONG_WINDOW_MS, type Settings } from '../settings.ts';
 import { beforeStamp } from './budgets.ts';
 import { replaced } from './bug.ts';

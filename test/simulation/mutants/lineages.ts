@@ -1,4 +1,4 @@
-import type { Lineage } from '../../../proto/model/ids.ts';
+import type { Lineage } from '../../../common/model/ids.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
 import type { IdentityStorage } from '../../../server/raft/storage/meta/identity-storage.ts';
 import type { AddressedMessage } from '../../../server/raft/transport/transport.ts';

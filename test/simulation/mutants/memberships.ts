@@ -1,5 +1,5 @@
 import { quorumValue } from '../../../server/raft/core/quorum.ts';
-import { LogIndex } from '../../../proto/model/ids.ts';
+import { LogIndex } from '../../../common/model/ids.ts';
 import { configurationOfState, type RaftState } from '../../../server/raft/core/state.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { MEMBERS_CHANGE, type Mutant } from './mutant.ts';

@@ -1,6 +1,6 @@
 import type { Bug } from './bug.ts';
 import type { Settings } from '../settings.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 
 /** A variant of the product with one injected bug. */
 export type Mutant = {

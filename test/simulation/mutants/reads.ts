@@ -1,5 +1,5 @@
 import type { Effect } from '../../../server/raft/core/effect.ts';
-import { LogIndex, MonotonicMs } from '../../../proto/model/ids.ts';
+import { LogIndex, MonotonicMs } from '../../../common/model/ids.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import type { Settings } from '../settings.ts';
 import type { Mutant } from './mutant.ts';

@@ -1,4 +1,4 @@
-import type { WriteCall } from '../../../proto/counters/service.ts';
+import type { WriteCall } from '../../../common/counters/service.ts';
 import { Draft } from '../../../server/atomic/service/draft.ts';
 import type { Settings } from '../settings.ts';
 import { replaced, type Bug } from './bug.ts';

@@ -1,4 +1,4 @@
-import { next } from '../../../proto/model/ids.ts';
+import { next } from '../../../common/model/ids.ts';
 import type { SnapshotMeta } from '../../../server/raft/core/message.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from './bug.ts';

@@ -2,7 +2,7 @@ import { advanceChange } from '../../../server/raft/core/change.ts';
 import { commitTo } from '../../../server/raft/core/commit.ts';
 import type { Effect } from '../../../server/raft/core/effect.ts';
 import type { Event } from '../../../server/raft/core/event.ts';
-import { LogIndex, type PeerId } from '../../../proto/model/ids.ts';
+import { LogIndex, type PeerId } from '../../../common/model/ids.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
 import { Outbox } from '../../../server/raft/core/outbox.ts';
 import { matchIndexOf, type RaftState } from '../../../server/raft/core/state.ts';

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { DATABASE_FLAGS } from '../../../proto/counters/rows.ts';
-import { CounterCursor } from '../../../server/atomic/state/counter-cursor.ts';
+import { DATABASE_FLAGS } from '../../../common/counters/rows.ts';
+import { CounterCursor } from '../../../server/atomic/state/values/cursor.ts';
 import type { Settings } from '../settings.ts';
 import { rewritingRows } from './budgets.ts';
 import { withMethods } from './bug.ts';

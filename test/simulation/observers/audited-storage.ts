@@ -3,7 +3,7 @@ import type { MetaStorage } from '../../../server/raft/storage/meta/meta-storage
 import type { NodeStorage } from '../../../server/raft/storage/node-storage.ts';
 import type { SnapshotStorage } from '../../../server/raft/storage/snapshot/snapshot-storage.ts';
 import type { IdentityStorage } from '../../../server/raft/storage/meta/identity-storage.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { Verifier } from '../checkers/verifier.ts';
 import type { DiskTracker } from './disk-tracker.ts';
 

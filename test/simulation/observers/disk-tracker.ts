@@ -1,5 +1,5 @@
-import type { Incarnation, Lineage, PeerId } from '../../../proto/model/ids.ts';
-import { descendsFrom } from '../../../proto/model/lineage-path.ts';
+import type { Incarnation, Lineage, PeerId } from '../../../common/model/ids.ts';
+import { descendsFrom } from '../../../common/model/lineage-path.ts';
 import type { Identity } from '../../../server/raft/storage/meta/identity-storage.ts';
 import { DurableState } from '../checkers/durable-state.ts';
 import { checkRollback } from '../checkers/rollback.ts';

@@ -1,4 +1,4 @@
-import type { Incarnation, Lineage, PeerId } from '../../../proto/model/ids.ts';
+import type { Incarnation, Lineage, PeerId } from '../../../common/model/ids.ts';
 import type { DurableState } from '../checkers/durable-state.ts';
 import type { RealTime } from '../checkers/group-time.ts';
 import type { KeptLog } from '../checkers/kept-log.ts';

@@ -1,4 +1,4 @@
-import { compareLogIds, type PeerId } from '../../../proto/model/ids.ts';
+import { compareLogIds, type PeerId } from '../../../common/model/ids.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';

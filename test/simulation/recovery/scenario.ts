@@ -5,7 +5,7 @@ import type { Scheduler } from '../runtime/scheduler.ts';
 import type { SimulatedOperator } from '../servers/simulated-operator.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import type { Trace } from '../runtime/trace.ts';
-import { Lineage, LogIndex, Term } from '../../../proto/model/ids.ts';
+import { Lineage, LogIndex, Term } from '../../../common/model/ids.ts';
 import { KeptLog } from '../checkers/kept-log.ts';
 import { Rejoiner } from './rejoiner.ts';
 import { LostMajority } from './lost-majority.ts';

@@ -1,8 +1,8 @@
 import { MembershipError, type ReplicaStatus } from '../../../client/index.ts';
 import type { Replica } from '../../../operator/observation/group/replicas.ts';
 import { ordinalOfPeer, peerId, type ClusterName } from '../../../operator/api/names.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import { replicaToWire } from '../../../server/raft/admin/replica-status.ts';
 import { planFrom } from '../../../server/raft/admin/reset-service.ts';
 import { statusToWire } from '../../../server/raft/admin/node-status.ts';

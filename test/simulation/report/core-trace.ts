@@ -1,5 +1,5 @@
 import type { Event } from '../../../server/raft/core/event.ts';
-import type { LogId } from '../../../proto/model/ids.ts';
+import type { LogId } from '../../../common/model/ids.ts';
 import type { Configuration } from '../../../server/raft/core/membership.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
 import type { CoreStep } from './branches.ts';

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { PeerAnnouncement, Receiver } from '../../../server/raft/transport/transport.ts';
 import type { ProcessGate } from './process-gate.ts';
 

@@ -1,8 +1,8 @@
-import { STOPPING, type Failure } from '../../../proto/counters/failure.ts';
-import type { Call, LinkService, WriteCall } from '../../../proto/counters/service.ts';
-import { callMetadata } from '../../../proto/grpc/call-metadata.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
-import { percentEncoded } from '../../../proto/model/lineage-path.ts';
+import { STOPPING, type Failure } from '../../../common/counters/failure.ts';
+import type { Call, LinkService, WriteCall } from '../../../common/counters/service.ts';
+import { callMetadata } from '../../../common/grpc/call-metadata.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
+import { percentEncoded } from '../../../common/model/lineage-path.ts';
 import type {
   LeaderConnection,
   LeaderStream,

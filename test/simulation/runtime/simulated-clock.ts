@@ -1,4 +1,4 @@
-import { MonotonicMs } from '../../../proto/model/ids.ts';
+import { MonotonicMs } from '../../../common/model/ids.ts';
 import type { Clock } from '../../../server/raft/clock/clock.ts';
 import type { ProcessGate } from './process-gate.ts';
 import type { Scheduler } from './scheduler.ts';

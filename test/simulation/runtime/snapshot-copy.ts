@@ -1,5 +1,5 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
+import { RaftError } from '../../../common/model/error.ts';
 import type {
   SnapshotCopyClient,
   SnapshotCopySource,

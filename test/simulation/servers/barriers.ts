@@ -1,5 +1,5 @@
-import type { ResultColumns } from '../../../proto/counters/results.ts';
-import type { Call } from '../../../proto/counters/service.ts';
+import type { ResultColumns } from '../../../common/counters/results.ts';
+import type { Call } from '../../../common/counters/service.ts';
 import type { Clock } from '../../../server/raft/index.ts';
 import type { Write } from '../clients/write-identity.ts';
 

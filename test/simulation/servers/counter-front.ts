@@ -1,13 +1,13 @@
-import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
-import type { Sender } from '../../../proto/session/sender.ts';
-import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
-import { encodeRows, joinRows } from '../../../proto/counters/row-writer.ts';
-import { parsePosition } from '../../../proto/model/commit-position.ts';
+import { resultAt, type ResultColumns } from '../../../common/counters/results.ts';
+import type { Sender } from '../../../common/session/sender.ts';
+import { FIELD_BYTES } from '../../../common/counters/rows.ts';
+import { encodeRows, joinRows } from '../../../common/counters/row-writer.ts';
+import { parsePosition } from '../../../common/model/commit-position.ts';
 import { Availability, TICK_INTERVAL_MS } from '../../../server/atomic/forwarding/availability.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { ForwardingRouter, type RouterOptions } from '../../../server/atomic/forwarding/router.ts';
-import { detailOf } from '../../../proto/grpc/failure.ts';
-import type { Failure } from '../../../proto/counters/failure.ts';
+import { detailOf } from '../../../common/grpc/failure.ts';
+import type { Failure } from '../../../common/counters/failure.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type {
   Call,
@@ -15,7 +15,7 @@ import type {
   CounterService,
   LinkService,
   WriteCall,
-} from '../../../proto/counters/service.ts';
+} from '../../../common/counters/service.ts';
 import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { SelfCheck, type SelfCheckOptions } from '../../../server/atomic/self-check.ts';

@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
+import { FIRST_FORMAT } from '../../../common/counters/format.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';
 import { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { NodeApi } from '../../../server/raft/node/node-api.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { SimulationRandom } from '../random.ts';

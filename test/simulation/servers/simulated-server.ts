@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import type { FaultKind } from '../settings.ts';
 import { SimulatedDisk, type DiskOperation } from '../../support/disk/simulated-disk.ts';

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import type { BackupSource } from '../../../proto/backup/manifest.ts';
+import type { BackupSource } from '../../../common/backup/manifest.ts';
 import { saveBackup } from '../../../server/cli/backup/backup.ts';
 import { newBackupName } from '../../../server/cli/backup/catalog.ts';
 import type { BackupFolder, ByteStream } from '../../../server/cli/backup/store.ts';

@@ -1,5 +1,5 @@
 // Saves, verifies and stages small backups in directories.
-import type { BackupManifest } from '../../../proto/backup/manifest.ts';
+import type { BackupManifest } from '../../../common/backup/manifest.ts';
 import { saveBackup, stageBackup, verifyBackup } from '../../../server/cli/backup/backup.ts';
 import {
   directoryReader,

@@ -9,8 +9,8 @@ import {
   type ServerUnaryCall,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import type { ReportedOrigin } from '../../../proto/grpc/call-metadata.ts';
-import { RELAY_METADATA } from '../../../proto/grpc/unary-call.ts';
+import type { ReportedOrigin } from '../../../common/grpc/call-metadata.ts';
+import { RELAY_METADATA } from '../../../common/grpc/unary-call.ts';
 import {
   AtomicServiceService,
   MaintenanceServiceService,
@@ -30,7 +30,7 @@ import {
   type GetLeaderResponse,
   type GetStatusResponse,
 } from '../../../proto/gen/raft/v1/cli.ts';
-import { grpcErrorOf } from '../../../proto/grpc/failure.ts';
+import { grpcErrorOf } from '../../../common/grpc/failure.ts';
 import { OriginMetadata } from '../../../server/ports/grpc/counters/origin.ts';
 import { FakeState } from '../counters/fake-state.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import type { History } from '../../../client/testing/history.ts';
-import { canonicalKey } from '../../../proto/counters/operation.ts';
+import type { History } from '../../../server/cli/linearizability/history.ts';
+import { canonicalKey } from '../../../common/counters/operation.ts';
 
 const int64 = z
   .string()

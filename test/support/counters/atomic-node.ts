@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
+import { FIRST_FORMAT } from '../../../common/counters/format.ts';
 import {
   LogIndex,
   RaftError,

@@ -1,5 +1,5 @@
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import type { WriteBatch } from '../../../common/counters/write-batch.ts';
 
 /** `['exchange', id, new]` or `['cas', id, expected, new]`. */
 export type Write = readonly [kind: 'exchange' | 'cas', id: bigint, first: bigint, second?: bigint];

@@ -1,7 +1,7 @@
-import type { Operation, RowOperation } from '../../../proto/counters/operation.ts';
-import { parseRows } from '../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import { operationOf } from '../../../proto/counters/validation.ts';
+import type { Operation, RowOperation } from '../../../common/counters/operation.ts';
+import { parseRows } from '../../../common/counters/row-reader.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import { operationOf } from '../../../common/counters/validation.ts';
 
 /** Narrows a row to an operation of the gRPC API. @throws RowError if it is member-only. */
 export function clientOperation(row: RowOperation): Operation {

@@ -1,5 +1,5 @@
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import type { WriteBatch } from '../../../common/counters/write-batch.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import type { LoggedBatch } from '../../../server/atomic/state/fingerprint.ts';
 import type { Keyspace } from '../../../server/atomic/state/keyspace.ts';

@@ -1,10 +1,10 @@
-import { clamp } from '../../../client/testing/counter-model.ts';
+import { clamp } from '../../../server/cli/linearizability/counter-model.ts';
 import {
   INT64_MAX,
   INT64_MIN,
   type Key,
   type Operation,
-} from '../../../proto/counters/operation.ts';
+} from '../../../common/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
@@ -14,8 +14,8 @@ import {
   NO_TTL,
   OVERFLOW,
   type ResultColumns,
-} from '../../../proto/counters/results.ts';
-import { decodeRows, parseRows } from '../../../proto/counters/row-reader.ts';
+} from '../../../common/counters/results.ts';
+import { decodeRows, parseRows } from '../../../common/counters/row-reader.ts';
 import type { OperationBatch } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { clientOperation } from './client-operation.ts';
 

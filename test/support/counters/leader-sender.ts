@@ -1,7 +1,7 @@
-import type { LinkService } from '../../../proto/counters/service.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
-import { toPeerId } from '../../../proto/model/peer-id.ts';
-import type { Sender } from '../../../proto/session/sender.ts';
+import type { LinkService } from '../../../common/counters/service.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
+import { toPeerId } from '../../../common/model/peer-id.ts';
+import type { Sender } from '../../../common/session/sender.ts';
 import {
   ForwardingRouter,
   type RouterLimits,

@@ -1,4 +1,4 @@
-import type { RowOperation } from '../../../proto/counters/operation.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
 import {
   DATABASE_SHIFT,
   IF_EARLIER,
@@ -8,7 +8,7 @@ import {
   IF_TTL,
   LINKED,
   REPLACE_TTL,
-} from '../../../proto/counters/rows.ts';
+} from '../../../common/counters/rows.ts';
 
 const EXCHANGE = { type: 'exchange', key: 'a', value: 2n } as const;
 const COMPARE = { type: 'compareExchange', key: 'a', expectedValue: 2n, newValue: 3n } as const;

@@ -1,9 +1,9 @@
-import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
+import { SECOND_FORMAT } from '../../../common/counters/format.ts';
 import type {
   RangeGrant,
   SequenceRule,
   SequenceStatus,
-} from '../../../proto/counters/sequences.ts';
+} from '../../../common/counters/sequences.ts';
 import type { AtomicServiceOptions } from '../../../server/atomic/service/service-core.ts';
 import { ServiceRig } from './service-rig.ts';
 

@@ -1,17 +1,17 @@
-import { resultAt, type Result, type ResultColumns } from '../../../proto/counters/results.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import type { RowOperation } from '../../../proto/counters/operation.ts';
-import type { Failure } from '../../../proto/counters/failure.ts';
-import type { Call, ReadCall, WriteCall } from '../../../proto/counters/service.ts';
+import { resultAt, type Result, type ResultColumns } from '../../../common/counters/results.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
+import type { Failure } from '../../../common/counters/failure.ts';
+import type { Call, ReadCall, WriteCall } from '../../../common/counters/service.ts';
 import {
   AtomicServiceCore,
   type AtomicServiceOptions,
 } from '../../../server/atomic/service/service-core.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import type { WriteBatch } from '../../../common/counters/write-batch.ts';
 import { FakeAtomicNode } from './atomic-node.ts';
 import { ManualClock } from '../manual-clock.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 
 type InKeyspace = { readonly keyspace?: string };
 type WriteOptions = Omit<WriteBatch, 'rows'> & Pick<WriteCall, 'isOnlyCopy'> & InKeyspace;

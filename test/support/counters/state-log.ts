@@ -1,6 +1,6 @@
-import type { Operation, RowOperation } from '../../../proto/counters/operation.ts';
-import { resultAt, type Result } from '../../../proto/counters/results.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type { Operation, RowOperation } from '../../../common/counters/operation.ts';
+import { resultAt, type Result } from '../../../common/counters/results.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import {
@@ -9,17 +9,17 @@ import {
   encodeTick,
   encodeWrites,
 } from '../../../server/atomic/state/command.ts';
-import { POSITIONS, type PositionRange } from '../../../server/atomic/state/key-table.ts';
+import { POSITIONS, type PositionRange } from '../../../server/atomic/state/table/key-table.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import type { Settings } from '../../../server/atomic/state/settings.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import type { WriteBatch } from '../../../common/counters/write-batch.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import { freezeState, snapshotBlocks } from '../../../server/atomic/snapshot/save.ts';
 import { TurnBudget } from '../../../server/atomic/turn-budget.ts';
 import { systemClock } from '../../../server/raft/index.ts';
 import { OneEntry } from './atomic-node.ts';
 import { SnapshotFolder } from './snapshot-folder.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { defaultOf } from './default-keyspace.ts';
 
 export const SEED = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 0x88);

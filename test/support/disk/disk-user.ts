@@ -1,9 +1,9 @@
 import { initialRecord } from '../../../server/raft/core/configuration.ts';
 import type { Effect } from '../../../server/raft/core/effect.ts';
 import type { HardState } from '../../../server/raft/core/event.ts';
-import { LogIndex, Term } from '../../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../../common/model/ids.ts';
 import type { SnapshotMeta } from '../../../server/raft/core/message.ts';
-import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
+import { checksumText, crc32c } from '../../../common/files/crc32c.ts';
 import { recover } from '../../../server/raft/node/node-start.ts';
 import { PersistQueue } from '../../../server/raft/node/persist-queue.ts';
 import { openStorage, type OpenStorage } from '../../../server/raft/storage/open-storage.ts';

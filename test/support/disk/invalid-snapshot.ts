@@ -1,6 +1,6 @@
 import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
+import { checksumText, crc32c } from '../../../common/files/crc32c.ts';
 import { END_BLOCK, decodeBlock, encodeBlock } from '../../../server/atomic/snapshot/format.ts';
 import { nodeFileSystem } from '../../../server/raft/storage/fs/node-file-system.ts';
 import {

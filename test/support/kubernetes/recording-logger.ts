@@ -1,4 +1,4 @@
-import type { Logger, LogFields } from '../../../proto/model/logger.ts';
+import type { Logger, LogFields } from '../../../common/logging/logger.ts';
 
 export type LogLine = {
   readonly level: 'debug' | 'info' | 'warn' | 'error';

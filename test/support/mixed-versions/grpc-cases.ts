@@ -3,13 +3,13 @@
 import { status } from '@grpc/grpc-js';
 import { expect } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import { MonitoringServiceService } from '../../../proto/gen/atomic/v1/monitoring.ts';
 import { AtomicServiceService as BRAFT } from '../../../proto/gen/example/atomic.ts';
 import { HealthService } from '../../../proto/gen/health/v1/health.ts';
 import { CliServiceService as CLI } from '../../../proto/gen/raft/v1/cli.ts';
-import type { UnaryMethod } from '../../../proto/grpc/unary-call.ts';
+import type { UnaryMethod } from '../../../common/grpc/unary-call.ts';
 import { PUBLIC_METHODS } from '../permissions/grpc-methods.ts';
 import { GROUP as group } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';

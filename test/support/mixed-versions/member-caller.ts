@@ -1,8 +1,8 @@
 import { Client, credentials, Metadata, type ClientReadableStream } from '@grpc/grpc-js';
 import { once } from 'node:events';
-import { RELAY_METADATA, unaryCall, type UnaryMethod } from '../../../proto/grpc/unary-call.ts';
-import { KEYSPACE_METADATA } from '../../../proto/model/keyspace.ts';
-import { SECRET_METADATA } from '../../../proto/security/secret-file.ts';
+import { RELAY_METADATA, unaryCall, type UnaryMethod } from '../../../common/grpc/unary-call.ts';
+import { KEYSPACE_METADATA } from '../../../common/model/keyspace.ts';
+import { SECRET_METADATA } from '../../../common/security/secret-file.ts';
 import type { ServerProcess } from '../processes/cluster-process.ts';
 import { RawClient } from '../resp/raw-client.ts';
 

@@ -13,7 +13,7 @@ import {
   X509CertificateGenerator,
   type Extension,
 } from '@peculiar/x509';
-import type { TlsParts } from '../../../proto/security/tls-identity.ts';
+import type { TlsParts } from '../../../common/security/tls-identity.ts';
 
 const HOUR_MS = 3_600_000;
 

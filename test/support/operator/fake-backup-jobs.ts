@@ -7,7 +7,7 @@ import type {
 } from '../../../operator/observation/kubernetes-objects.ts';
 import { CONTAINERS } from '../../../operator/api/names.ts';
 import { JOBS, PODS } from '../../../operator/resources/resource-types.ts';
-import type { JobResult } from '../../../proto/backup/job-result.ts';
+import type { JobResult } from '../../../common/backup/job-result.ts';
 import type { FakeApiServer } from '../kubernetes/fake-api-server.ts';
 import type { FakeClock } from '../kubernetes/fake-clock.ts';
 

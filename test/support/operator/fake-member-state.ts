@@ -1,4 +1,4 @@
-import type { Raise } from '../../../proto/backup/raise.ts';
+import type { Raise } from '../../../common/backup/raise.ts';
 
 /** The state that the members of a group share within one lineage. */
 export type FakeGroup = {

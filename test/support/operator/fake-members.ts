@@ -1,7 +1,7 @@
 import { MembershipError, type ReplicaStatus } from '../../../client/index.ts';
-import type { SequenceStatus } from '../../../proto/counters/sequences.ts';
+import type { SequenceStatus } from '../../../common/counters/sequences.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import { usersRevisionOf } from '../../../proto/security/users-file.ts';
+import { usersRevisionOf } from '../../../common/security/users-file.ts';
 import type { ConnectReplica, Replica } from '../../../operator/observation/group/replicas.ts';
 import { PORTS, peerId, podName, type ClusterName } from '../../../operator/api/names.ts';
 import { bootstrapGroup, hasVoter, type FakeDisk, type FakeGroup } from './fake-member-state.ts';

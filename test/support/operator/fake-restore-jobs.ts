@@ -1,4 +1,4 @@
-import type { JobResult } from '../../../proto/backup/job-result.ts';
+import type { JobResult } from '../../../common/backup/job-result.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
 import type { JobObject } from '../../../operator/observation/jobs/job-outcome.ts';
 import type { CopiedDisk } from '../../../operator/observation/jobs/restore-jobs.ts';

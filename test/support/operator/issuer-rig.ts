@@ -6,7 +6,7 @@ import { ApiError } from '../../../operator/controller/api-error.ts';
 import type { PodObject } from '../../../operator/observation/kubernetes-objects.ts';
 import { SECRETS } from '../../../operator/resources/resource-types.ts';
 import { tlsPartsIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
-import { certificateTexts, type TlsParts } from '../../../proto/security/tls-identity.ts';
+import { certificateTexts, type TlsParts } from '../../../common/security/tls-identity.ts';
 import { FakeClock } from '../kubernetes/fake-clock.ts';
 import { FakeKubernetes } from './fake-kubernetes.ts';
 

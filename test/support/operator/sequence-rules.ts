@@ -1,4 +1,4 @@
-import type { SequenceStatus } from '../../../proto/counters/sequences.ts';
+import type { SequenceStatus } from '../../../common/counters/sequences.ts';
 
 export const ORDERS = { keyspace: 'shop', prefix: 'orders', step: 1_000 } as const;
 

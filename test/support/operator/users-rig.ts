@@ -5,7 +5,7 @@ import {
   parsePasswordHash,
   parseUsersFile,
   type UsersFile,
-} from '../../../proto/security/users-file.ts';
+} from '../../../common/security/users-file.ts';
 import { FakeClock } from '../kubernetes/fake-clock.ts';
 import { recordingLogger } from '../kubernetes/recording-logger.ts';
 import { FakeKubernetes } from './fake-kubernetes.ts';

@@ -1,7 +1,7 @@
 // The class of every gRPC method and of every kind of batch in a Session stream. It is written by
 // hand, independently of the server's rules.
-import type { Operation } from '../../../proto/counters/operation.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type { Operation } from '../../../common/counters/operation.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import * as braft from '../../../proto/gen/example/atomic.ts';
 import { HELD_KEY, ID, KEY, RESERVATION, VALUE } from './victim.ts';

@@ -6,7 +6,7 @@ import {
   usersRevisionOf,
   type User,
   type UsersFile,
-} from '../../../proto/security/users-file.ts';
+} from '../../../common/security/users-file.ts';
 import { Users } from '../../../server/ports/access/users.ts';
 import type { Clock } from '../../../server/raft/index.ts';
 

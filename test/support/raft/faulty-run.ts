@@ -1,5 +1,5 @@
 import type { RequestId } from '../../../server/raft/core/event.ts';
-import { MonotonicMs, previous, type LogIndex } from '../../../proto/model/ids.ts';
+import { MonotonicMs, previous, type LogIndex } from '../../../common/model/ids.ts';
 import type { MembershipChange } from '../../../server/raft/core/membership.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
 import { createPrng, type Prng } from '../../../server/raft/core/prng.ts';

@@ -1,4 +1,4 @@
-import { Incarnation, Lineage, LogIndex, Term } from '../../../proto/model/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../../common/model/ids.ts';
 import type { NodeStatus, PeerStatus } from '../../../server/raft/node/node-status.ts';
 import { peerId } from './transport-host.ts';
 

@@ -7,7 +7,7 @@ import {
   Term,
   type LogId,
   type PeerId,
-} from '../../../proto/model/ids.ts';
+} from '../../../common/model/ids.ts';
 import type { ConfigurationRecord } from '../../../server/raft/core/membership.ts';
 import type { AppendRequest, Message, SnapshotMeta } from '../../../server/raft/core/message.ts';
 import type { AddressedMessage } from '../../../server/raft/transport/transport.ts';

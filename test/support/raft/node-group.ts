@@ -1,6 +1,6 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import type { Clock } from '../../../server/raft/clock/clock.ts';
-import { silentLogger } from '../../../proto/model/logger.ts';
+import { silentLogger } from '../../../common/logging/logger.ts';
 import { Node } from '../../../server/raft/node/node.ts';
 import type { NodeOptions } from '../../../server/raft/node/node-options.ts';
 import type { FileSystem } from '../../../server/raft/storage/fs/file-system.ts';

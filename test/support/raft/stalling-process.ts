@@ -1,4 +1,4 @@
-import type { MonotonicMs } from '../../../proto/model/ids.ts';
+import type { MonotonicMs } from '../../../common/model/ids.ts';
 import type { Clock } from '../../../server/raft/clock/clock.ts';
 import type { AddressedMessage } from '../../../server/raft/transport/transport.ts';
 import { letterOf } from './core-cluster.ts';

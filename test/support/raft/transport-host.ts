@@ -1,8 +1,8 @@
-import { Incarnation, Lineage, LogIndex, Term, type PeerId } from '../../../proto/model/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term, type PeerId } from '../../../common/model/ids.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
-import { parsePeerId } from '../../../proto/model/peer-id.ts';
+import { parsePeerId } from '../../../common/model/peer-id.ts';
 import { systemClock, type Clock } from '../../../server/raft/clock/clock.ts';
-import type { Logger } from '../../../proto/model/logger.ts';
+import type { Logger } from '../../../common/logging/logger.ts';
 import { METHOD_RULES } from '../../../server/ports/grpc/listener/method-rules.ts';
 import { GrpcPort } from '../../../server/ports/grpc/listener/grpc-port.ts';
 import { NetworkTransport } from '../../../server/raft/transport/peer/network-transport.ts';

@@ -8,7 +8,7 @@ const ROOT = resolve(import.meta.dirname, '../../..');
 const CACHE = join(ROOT, '.cache/commits');
 const SOURCES = [
   ...['.npmrc', 'package.json', 'package-lock.json', 'tsconfig.json'],
-  ...['client', 'proto', 'scripts', 'server'],
+  ...['client', 'common', 'proto', 'scripts', 'server'],
 ];
 const INSTALL = ['ci', '--omit=dev', '--ignore-scripts', '--prefer-offline', '--loglevel=error'];
 const BUNDLE = `
@@ -45,7 +45,9 @@ export async function buildCommit(
   const folder = join(CACHE, commit);
   await buildOnce(folder, async (cwd) => {
     print?.(`building ${commit}, once ...`);
-    await extract(commit, SOURCES, cwd);
+    // Version 0.3.0 and older commits have no common/.
+    const present = await run('git', ['ls-tree', '--name-only', commit, ...SOURCES], { cwd: ROOT });
+    await extract(commit, present.trim().split('\n'), cwd);
     await run('npm', [...INSTALL, `--prefix=${cwd}`], { cwd });
     // Only esbuild comes from this clone, because imports also search the folders above.
     await run(process.execPath, ['--input-type=module', '--eval', BUNDLE], { cwd });

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, MembershipClient, type AtomicClient } from '../../../client/index.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import { ClusterProcess, type ServerProcess } from '../processes/cluster-process.ts';
 import { elementsOf, RawClient } from '../resp/raw-client.ts';

@@ -3,14 +3,14 @@
 //   npm run -s x -- node test/support/releases/main.ts
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { decodeRows } from '../../../proto/counters/row-reader.ts';
-import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
+import { decodeRows } from '../../../common/counters/row-reader.ts';
+import { OPERATIONS } from '../../../common/counters/operations/table.ts';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 import { decodeCommand, type Command } from '../../../server/atomic/state/command.ts';
 import { LogIndex } from '../../../server/raft/index.ts';
 import { nodeFileSystem } from '../../../server/raft/storage/fs/node-file-system.ts';
 import { readStoredEntries } from '../../../server/raft/storage/read-data.ts';
-import { packageVersion } from '../../../server/version.ts';
+import { packageVersion } from '../../../common/process/version.ts';
 import { fill } from './calls.ts';
 import { crdFields } from './crd-fields.ts';
 import { FixtureServer, KEYSPACES, RULE } from './fixture-server.ts';

@@ -1,7 +1,7 @@
-import { encodingOf, type Payload } from '../../../proto/counters/procedures.ts';
-import { parseRows, RowReader } from '../../../proto/counters/row-reader.ts';
-import { joinRows } from '../../../proto/counters/row-writer.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { encodingOf, type Payload } from '../../../common/counters/procedures.ts';
+import { parseRows, RowReader } from '../../../common/counters/row-reader.ts';
+import { joinRows } from '../../../common/counters/row-writer.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { withRelativeTimes } from '../../../server/atomic/service/absolute-times.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';

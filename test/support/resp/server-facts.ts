@@ -1,4 +1,4 @@
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import type { ServerFacts } from '../../../server/ports/resp/commands/command.ts';
 import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';
 

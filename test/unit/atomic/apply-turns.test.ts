@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { stat } from 'node:fs/promises';
-import type { RowOperation } from '../../../proto/counters/operation.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import type { CounterPage } from '../../../proto/counters/service.ts';
-import { MonotonicMs } from '../../../proto/model/ids.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import type { CounterPage } from '../../../common/counters/service.ts';
+import { MonotonicMs } from '../../../common/model/ids.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { Draft } from '../../../server/atomic/service/draft.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { encodeTick, encodeWrites } from '../../../server/atomic/state/command.ts';

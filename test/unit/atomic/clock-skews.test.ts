@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { MonotonicMs } from '../../../proto/model/ids.ts';
+import { MonotonicMs } from '../../../common/model/ids.ts';
 import { ClockSkews } from '../../../server/atomic/clock-skews.ts';
 import { peerId } from '../../support/raft/transport-host.ts';
 

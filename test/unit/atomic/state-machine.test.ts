@@ -2,14 +2,14 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { encodeWrites, encodeRegisterSession } from '../../../server/atomic/state/command.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
-import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
+import { INT64_MAX, INT64_MIN } from '../../../common/counters/operation.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { StateLog } from '../../support/counters/state-log.ts';
 import { silentLogger } from '../../../server/raft/index.ts';
 import { OneEntry, applyData } from '../../support/counters/atomic-node.ts';
 import { int64Values, writes, type Write } from '../../support/counters/atomic-writes.ts';
 import { encodeBraftCommand, type BraftCommand } from '../../support/counters/braft-command.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { defaultOf, inDefault } from '../../support/counters/default-keyspace.ts';
 
 /**

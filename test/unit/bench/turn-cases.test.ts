@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
+import { OPERATIONS } from '../../../common/counters/operations/table.ts';
 import { AtomicServiceService, OperationBatch_Kind } from '../../../proto/gen/atomic/v1/atomic.ts';
 import * as braft from '../../../proto/gen/example/atomic.ts';
 import { COMMANDS } from '../../../server/ports/resp/commands/table.ts';

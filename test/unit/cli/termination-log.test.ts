@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BackupError } from '../../../server/cli/backup/backup-error.ts';
 import { withTerminationLog } from '../../../server/cli/commands/termination-log.ts';
-import { jobResultSchema } from '../../../proto/backup/job-result.ts';
+import { jobResultSchema } from '../../../common/backup/job-result.ts';
 import { SnapshotFolder } from '../../support/counters/snapshot-folder.ts';
 
 it('shortens a long failure to valid JSON that keeps the cause and the remedy', async () => {

@@ -6,9 +6,9 @@ import { Allowances } from '../../../client/allowances/allowances.ts';
 import type { Terms } from '../../../client/allowances/stock.ts';
 import { DIALECT, reservationOperations } from '../../../client/api/arguments.ts';
 import { AtomicError, type Outcome } from '../../../client/index.ts';
-import type { RowOperation } from '../../../proto/counters/operation.ts';
-import { settleOperations } from '../../../proto/counters/reservations.ts';
-import { DONE, type Result } from '../../../proto/counters/results.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
+import { settleOperations } from '../../../common/counters/reservations.ts';
+import { DONE, type Result } from '../../../common/counters/results.ts';
 import { StateLog } from '../../support/counters/state-log.ts';
 
 const key = 'quota';

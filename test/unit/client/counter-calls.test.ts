@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import { connect, type AtomicClient } from '../../../client/index.ts';
-import { INT64_MAX } from '../../../proto/counters/operation.ts';
+import { INT64_MAX } from '../../../common/counters/operation.ts';
 import { notProposed } from '../../support/client/fake-atomic-server.ts';
 import { errorOf, fakeServers, script } from '../../support/client/fake-servers.ts';
 import { operationsOf } from '../../support/counters/fake-state.ts';

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
 import { Sequence } from '../../../client/sequence.ts';
-import { INT64_MAX, type Key } from '../../../proto/counters/operation.ts';
+import { INT64_MAX, type Key } from '../../../common/counters/operation.ts';
 
 type Fault = 'none' | 'notProposed' | 'unknown';
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
-import { PROBLEM_KINDS } from '../../../proto/model/problem.ts';
+import { PROBLEM_KINDS } from '../../../common/model/problem.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const RULES = 'helm/atomic-operator/alerts.yaml';

@@ -1,5 +1,5 @@
 // Keeps a new cluster from counting from the start while its destination holds a later state.
-import type { JobResult } from '../../../../proto/backup/job-result.ts';
+import type { JobResult } from '../../../../common/backup/job-result.ts';
 import type { BackupLocation, DestinationCheck } from '../../../api/backup-spec.ts';
 import type { Observed } from '../../../observation/observed.ts';
 import {

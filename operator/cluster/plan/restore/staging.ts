@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { JobResult } from '../../../../proto/backup/job-result.ts';
+import type { JobResult } from '../../../../common/backup/job-result.ts';
 import type { BackupLocation } from '../../../api/backup-spec.ts';
 import type { ClaimView } from '../../../observation/observed.ts';
 import {

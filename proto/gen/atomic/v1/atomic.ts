@@ -518,7 +518,7 @@ export interface OperationBatch {
     | undefined;
   /** Timeout in milliseconds. 0 selects the server's default. */
   timeoutMs: number;
-  /** The operations as rows; see proto/counters/rows.ts for the encoding. */
+  /** The operations as rows; see common/counters/rows.ts for the encoding. */
   operations: Uint8Array;
   /** Applies the operations all or nothing. */
   transaction: boolean;
@@ -555,7 +555,7 @@ export const OperationBatch_Kind = {
   /** KIND_REGISTER_MEMBER - Registers the session of a member. Only members may send it. */
   KIND_REGISTER_MEMBER: 5,
   /**
-   * KIND_EVALUATE - Scripts and other procedures, packed in `operations`; see proto/counters/procedures.ts. Only
+   * KIND_EVALUATE - Scripts and other procedures, packed in `operations`; see common/counters/procedures.ts. Only
    * members may send them.
    */
   KIND_EVALUATE: 6,
@@ -590,9 +590,9 @@ export interface SessionResponse {
 export interface BatchResult {
   /** The number of the request's batch. */
   number: number;
-  /** One byte per operation; see proto/counters/results.ts. */
+  /** One byte per operation; see common/counters/results.ts. */
   statuses: Uint8Array;
-  /** Int64 column: the value that each operation reports; see proto/counters/results.ts. */
+  /** Int64 column: the value that each operation reports; see common/counters/results.ts. */
   values: Uint8Array;
   /** Set when the batch failed; the columns are then empty. */
   failure?:
@@ -727,7 +727,7 @@ export interface SequenceRule {
   step: number;
 }
 
-/** See proto/counters/sequences.ts for the meaning of each field. */
+/** See common/counters/sequences.ts for the meaning of each field. */
 export interface SequenceStatus {
   keyspace: string;
   prefix: string;

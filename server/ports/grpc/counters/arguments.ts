@@ -3,16 +3,16 @@ import {
   NAME_BYTES_MAX,
   REQUEST_ID_BYTES_MAX,
   TRANSACTION_OPERATIONS_MAX,
-} from '../../../../proto/counters/operation.ts';
-import { checkText } from '../../../../proto/counters/validation.ts';
+} from '../../../../common/counters/operation.ts';
+import { checkText } from '../../../../common/counters/validation.ts';
 import {
   Consistency,
   type ListRequest,
   type ListReservationsRequest,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { ReadConsistency } from '../../../raft/index.ts';
-import { positionOfPageToken, type ListQuery } from '../../../../proto/counters/service.ts';
-import type { WriteId } from '../../../../proto/counters/write-id.ts';
+import { positionOfPageToken, type ListQuery } from '../../../../common/counters/service.ts';
+import type { WriteId } from '../../../../common/counters/write-id.ts';
 
 const PAGE_SIZE_DEFAULT = 100;
 const PAGE_SIZE_MAX = 1_000;

@@ -1,9 +1,9 @@
-import { TRANSACTION_OPERATIONS_MAX } from '../../../../proto/counters/operation.ts';
-import { unpackParts } from '../../../../proto/counters/procedures.ts';
-import type { EvaluateCall } from '../../../../proto/counters/service.ts';
-import { parseRows } from '../../../../proto/counters/row-reader.ts';
-import type { RowSource } from '../../../../proto/counters/rows.ts';
-import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
+import { TRANSACTION_OPERATIONS_MAX } from '../../../../common/counters/operation.ts';
+import { unpackParts } from '../../../../common/counters/procedures.ts';
+import type { EvaluateCall } from '../../../../common/counters/service.ts';
+import { parseRows } from '../../../../common/counters/row-reader.ts';
+import type { RowSource } from '../../../../common/counters/rows.ts';
+import type { WriteBatch } from '../../../../common/counters/write-batch.ts';
 import type { OperationBatch } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { ArgumentError, checkTransactionSize, requestIdOf, writeIdOf } from './arguments.ts';
 

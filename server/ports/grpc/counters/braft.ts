@@ -1,7 +1,7 @@
-import type { Operation } from '../../../../proto/counters/operation.ts';
-import { CLIENT_OPERATIONS, isRead } from '../../../../proto/counters/operations/table.ts';
-import { DONE, resultAt, type ResultColumns } from '../../../../proto/counters/results.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import type { Operation } from '../../../../common/counters/operation.ts';
+import { CLIENT_OPERATIONS, isRead } from '../../../../common/counters/operations/table.ts';
+import { DONE, resultAt, type ResultColumns } from '../../../../common/counters/results.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import type {
   AtomicResponse,
   AtomicServiceService,
@@ -10,7 +10,7 @@ import type {
   GetRequest,
 } from '../../../../proto/gen/example/atomic.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
-import { invalid, type Failure } from '../../../../proto/counters/failure.ts';
+import { invalid, type Failure } from '../../../../common/counters/failure.ts';
 import type { ServedGroups } from './groups.ts';
 import { failureOfResult } from './operation-failure.ts';
 import { PermittedService } from './permitted-service.ts';

@@ -1,6 +1,6 @@
 import type { Metadata, StatusObject } from '@grpc/grpc-js';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
-import type { CallMetadata } from '../../../../proto/grpc/call-metadata.ts';
+import type { CallMetadata } from '../../../../common/grpc/call-metadata.ts';
 import type { Identity } from '../../access/identity.ts';
 
 /** The part of a unary call that the counter services use. */

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { BinaryReader } from '@bufbuild/protobuf/wire';
-import { TRANSACTION_OPERATIONS_MAX } from '../../../../proto/counters/operation.ts';
-import { OPERATION_TYPES } from '../../../../proto/counters/operations/table.ts';
+import { TRANSACTION_OPERATIONS_MAX } from '../../../../common/counters/operation.ts';
+import { OPERATION_TYPES } from '../../../../common/counters/operations/table.ts';
 import {
   AtomicServiceService,
   SessionRequest,

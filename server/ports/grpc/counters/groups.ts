@@ -4,19 +4,19 @@ import {
   parsePosition,
   positionText,
   type CommitPosition,
-} from '../../../../proto/model/commit-position.ts';
+} from '../../../../common/model/commit-position.ts';
 import type { Respond, UnaryCall } from './call.ts';
-import type { RowSource } from '../../../../proto/counters/rows.ts';
-import type { Call, CounterService } from '../../../../proto/counters/service.ts';
+import type { RowSource } from '../../../../common/counters/rows.ts';
+import type { Call, CounterService } from '../../../../common/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
-import { grpcErrorOf } from '../../../../proto/grpc/failure.ts';
-import { notProposed, type Failure } from '../../../../proto/counters/failure.ts';
+import { grpcErrorOf } from '../../../../common/grpc/failure.ts';
+import { notProposed, type Failure } from '../../../../common/counters/failure.ts';
 import { checkPosition, type OriginMetadata } from './origin.ts';
 import {
   GROUP_METADATA,
   MEMBER_METADATA,
   type CallMetadata,
-} from '../../../../proto/grpc/call-metadata.ts';
+} from '../../../../common/grpc/call-metadata.ts';
 import type { Identity } from '../../access/identity.ts';
 
 /** One group. Its senders serve calls at any member, and `core` only those that this member can. */

@@ -3,7 +3,7 @@ import type { PeerId } from '../../../raft/index.ts';
 import type { ClockSkews } from '../../../atomic/clock-skews.ts';
 import type { MemberSettings } from '../../../atomic/state/settings.ts';
 import type { MemberChannels } from '../../../raft/transport/member-channels.ts';
-import type { SequenceRule } from '../../../../proto/counters/sequences.ts';
+import type { SequenceRule } from '../../../../common/counters/sequences.ts';
 
 const TIMEOUT_MS = 2_000;
 

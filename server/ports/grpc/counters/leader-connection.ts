@@ -1,9 +1,9 @@
 import { AtomicServiceService } from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { MEMBER_METADATA, callMetadata } from '../../../../proto/grpc/call-metadata.ts';
-import { positionText } from '../../../../proto/model/commit-position.ts';
-import { KEYSPACE_METADATA } from '../../../../proto/model/keyspace.ts';
-import { percentEncoded } from '../../../../proto/model/lineage-path.ts';
-import { SenderStream } from '../../../../proto/session/stream.ts';
+import { MEMBER_METADATA, callMetadata } from '../../../../common/grpc/call-metadata.ts';
+import { positionText } from '../../../../common/model/commit-position.ts';
+import { KEYSPACE_METADATA } from '../../../../common/model/keyspace.ts';
+import { percentEncoded } from '../../../../common/model/lineage-path.ts';
+import { SenderStream } from '../../../../common/session/stream.ts';
 import type { LeaderConnection } from '../../../atomic/forwarding/router.ts';
 import { peerAddress, type Clock, type Origin, type PeerId } from '../../../raft/index.ts';
 import type { MemberChannels } from '../../../raft/transport/member-channels.ts';

@@ -25,9 +25,9 @@ import type { Proposal } from '../../../atomic/proposal.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../atomic/state-machine.ts';
 import type { MemberSettings } from '../../../atomic/state/settings.ts';
-import { messageOf } from '../../../../proto/model/error.ts';
-import { raisesSchema } from '../../../../proto/backup/raise.ts';
-import type { Preparation } from '../../../atomic/state/sequence-encoding.ts';
+import { messageOf } from '../../../../common/model/error.ts';
+import { raisesSchema } from '../../../../common/backup/raise.ts';
+import type { Preparation } from '../../../atomic/state/sequences/sequence-encoding.ts';
 
 /** The part of a group that the maintenance service uses. */
 export type MaintainedGroup = {

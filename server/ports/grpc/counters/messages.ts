@@ -4,17 +4,17 @@ import {
   TTL_MS_MAX,
   type Key,
   type Operation,
-} from '../../../../proto/counters/operation.ts';
-import type { Field } from '../../../../proto/counters/operations/layout.ts';
+} from '../../../../common/counters/operation.ts';
+import type { Field } from '../../../../common/counters/operations/layout.ts';
 import {
   CLIENT_OPERATIONS,
   layoutOf,
   wordsOf,
   type OperationType,
-} from '../../../../proto/counters/operations/table.ts';
-import type { Result } from '../../../../proto/counters/results.ts';
-import type { CounterPage } from '../../../../proto/counters/service.ts';
-import { operationOf, type Dialect, type Draft } from '../../../../proto/counters/validation.ts';
+} from '../../../../common/counters/operations/table.ts';
+import type { Result } from '../../../../common/counters/results.ts';
+import type { CounterPage } from '../../../../common/counters/service.ts';
+import { operationOf, type Dialect, type Draft } from '../../../../common/counters/validation.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
 import { ArgumentError } from './arguments.ts';

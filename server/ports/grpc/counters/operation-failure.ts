@@ -1,12 +1,12 @@
 // Operation statuses that unary calls report as gRPC errors.
-import { NOT_A_BUCKET_TEXT } from '../../../../proto/counters/operations/throttle.ts';
-import { MISMATCH, OVERFLOW, type Result } from '../../../../proto/counters/results.ts';
+import { NOT_A_BUCKET_TEXT } from '../../../../common/counters/operations/throttle.ts';
+import { MISMATCH, OVERFLOW, type Result } from '../../../../common/counters/results.ts';
 import {
   REJECTIONS,
   invalid,
   notProposed,
   type Failure,
-} from '../../../../proto/counters/failure.ts';
+} from '../../../../common/counters/failure.ts';
 
 /**
  * Returns the failure for a result that is an error. Such an operation has changed nothing.

@@ -1,13 +1,13 @@
 import { Metadata } from '@grpc/grpc-js';
 import { continues, type NodeApi, type Origin } from '../../../raft/index.ts';
-import { invalid, notProposed, type Failure } from '../../../../proto/counters/failure.ts';
+import { invalid, notProposed, type Failure } from '../../../../common/counters/failure.ts';
 import {
   ORIGIN_METADATA,
   reportedOrigin,
   type CallMetadata,
-} from '../../../../proto/grpc/call-metadata.ts';
-import type { CommitPosition } from '../../../../proto/model/commit-position.ts';
-import { percentEncoded } from '../../../../proto/model/lineage-path.ts';
+} from '../../../../common/grpc/call-metadata.ts';
+import type { CommitPosition } from '../../../../common/model/commit-position.ts';
+import { percentEncoded } from '../../../../common/model/lineage-path.ts';
 
 type NodeOrigin = ReturnType<NodeApi<unknown>['origin']>;
 

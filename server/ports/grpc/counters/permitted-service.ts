@@ -1,4 +1,4 @@
-import { notProposed, type Failure } from '../../../../proto/counters/failure.ts';
+import { notProposed, type Failure } from '../../../../common/counters/failure.ts';
 import type {
   Call,
   CloseCall,
@@ -7,7 +7,7 @@ import type {
   ReadCall,
   RegisterCall,
   WriteCall,
-} from '../../../../proto/counters/service.ts';
+} from '../../../../common/counters/service.ts';
 import { permits, type Identity, type Permission } from '../../access/identity.ts';
 
 /** The next attempt authenticates again, and may succeed. */

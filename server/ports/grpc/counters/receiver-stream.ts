@@ -9,34 +9,34 @@ import {
   type SessionRequest,
   type SessionResponse,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { packParts } from '../../../../proto/counters/procedures.ts';
-import { RowError } from '../../../../proto/counters/row-reader.ts';
+import { packParts } from '../../../../common/counters/procedures.ts';
+import { RowError } from '../../../../common/counters/row-reader.ts';
 import {
   isInFirstFormat,
   MEMORY_FULL,
   type ResultColumns,
-} from '../../../../proto/counters/results.ts';
+} from '../../../../common/counters/results.ts';
 import {
   laterPosition,
   parsePosition,
   positionText,
   type CommitPosition,
-} from '../../../../proto/model/commit-position.ts';
-import { DATABASES, type RowSource } from '../../../../proto/counters/rows.ts';
+} from '../../../../common/model/commit-position.ts';
+import { DATABASES, type RowSource } from '../../../../common/counters/rows.ts';
 import type {
   Call,
   CounterPage,
   CounterService,
   ListQuery,
-} from '../../../../proto/counters/service.ts';
+} from '../../../../common/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { ArgumentError, consistencyOf, listQueryOf, reservationsQueryOf } from './arguments.ts';
 import { parseBatch, parseProcedures } from './batch.ts';
 import { listResponseOf } from './messages.ts';
 import type { ServedGroup } from './groups.ts';
 import { LINEAGE_CHANGED, checkPosition } from './origin.ts';
-import { STOPPING, exhausted, invalid, type Failure } from '../../../../proto/counters/failure.ts';
-import { detailOf, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
+import { STOPPING, exhausted, invalid, type Failure } from '../../../../common/counters/failure.ts';
+import { detailOf, grpcErrorOf } from '../../../../common/grpc/failure.ts';
 import { MESSAGE_BATCHES_MAX, RESPONSE_RESULTS_MAX } from './definition.ts';
 import type { Identity } from '../../access/identity.ts';
 import { IDENTITY_REVOKED, PermittedService } from './permitted-service.ts';

@@ -1,11 +1,11 @@
 // The mapping between the atomic.v1 messages of reservations and their rows.
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import type { RowOperation } from '../../../../common/counters/operation.ts';
 import {
   extendOperations,
   reserveOperations,
   settleOperations,
-} from '../../../../proto/counters/reservations.ts';
-import type { CounterPage } from '../../../../proto/counters/service.ts';
+} from '../../../../common/counters/reservations.ts';
+import type { CounterPage } from '../../../../common/counters/service.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
 import { ArgumentError } from './arguments.ts';

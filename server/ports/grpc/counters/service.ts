@@ -1,23 +1,23 @@
-import type { Operation, RowOperation } from '../../../../proto/counters/operation.ts';
+import type { Operation, RowOperation } from '../../../../common/counters/operation.ts';
 import {
   OPERATION_TYPES,
   isRead,
   type OperationType,
-} from '../../../../proto/counters/operations/table.ts';
+} from '../../../../common/counters/operations/table.ts';
 import {
   DONE,
   resultAt,
   type Result,
   type ResultColumns,
-} from '../../../../proto/counters/results.ts';
+} from '../../../../common/counters/results.ts';
 import {
   mismatchOf,
   rejectedHoldOf,
   reserveResult,
-} from '../../../../proto/counters/reservations.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+} from '../../../../common/counters/reservations.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
-import type { CounterService } from '../../../../proto/counters/service.ts';
+import type { CounterService } from '../../../../common/counters/service.ts';
 import {
   ArgumentError,
   consistencyOf,
@@ -27,9 +27,9 @@ import {
   writeIdOf,
 } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
-import { REJECTIONS, invalid, type Failure } from '../../../../proto/counters/failure.ts';
-import { FIRST_FORMAT } from '../../../../proto/counters/format.ts';
-import { formatOfRows } from '../../../../proto/counters/row-reader.ts';
+import { REJECTIONS, invalid, type Failure } from '../../../../common/counters/failure.ts';
+import { FIRST_FORMAT } from '../../../../common/counters/format.ts';
+import { formatOfRows } from '../../../../common/counters/row-reader.ts';
 import type { Reply, ServedGroups, ServedStream } from './groups.ts';
 import {
   DIALECT,

@@ -1,15 +1,15 @@
-import type { Operation } from '../../../../proto/counters/operation.ts';
+import type { Operation } from '../../../../common/counters/operation.ts';
 import {
   OPERATION_TYPES,
   wordsOf,
   type OperationType,
-} from '../../../../proto/counters/operations/table.ts';
+} from '../../../../common/counters/operations/table.ts';
 import {
   CANCELLED,
   DONE,
   resultAt,
   type ResultColumns,
-} from '../../../../proto/counters/results.ts';
+} from '../../../../common/counters/results.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { ArgumentError, checkTransactionSize } from './arguments.ts';
 import { requestedOperation, responseOf, type OperationRequest } from './messages.ts';

@@ -1,13 +1,13 @@
 import { status } from '@grpc/grpc-js';
-import { RELAY_METADATA } from '../../../../proto/grpc/unary-call.ts';
-import { shortened } from '../../../../proto/model/shortened.ts';
+import { RELAY_METADATA } from '../../../../common/grpc/unary-call.ts';
+import { shortened } from '../../../../common/text/shortened.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
-import type { Logger } from '../../../../proto/model/logger.ts';
+import type { Logger } from '../../../../common/logging/logger.ts';
 import type { CallStatus } from './call-status.ts';
 import type { Http2Connection } from './http2-connection.ts';
 import type { MethodRule } from './method-rules.ts';
 import type { ServedCall } from './served-call.ts';
-import { RepeatLimit, type RepeatRule } from '../../../../proto/model/log-limiter.ts';
+import { RepeatLimit, type RepeatRule } from '../../../../common/logging/log-limiter.ts';
 
 /** The message of an audit line. Neither the logger's level nor its rate limit may drop it. */
 export const AUDIT_MESSAGE = 'administrative call';

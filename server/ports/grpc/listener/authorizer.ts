@@ -1,12 +1,12 @@
 import type { IncomingHttpHeaders } from 'node:http2';
 import { status } from '@grpc/grpc-js';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import {
   DEFAULT_KEYSPACE,
   KEYSPACE_METADATA,
   checkKeyspaceName,
-} from '../../../../proto/model/keyspace.ts';
-import { SECRET_METADATA } from '../../../../proto/security/secret-file.ts';
+} from '../../../../common/model/keyspace.ts';
+import { SECRET_METADATA } from '../../../../common/security/secret-file.ts';
 import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
 import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
 import { credentialsOfHeader, type Credentials } from '../../access/credentials.ts';
@@ -16,7 +16,7 @@ import { checkRole } from '../../tls/caller-role.ts';
 import type { CallStatus } from './call-status.ts';
 import type { Http2Connection } from './http2-connection.ts';
 import type { MethodRule } from './method-rules.ts';
-import type { LogLimiter } from '../../../../proto/model/log-limiter.ts';
+import type { LogLimiter } from '../../../../common/logging/log-limiter.ts';
 
 const MISSING_SECRET =
   'authentication failed: pass --auth_secret_file with the secret that the servers of this cluster use';

@@ -1,11 +1,11 @@
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { status, type ServiceDefinition, type UntypedServiceImplementation } from '@grpc/grpc-js';
-import { MEMBER_METADATA } from '../../../../proto/grpc/call-metadata.ts';
-import { messageOf } from '../../../../proto/model/error.ts';
-import { TurnQueues } from '../../../../proto/model/turn-queue.ts';
+import { MEMBER_METADATA } from '../../../../common/grpc/call-metadata.ts';
+import { messageOf } from '../../../../common/model/error.ts';
+import { TurnQueues } from '../../../../common/scheduling/turn-queue.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
-import type { Logger } from '../../../../proto/model/logger.ts';
+import type { Logger } from '../../../../common/logging/logger.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import { AuditLog } from './audit-log.ts';
 import {
@@ -25,7 +25,7 @@ import type { MethodRule, MethodRules } from './method-rules.ts';
 import type { GrpcPortLimits } from './port-limits.ts';
 import { ServedCall, type Http2Request, type ServedCallDependencies } from './served-call.ts';
 import { UnaryCall, type UnaryHandler } from './unary-call.ts';
-import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
+import { LogLimiter } from '../../../../common/logging/log-limiter.ts';
 
 const COUNTER_SERVICE_PATH = '/atomic.v1.AtomicService/';
 const UNSUPPORTED_MEDIA_TYPE = 415;

@@ -1,6 +1,6 @@
 import type { OutgoingHttpHeaders } from 'node:http2';
 import type { StatusObject } from '@grpc/grpc-js';
-import { shortened } from '../../../../proto/model/shortened.ts';
+import { shortened } from '../../../../common/text/shortened.ts';
 
 /** The status with which a call ends. */
 export type CallStatus = Pick<StatusObject, 'code' | 'details'> & {

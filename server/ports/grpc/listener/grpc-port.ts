@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { createServer, type Server as Listener, type Socket } from 'node:net';
 import type { ServiceDefinition, StatusObject, UntypedServiceImplementation } from '@grpc/grpc-js';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
-import { silentLogger, type Logger } from '../../../../proto/model/logger.ts';
+import { silentLogger, type Logger } from '../../../../common/logging/logger.ts';
 import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../../../raft/transport/member-channels.ts';
 import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
@@ -19,7 +19,7 @@ import { CallerMemory } from '../../resources/caller-memory.ts';
 import { METHOD_RULES, type MethodRule, type MethodRules } from './method-rules.ts';
 import { DEFAULT_GRPC_PORT_LIMITS, type GrpcPortLimits } from './port-limits.ts';
 import { TlsAcceptor, type ServerTls } from '../../tls/tls-acceptor.ts';
-import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
+import { LogLimiter } from '../../../../common/logging/log-limiter.ts';
 import { listen, type ListenSettings } from '../../resources/listen.ts';
 
 /** How often the port enforces its limits on descriptors, memory and time. */

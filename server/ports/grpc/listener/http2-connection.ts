@@ -1,7 +1,7 @@
 import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
-import { joinHostPort } from '../../../../proto/model/host-port.ts';
-import { LinkedList } from '../../../../proto/model/linked-list.ts';
+import { joinHostPort } from '../../../../common/model/host-port.ts';
+import { LinkedList } from '../../../../common/scheduling/linked-list.ts';
 import { PEER_WINDOW_BYTES } from '../../../raft/transport/member-channels.ts';
 import type { MethodRule } from './method-rules.ts';
 import type { CallStatus } from './call-status.ts';

@@ -3,8 +3,8 @@
 import { promisify } from 'node:util';
 import { gunzip, gunzipSync, inflate, inflateSync } from 'node:zlib';
 import { Metadata, status } from '@grpc/grpc-js';
-import { systemErrorCode } from '../../../../proto/model/error.ts';
-import { FairQueue } from '../../../../proto/model/fair-queue.ts';
+import { systemErrorCode } from '../../../../common/model/error.ts';
+import { FairQueue } from '../../../../common/scheduling/fair-queue.ts';
 import type { CallStatus } from './call-status.ts';
 import type { ServedCall } from './served-call.ts';
 

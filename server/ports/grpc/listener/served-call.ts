@@ -1,6 +1,6 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { status, type MethodDefinition } from '@grpc/grpc-js';
-import type { TurnQueues } from '../../../../proto/model/turn-queue.ts';
+import type { TurnQueues } from '../../../../common/scheduling/turn-queue.ts';
 import { trailersOf, type CallStatus } from './call-status.ts';
 import { timeoutMsOf } from './timeout-header.ts';
 import { STALLED_AFTER_MS, type Account } from '../../resources/caller-memory.ts';

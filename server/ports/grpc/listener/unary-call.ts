@@ -1,6 +1,6 @@
 import { sensitiveHeaders, type OutgoingHttpHeaders } from 'node:http2';
 import type { Metadata, MethodDefinition, StatusObject } from '@grpc/grpc-js';
-import { POSITION_METADATA } from '../../../../proto/model/commit-position.ts';
+import { POSITION_METADATA } from '../../../../common/model/commit-position.ts';
 import { RESPONSE_HEADERS } from './call-status.ts';
 import { endWithTrailers } from './prompt-trailers.ts';
 import { PREFIX_BYTES, RequestReader, framed, type RequestLimits } from './request-reader.ts';

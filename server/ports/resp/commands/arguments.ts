@@ -6,10 +6,10 @@ import {
   DIGIT_NINE,
   NAME_BYTES_MAX,
   TEXT_BYTES_MAX,
-} from '../../../../proto/counters/operation.ts';
-import type { Field, Layout } from '../../../../proto/counters/operations/layout.ts';
-import type { RowWriter } from '../../../../proto/counters/row-writer.ts';
-import type { Dialect } from '../../../../proto/counters/validation.ts';
+} from '../../../../common/counters/operation.ts';
+import type { Field, Layout } from '../../../../common/counters/operations/layout.ts';
+import type { RowWriter } from '../../../../common/counters/row-writer.ts';
+import type { Dialect } from '../../../../common/counters/validation.ts';
 import { CommandError, LimitError } from '../protocol/errors.ts';
 import { utf8Bytes, type Int64 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';

@@ -1,15 +1,15 @@
-import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { REJECTIONS } from '../../../../proto/counters/failure.ts';
-import { FIRST_FORMAT } from '../../../../proto/counters/format.ts';
-import { joinRows, type RowWriter } from '../../../../proto/counters/row-writer.ts';
-import type { CounterPage, ListQuery } from '../../../../proto/counters/service.ts';
+import type { ResultReader } from '../../../../common/counters/result-reader.ts';
+import { REJECTIONS } from '../../../../common/counters/failure.ts';
+import { FIRST_FORMAT } from '../../../../common/counters/format.ts';
+import { joinRows, type RowWriter } from '../../../../common/counters/row-writer.ts';
+import type { CounterPage, ListQuery } from '../../../../common/counters/service.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import type { Identity } from '../../access/identity.ts';
 import { error, nil, type Protocol, type Reply, type Returned } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import type { ScriptCache } from './script-cache.ts';
-import { MEMORY_FULL, RANGE_EXHAUSTED } from '../../../../proto/counters/results.ts';
-import { formatOfRows } from '../../../../proto/counters/row-reader.ts';
+import { MEMORY_FULL, RANGE_EXHAUSTED } from '../../../../common/counters/results.ts';
+import { formatOfRows } from '../../../../common/counters/row-reader.ts';
 
 /** Returns the error for a status for which `isRejection` holds. */
 export function rejectionMessage(status: number): string {

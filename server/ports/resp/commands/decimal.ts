@@ -1,9 +1,9 @@
 // INCRBYFLOAT, in exact decimal arithmetic. Valkey rounds each sum to a C long double instead.
-import { canonicalKey, TEXT_BYTES_MAX } from '../../../../proto/counters/operation.ts';
-import { add } from '../../../../proto/counters/operations/add.ts';
-import { exchange } from '../../../../proto/counters/operations/exchange.ts';
-import { get } from '../../../../proto/counters/operations/get.ts';
-import { IF_EXISTS } from '../../../../proto/counters/rows.ts';
+import { canonicalKey, TEXT_BYTES_MAX } from '../../../../common/counters/operation.ts';
+import { add } from '../../../../common/counters/operations/add.ts';
+import { exchange } from '../../../../common/counters/operations/exchange.ts';
+import { get } from '../../../../common/counters/operations/get.ts';
+import { IF_EXISTS } from '../../../../common/counters/rows.ts';
 import { CommandError, LimitError } from '../protocol/errors.ts';
 import { bulk, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';

@@ -1,7 +1,7 @@
-import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { expire } from '../../../../proto/counters/operations/expire.ts';
-import { get } from '../../../../proto/counters/operations/get.ts';
-import { IF_EARLIER, IF_LATER, IF_NO_TTL, IF_TTL } from '../../../../proto/counters/rows.ts';
+import type { ResultReader } from '../../../../common/counters/result-reader.ts';
+import { expire } from '../../../../common/counters/operations/expire.ts';
+import { get } from '../../../../common/counters/operations/get.ts';
+import { IF_EARLIER, IF_LATER, IF_NO_TTL, IF_TTL } from '../../../../common/counters/rows.ts';
 import { CommandError, syntaxError } from '../protocol/errors.ts';
 import type { Request } from '../protocol/request.ts';
 import { beginRow } from './arguments.ts';

@@ -1,5 +1,5 @@
-import { INT64_MAX, INT64_MIN, TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
-import { ABSOLUTE } from '../../../../proto/counters/rows.ts';
+import { INT64_MAX, INT64_MIN, TTL_MS_MAX } from '../../../../common/counters/operation.ts';
+import { ABSOLUTE } from '../../../../common/counters/rows.ts';
 import { CommandError, LimitError } from '../protocol/errors.ts';
 import type { Int64 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';

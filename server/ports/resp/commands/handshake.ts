@@ -1,5 +1,5 @@
 // Commands that set up a connection.
-import { DEFAULT_USER } from '../../../../proto/security/users-file.ts';
+import { DEFAULT_USER } from '../../../../common/security/users-file.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import { CommandError, LimitError, syntaxError } from '../protocol/errors.ts';
 import {

@@ -1,6 +1,6 @@
-import { INT64_MIN } from '../../../../proto/counters/operation.ts';
-import { add } from '../../../../proto/counters/operations/add.ts';
-import { OVERFLOW } from '../../../../proto/counters/results.ts';
+import { INT64_MIN } from '../../../../common/counters/operation.ts';
+import { add } from '../../../../common/counters/operations/add.ts';
+import { OVERFLOW } from '../../../../common/counters/results.ts';
 import { CommandError } from '../protocol/errors.ts';
 import { error, type Int64 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';

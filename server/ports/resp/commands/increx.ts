@@ -1,8 +1,8 @@
 // INCREX, the bounded increment of Redis 8.8.
-import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { add, saturatedSum } from '../../../../proto/counters/operations/add.ts';
-import { NOT_A_COUNTER, OVERFLOW } from '../../../../proto/counters/results.ts';
-import { REPLACE_TTL } from '../../../../proto/counters/rows.ts';
+import type { ResultReader } from '../../../../common/counters/result-reader.ts';
+import { add, saturatedSum } from '../../../../common/counters/operations/add.ts';
+import { NOT_A_COUNTER, OVERFLOW } from '../../../../common/counters/results.ts';
+import { REPLACE_TTL } from '../../../../common/counters/rows.ts';
 import { CommandError, LimitError, syntaxError } from '../protocol/errors.ts';
 import { array, error, integer, type Int64, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';

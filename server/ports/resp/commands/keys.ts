@@ -1,9 +1,9 @@
 // Commands that read or delete keys.
-import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { count } from '../../../../proto/counters/operations/count.ts';
-import { deletion } from '../../../../proto/counters/operations/delete.ts';
-import { get } from '../../../../proto/counters/operations/get.ts';
-import type { Layout } from '../../../../proto/counters/operations/layout.ts';
+import type { ResultReader } from '../../../../common/counters/result-reader.ts';
+import { count } from '../../../../common/counters/operations/count.ts';
+import { deletion } from '../../../../common/counters/operations/delete.ts';
+import { get } from '../../../../common/counters/operations/get.ts';
+import type { Layout } from '../../../../common/counters/operations/layout.ts';
 import { counterBytes } from '../../../atomic/counter-bytes.ts';
 import { syntaxError } from '../protocol/errors.ts';
 import { bulk, encoded, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';

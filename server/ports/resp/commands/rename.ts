@@ -1,7 +1,7 @@
-import { deletion } from '../../../../proto/counters/operations/delete.ts';
-import { exchange } from '../../../../proto/counters/operations/exchange.ts';
-import { get } from '../../../../proto/counters/operations/get.ts';
-import { REPLACE_TTL } from '../../../../proto/counters/rows.ts';
+import { deletion } from '../../../../common/counters/operations/delete.ts';
+import { exchange } from '../../../../common/counters/operations/exchange.ts';
+import { get } from '../../../../common/counters/operations/get.ts';
+import { REPLACE_TTL } from '../../../../common/counters/rows.ts';
 import { OK, error, integer } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { beginRow, keyOf } from './arguments.ts';

@@ -1,14 +1,14 @@
 // The commands on reservations. They are this server's own, so their errors name the argument.
-import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
+import type { ResultReader } from '../../../../common/counters/result-reader.ts';
+import { TTL_MS_MAX } from '../../../../common/counters/operation.ts';
 import {
   extendOperations,
   mismatchOf,
   reserveOperations,
   settleOperations,
   type Hold,
-} from '../../../../proto/counters/reservations.ts';
-import { NOT_A_COUNTER } from '../../../../proto/counters/results.ts';
+} from '../../../../common/counters/reservations.ts';
+import { NOT_A_COUNTER } from '../../../../common/counters/results.ts';
 import { CommandError, arityError } from '../protocol/errors.ts';
 import { array, error, integer, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';

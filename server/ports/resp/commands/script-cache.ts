@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { hash } from 'node:crypto';
-import { cachePartOf } from '../../../../proto/model/fair-share.ts';
+import { cachePartOf } from '../../../../common/scheduling/fair-share.ts';
 import { SizedCache } from '../../resources/sized-cache.ts';
 
 /** The start of the error for a script that does not compile. */

@@ -1,6 +1,6 @@
 // Commands that describe the server.
-import { INT64_MAX } from '../../../../proto/counters/operation.ts';
-import { DATABASES } from '../../../../proto/counters/rows.ts';
+import { INT64_MAX } from '../../../../common/counters/operation.ts';
+import { DATABASES } from '../../../../common/counters/rows.ts';
 import { CommandError, LimitError, arityError } from '../protocol/errors.ts';
 import {
   OK,

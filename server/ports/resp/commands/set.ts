@@ -1,8 +1,8 @@
-import { compareExchange } from '../../../../proto/counters/operations/compare-exchange.ts';
-import { exchange } from '../../../../proto/counters/operations/exchange.ts';
-import { get } from '../../../../proto/counters/operations/get.ts';
-import type { RowWriter } from '../../../../proto/counters/row-writer.ts';
-import { IF_EXISTS, REPLACE_TTL } from '../../../../proto/counters/rows.ts';
+import { compareExchange } from '../../../../common/counters/operations/compare-exchange.ts';
+import { exchange } from '../../../../common/counters/operations/exchange.ts';
+import { get } from '../../../../common/counters/operations/get.ts';
+import type { RowWriter } from '../../../../common/counters/row-writer.ts';
+import { IF_EXISTS, REPLACE_TTL } from '../../../../common/counters/rows.ts';
 import { arityError, syntaxError } from '../protocol/errors.ts';
 import { OK, nil } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';

@@ -1,10 +1,10 @@
 // CL.THROTTLE key max_burst count period [quantity], as in redis-cell and Dragonfly. A negative quantity
 // and the option DEBT after it are our own.
-import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { INT64_MAX, TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
-import { NOT_A_BUCKET_TEXT, throttle } from '../../../../proto/counters/operations/throttle.ts';
-import { MISMATCH, NOT_A_COUNTER } from '../../../../proto/counters/results.ts';
-import { operationOf } from '../../../../proto/counters/validation.ts';
+import type { ResultReader } from '../../../../common/counters/result-reader.ts';
+import { INT64_MAX, TTL_MS_MAX } from '../../../../common/counters/operation.ts';
+import { NOT_A_BUCKET_TEXT, throttle } from '../../../../common/counters/operations/throttle.ts';
+import { MISMATCH, NOT_A_COUNTER } from '../../../../common/counters/results.ts';
+import { operationOf } from '../../../../common/counters/validation.ts';
 import { arityError } from '../protocol/errors.ts';
 import { array, error, integer, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';

@@ -1,4 +1,4 @@
-import { DATABASES } from '../../../../proto/counters/rows.ts';
+import { DATABASES } from '../../../../common/counters/rows.ts';
 import { OK } from '../protocol/reply.ts';
 import { keyOf } from './arguments.ts';
 import type { DataCommands, Leader, LeaderPart } from './command.ts';

@@ -1,6 +1,6 @@
-import { get } from '../../../../proto/counters/operations/get.ts';
-import { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { RowWriter } from '../../../../proto/counters/row-writer.ts';
+import { get } from '../../../../common/counters/operations/get.ts';
+import { ResultReader } from '../../../../common/counters/result-reader.ts';
+import { RowWriter } from '../../../../common/counters/row-writer.ts';
 import type { Draft } from '../../../atomic/service/draft.ts';
 import { permits } from '../../access/identity.ts';
 import { keyOf, UPGRADE_PENDING } from '../commands/arguments.ts';

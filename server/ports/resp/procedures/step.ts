@@ -1,9 +1,9 @@
 // A procedure of the Redis port is a sequence of steps from one connection. Its output has the
 // outcomes of the first steps. Both are encoded as RESP arrays of strings.
 import { Buffer } from 'node:buffer';
-import { copyBytes, copyLatin1 } from '../../../../proto/counters/copy.ts';
-import { encodingOf, type Payload } from '../../../../proto/counters/procedures.ts';
-import { DATABASES } from '../../../../proto/counters/rows.ts';
+import { copyBytes, copyLatin1 } from '../../../../common/counters/copy.ts';
+import { encodingOf, type Payload } from '../../../../common/counters/procedures.ts';
+import { DATABASES } from '../../../../common/counters/rows.ts';
 import type { Grant } from '../../access/identity.ts';
 import { ProtocolError } from '../protocol/errors.ts';
 import type { Protocol, Reply } from '../protocol/reply.ts';

@@ -1,5 +1,5 @@
 import type { Buffer } from 'node:buffer';
-import { canonicalKey } from '../../../../proto/counters/operation.ts';
+import { canonicalKey } from '../../../../common/counters/operation.ts';
 import { syntaxError } from './errors.ts';
 import type { Int64 } from './reply.ts';
 

@@ -6,7 +6,7 @@ import { followersOf } from '../../core/observe.ts';
 import type { Progress } from '../../core/progress.ts';
 import { hasQuorum } from '../../core/quorum.ts';
 import { configurationOfState, type RaftState } from '../../core/state.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { LogStorage } from '../../storage/log/log-storage.ts';
 import type { EarlyCompaction } from './early-compaction.ts';
 import type { NodeContext } from '../node-context.ts';

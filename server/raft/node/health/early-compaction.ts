@@ -1,6 +1,6 @@
 import { followersOf } from '../../core/observe.ts';
 import type { RaftState } from '../../core/state.ts';
-import { LogIndex } from '../../../../proto/model/ids.ts';
+import { LogIndex } from '../../../../common/model/ids.ts';
 import type { LogSpace } from '../../storage/log/log-storage.ts';
 import type { NodeContext } from '../node-context.ts';
 import type { SnapshotSaver } from '../snapshot/schedule.ts';

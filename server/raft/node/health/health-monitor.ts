@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../../proto/model/ids.ts';
+import type { PeerId } from '../../../../common/model/ids.ts';
 import type { LogRegressed } from '../../core/effect.ts';
 import { isRegressed } from '../../core/progress.ts';
 import { stallTimeoutMs } from '../../core/state.ts';

@@ -1,4 +1,4 @@
-import type { Problem, ProblemKind } from '../../../../proto/model/problem.ts';
+import type { Problem, ProblemKind } from '../../../../common/model/problem.ts';
 import type { Clock } from '../../clock/clock.ts';
 
 /** Long enough for Prometheus and the operator to observe a fault that was repaired at once. */

@@ -1,5 +1,5 @@
-import { asRaftError, RaftError } from '../../../../proto/model/error.ts';
-import type { LogIndex } from '../../../../proto/model/ids.ts';
+import { asRaftError, RaftError } from '../../../../common/model/error.ts';
+import type { LogIndex } from '../../../../common/model/ids.ts';
 import type { SnapshotReader } from '../../storage/snapshot/snapshot-storage.ts';
 import type { LogCorruption, Pace, StorageScrub } from '../../storage/storage-scrub.ts';
 import { verifySnapshot } from '../verify-disk.ts';

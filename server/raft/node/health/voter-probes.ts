@@ -1,4 +1,4 @@
-import { Term, type PeerId } from '../../../../proto/model/ids.ts';
+import { Term, type PeerId } from '../../../../common/model/ids.ts';
 import { isVoter, membersOf } from '../../core/configuration.ts';
 import type { Message } from '../../core/message.ts';
 import { envelope } from '../../core/outbox.ts';

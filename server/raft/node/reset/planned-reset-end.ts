@@ -1,4 +1,4 @@
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { Identity, ResetPhase } from '../../storage/meta/identity-storage.ts';
 import type { NodeEngine } from '../node-engine.ts';
 

@@ -4,15 +4,15 @@ import {
   compareLogIds,
   type Lineage,
   type LogId,
-} from '../../../../proto/model/ids.ts';
-import { peersText } from '../../../../proto/model/peer-id.ts';
+} from '../../../../common/model/ids.ts';
+import { peersText } from '../../../../common/model/peer-id.ts';
 import type { RaftState } from '../../core/state.ts';
 import {
   afterPlan,
   LINEAGE_LENGTH_MAX,
   PLAN_HASH_PATTERN,
-} from '../../../../proto/model/lineage-path.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+} from '../../../../common/model/lineage-path.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { Identity, ResetOrder } from '../../storage/meta/identity-storage.ts';
 import { closedError, closedReasonOf } from '../closed-disk.ts';
 import type { NodeEngine } from '../node-engine.ts';

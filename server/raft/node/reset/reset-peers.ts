@@ -1,5 +1,5 @@
-import { Term, type Lineage, type PeerId } from '../../../../proto/model/ids.ts';
-import { peersText } from '../../../../proto/model/peer-id.ts';
+import { Term, type Lineage, type PeerId } from '../../../../common/model/ids.ts';
+import { peersText } from '../../../../common/model/peer-id.ts';
 import type { RaftState } from '../../core/state.ts';
 import { beganWithReset, lineageAfterReset } from '../lineage.ts';
 import { closedReasonOf, readOnlyError } from '../closed-disk.ts';

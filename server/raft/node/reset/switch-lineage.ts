@@ -1,4 +1,4 @@
-import type { Lineage, LogId } from '../../../../proto/model/ids.ts';
+import type { Lineage, LogId } from '../../../../common/model/ids.ts';
 import type { Identity } from '../../storage/meta/identity-storage.ts';
 import type { NodeEngine } from '../node-engine.ts';
 

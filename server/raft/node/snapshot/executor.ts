@@ -1,11 +1,11 @@
 import type { Event } from '../../core/event.ts';
-import type { LogIndex, PeerId } from '../../../../proto/model/ids.ts';
+import type { LogIndex, PeerId } from '../../../../common/model/ids.ts';
 import type {
   InstallSnapshotRequest,
   InstallSnapshotResponse,
   SnapshotMeta,
 } from '../../core/message.ts';
-import { asRaftError, RaftError, messageOf } from '../../../../proto/model/error.ts';
+import { asRaftError, RaftError, messageOf } from '../../../../common/model/error.ts';
 import type { SnapshotStorage } from '../../storage/snapshot/snapshot-storage.ts';
 import { isOutOfSpace } from '../../storage/storage-error.ts';
 import type {

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { LogIndex, PeerId } from '../../../../proto/model/ids.ts';
+import type { LogIndex, PeerId } from '../../../../common/model/ids.ts';
 import type { SnapshotReader } from '../../storage/snapshot/snapshot-storage.ts';
 import type { SnapshotCopySource } from '../../transport/transport.ts';
 import type { Clock } from '../../clock/clock.ts';

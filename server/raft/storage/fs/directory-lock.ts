@@ -1,7 +1,7 @@
 import { access, constants, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import type { DatabaseSync } from 'node:sqlite';
-import { RaftError } from '../../../../proto/model/error.ts';
-import { FILE_MODE } from '../../../../proto/model/file-modes.ts';
+import { RaftError } from '../../../../common/model/error.ts';
+import { FILE_MODE } from '../../../../common/files/file-modes.ts';
 import { storageError } from '../storage-error.ts';
 
 /** SQLite result codes. */

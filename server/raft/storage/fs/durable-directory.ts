@@ -1,5 +1,5 @@
 import { dirname } from 'node:path/posix';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { FileSystem } from './file-system.ts';
 
 /**

@@ -3,8 +3,8 @@ import * as fs from 'node:fs/promises';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { FileHandle, FileSystem } from './file-system.ts';
-import { systemErrorCode } from '../../../../proto/model/error.ts';
-import { DIRECTORY_MODE, FILE_MODE } from '../../../../proto/model/file-modes.ts';
+import { systemErrorCode } from '../../../../common/model/error.ts';
+import { DIRECTORY_MODE, FILE_MODE } from '../../../../common/files/file-modes.ts';
 import { lacksDescriptors } from '../storage-error.ts';
 
 const syncData = promisify(fdatasync);

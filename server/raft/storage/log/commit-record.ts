@@ -1,5 +1,5 @@
-import { crc32c } from '../../../../proto/model/crc32c.ts';
-import { LogIndex, Term, type LogId } from '../../../../proto/model/ids.ts';
+import { crc32c } from '../../../../common/files/crc32c.ts';
+import { LogIndex, Term, type LogId } from '../../../../common/model/ids.ts';
 import type { RecoveredLog } from '../../core/recovered.ts';
 
 /** A record holds a 64-bit index, a 64-bit term and their CRC32C, all big-endian. */

@@ -1,6 +1,6 @@
 import { assert } from '../../core/assert.ts';
-import { LogIndex, type LogId } from '../../../../proto/model/ids.ts';
-import { crc32c } from '../../../../proto/model/crc32c.ts';
+import { LogIndex, type LogId } from '../../../../common/model/ids.ts';
+import { crc32c } from '../../../../common/files/crc32c.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
 import { isIntact } from '../storage-error.ts';
 import type { OnCorruptFile } from '../storage-scrub.ts';

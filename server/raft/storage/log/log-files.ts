@@ -1,6 +1,6 @@
 import { LogPBMeta } from '../../../../proto/gen/braft/storage.ts';
-import { LogIndex } from '../../../../proto/model/ids.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { LogIndex } from '../../../../common/model/ids.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { loadMetaFile, saveMetaFile } from '../meta/meta-file.ts';
 import { parseSegmentName } from './segment.ts';

@@ -1,6 +1,6 @@
-import { LogIndex } from '../../../../proto/model/ids.ts';
+import { LogIndex } from '../../../../common/model/ids.ts';
 import type { RecoveredLog } from '../../core/recovered.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import { withCommitted } from './commit-record.ts';
 import { readDurableMark, type DurableMark } from './durable-mark.ts';
 import type { FileSystem } from '../fs/file-system.ts';

@@ -1,5 +1,5 @@
 import type { LogEntry, LogWrite } from '../../core/entry.ts';
-import type { LogId, LogIndex } from '../../../../proto/model/ids.ts';
+import type { LogId, LogIndex } from '../../../../common/model/ids.ts';
 import type { RecoveredLog } from '../../core/recovered.ts';
 
 /** An inclusive range of entries to read, limited to about `bytesMax` bytes. */

@@ -1,4 +1,4 @@
-import type { LogIndex } from '../../../../proto/model/ids.ts';
+import type { LogIndex } from '../../../../common/model/ids.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { openName, Segment } from './segment.ts';
 import { fillWithZeros } from '../fs/zeros.ts';

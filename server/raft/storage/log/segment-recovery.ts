@@ -1,8 +1,8 @@
-import { LogIndex, Term } from '../../../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../../../common/model/ids.ts';
 import type { IndexedConfiguration } from '../../core/membership.ts';
 import type { TermRun } from '../../core/recovered.ts';
 import { RecordCursor } from '../../encoding/record.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { FileHandle } from '../fs/file-system.ts';
 import { isZeroFrom } from '../fs/zeros.ts';
 import { Segment } from './segment.ts';

@@ -1,4 +1,4 @@
-import { LogIndex } from '../../../../proto/model/ids.ts';
+import { LogIndex } from '../../../../common/model/ids.ts';
 import { RecordCursor } from '../../encoding/record.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
 import { isZeroFrom } from '../fs/zeros.ts';

@@ -1,8 +1,8 @@
 import { fail } from '../../core/assert.ts';
 import type { LogEntry } from '../../core/entry.ts';
-import { LogIndex } from '../../../../proto/model/ids.ts';
+import { LogIndex } from '../../../../common/model/ids.ts';
 import { decodeRecords, recordOf, recordsOf } from '../../encoding/record.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { FileHandle } from '../fs/file-system.ts';
 import type { LogRange } from './log-storage.ts';
 

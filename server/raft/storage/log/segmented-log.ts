@@ -1,9 +1,9 @@
 import { makeDurableDirectory } from '../fs/durable-directory.ts';
 import { assert } from '../../core/assert.ts';
 import type { LogEntry, LogWrite } from '../../core/entry.ts';
-import { LogIndex, type LogId } from '../../../../proto/model/ids.ts';
+import { LogIndex, type LogId } from '../../../../common/model/ids.ts';
 import type { RecoveredLog } from '../../core/recovered.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import { recordBytes } from '../../encoding/record.ts';
 import { DurableMark } from './durable-mark.ts';
 import type { FileSystem } from '../fs/file-system.ts';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { Incarnation } from '../../../../proto/model/ids.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { Incarnation } from '../../../../common/model/ids.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { isIntact } from '../storage-error.ts';
 import type { OnCorruptFile } from '../storage-scrub.ts';

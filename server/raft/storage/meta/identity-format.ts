@@ -1,10 +1,10 @@
 // The JSON format of identity.json.
 import * as z from 'zod';
-import { DEVELOPMENT_DATA } from '../../../../proto/model/development-data.ts';
-import { RaftError, messageOf } from '../../../../proto/model/error.ts';
-import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
-import { parsePeerId } from '../../../../proto/model/peer-id.ts';
-import { sealedJson, unsealedJson } from '../../../../proto/model/sealed-json.ts';
+import { DEVELOPMENT_DATA } from '../../../../common/files/development-data.ts';
+import { RaftError, messageOf } from '../../../../common/model/error.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../../../common/model/ids.ts';
+import { parsePeerId } from '../../../../common/model/peer-id.ts';
+import { sealedJson, unsealedJson } from '../../../../common/files/sealed-json.ts';
 import { corruptFile } from '../storage-error.ts';
 import type { Identity } from './identity-storage.ts';
 

@@ -1,4 +1,4 @@
-import type { Incarnation, Lineage, LogId, PeerId, Term } from '../../../../proto/model/ids.ts';
+import type { Incarnation, Lineage, LogId, PeerId, Term } from '../../../../common/model/ids.ts';
 
 /** The parameters of a planned reset. Every surviving member receives the same values. */
 export type ResetOrder = {

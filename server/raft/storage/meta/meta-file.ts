@@ -1,5 +1,5 @@
 import { dirname } from 'node:path/posix';
-import { crc32c } from '../../../../proto/model/crc32c.ts';
+import { crc32c } from '../../../../common/files/crc32c.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { corruptFile, isOutOfSpace, storageError } from '../storage-error.ts';
 import { replaceFromReserve } from './reserve.ts';

@@ -1,9 +1,9 @@
 import { makeDurableDirectory } from '../fs/durable-directory.ts';
 import { StablePBMeta } from '../../../../proto/gen/braft/storage.ts';
 import type { HardState } from '../../core/event.ts';
-import { Incarnation, Term } from '../../../../proto/model/ids.ts';
-import { ANY_PEER, parsePeerId } from '../../../../proto/model/peer-id.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { Incarnation, Term } from '../../../../common/model/ids.ts';
+import { ANY_PEER, parsePeerId } from '../../../../common/model/peer-id.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { isIntact, corruptFile, REPLACE_MEMBER } from '../storage-error.ts';
 import type { OnCorruptFile } from '../storage-scrub.ts';

@@ -1,4 +1,4 @@
-import { checksumText, crc32c } from '../../../../proto/model/crc32c.ts';
+import { checksumText, crc32c } from '../../../../common/files/crc32c.ts';
 import type { FileHandle } from '../fs/file-system.ts';
 
 /** The size of the read buffer. */

@@ -4,7 +4,7 @@ import {
   snapshotMetaFromMessage,
   snapshotMetaToMessage,
 } from '../../encoding/configuration-payload.ts';
-import { RaftError, messageOf } from '../../../../proto/model/error.ts';
+import { RaftError, messageOf } from '../../../../common/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { loadMetaFile, saveMetaFile } from '../meta/meta-file.ts';
 import { snapshotChecksum } from './checksum.ts';

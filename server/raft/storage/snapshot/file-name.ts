@@ -1,4 +1,4 @@
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 
 /**
  * Rejects reserved names and names that could escape the snapshot directory.

@@ -1,4 +1,4 @@
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { SnapshotMeta } from '../../core/message.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
 import { snapshotChecksum } from './checksum.ts';

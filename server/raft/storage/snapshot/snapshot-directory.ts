@@ -1,7 +1,7 @@
 import { makeDurableDirectory } from '../fs/durable-directory.ts';
-import { LogIndex } from '../../../../proto/model/ids.ts';
+import { LogIndex } from '../../../../common/model/ids.ts';
 import type { SnapshotMeta } from '../../core/message.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { isIntact, storageError } from '../storage-error.ts';
 import { snapshotChecksum } from './checksum.ts';

@@ -1,6 +1,6 @@
-import type { LogIndex } from '../../../../proto/model/ids.ts';
+import type { LogIndex } from '../../../../common/model/ids.ts';
 import type { SnapshotMeta } from '../../core/message.ts';
-import type { RaftError } from '../../../../proto/model/error.ts';
+import type { RaftError } from '../../../../common/model/error.ts';
 
 /** One file in a snapshot's metadata. `size` is in bytes. */
 export type SnapshotFile = {

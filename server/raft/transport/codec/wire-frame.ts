@@ -1,4 +1,4 @@
-import type { Incarnation, Lineage, PeerId } from '../../../../proto/model/ids.ts';
+import type { Incarnation, Lineage, PeerId } from '../../../../common/model/ids.ts';
 import type { AddressedMessage, RejectionReason } from '../transport.ts';
 import type { BatchEnvelope } from './wire.ts';
 

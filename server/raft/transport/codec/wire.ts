@@ -8,7 +8,7 @@ import {
   Term,
   type LogId,
   type PeerId,
-} from '../../../../proto/model/ids.ts';
+} from '../../../../common/model/ids.ts';
 import type {
   AppendOutcome,
   AppendRequest,
@@ -18,8 +18,8 @@ import type {
   HeartbeatResponse,
   Message,
 } from '../../core/message.ts';
-import { LINEAGE_LENGTH_MAX } from '../../../../proto/model/lineage-path.ts';
-import { parsePeerId } from '../../../../proto/model/peer-id.ts';
+import { LINEAGE_LENGTH_MAX } from '../../../../common/model/lineage-path.ts';
+import { parsePeerId } from '../../../../common/model/peer-id.ts';
 import {
   electionsFrom,
   snapshotMetaFromMessage,

@@ -1,6 +1,6 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { RaftError } from '../../../../proto/model/error.ts';
-import { peerFields } from '../../../../proto/model/peer-id.ts';
+import { RaftError } from '../../../../common/model/error.ts';
+import { peerFields } from '../../../../common/model/peer-id.ts';
 import { callerAddress } from '../caller-address.ts';
 import type { Frame, Hello, ReceivedFrame, RejectionNotice } from '../codec/wire-frame.ts';
 import { grpcErrorOf } from '../grpc-status.ts';

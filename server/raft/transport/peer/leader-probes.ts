@@ -1,4 +1,4 @@
-import { peerAddress } from '../../../../proto/model/peer-id.ts';
+import { peerAddress } from '../../../../common/model/peer-id.ts';
 import { OutgoingStream } from './outgoing-stream.ts';
 import { PairMap, type Pair } from './pair-map.ts';
 import type { TransportContext } from './transport-context.ts';

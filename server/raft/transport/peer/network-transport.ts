@@ -1,10 +1,10 @@
 import process from 'node:process';
 import { credentials } from '@grpc/grpc-js';
-import type { PeerId } from '../../../../proto/model/ids.ts';
-import { peerAddress } from '../../../../proto/model/peer-id.ts';
+import type { PeerId } from '../../../../common/model/ids.ts';
+import { peerAddress } from '../../../../common/model/peer-id.ts';
 import type { Clock } from '../../clock/clock.ts';
-import type { Logger } from '../../../../proto/model/logger.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import type { Logger } from '../../../../common/logging/logger.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import { grpcErrorOf } from '../grpc-status.ts';
 import { AddressBook } from './address-book.ts';
 import { IncomingStream, type IncomingCall } from './incoming-stream.ts';
@@ -14,8 +14,8 @@ import { PairMap, type Pair } from './pair-map.ts';
 import { Registry } from './registry.ts';
 import type { SharedSecret } from '../shared-secret.ts';
 import { GrpcSnapshotCopyClient } from '../snapshot/copy-client.ts';
-import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
-import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
+import { TlsCredentials } from '../../../../common/security/tls-credentials.ts';
+import type { DialingTls } from '../../../../common/security/tls-dialing.ts';
 import { TrafficLog, type TrafficEvent } from './traffic-log.ts';
 import type { TransportContext } from './transport-context.ts';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from './transport-limits.ts';
@@ -31,7 +31,7 @@ import type {
 } from '../transport.ts';
 import type { ReceivedBatch, ReceivedFrame, RejectionNotice } from '../codec/wire-frame.ts';
 import { isResponse } from '../codec/wire.ts';
-import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
+import { LogLimiter } from '../../../../common/logging/log-limiter.ts';
 import { MemberChannels } from '../member-channels.ts';
 
 /** Bounds the map from requests to their streams, because callers can claim any peer ID. */

@@ -1,5 +1,5 @@
-import { MonotonicMs, type PeerId } from '../../../../proto/model/ids.ts';
-import { peerAddress } from '../../../../proto/model/peer-id.ts';
+import { MonotonicMs, type PeerId } from '../../../../common/model/ids.ts';
+import { peerAddress } from '../../../../common/model/peer-id.ts';
 import { PairMap, type Pair } from './pair-map.ts';
 import { OutgoingStream, type LossCause } from './outgoing-stream.ts';
 import { SendQueue } from './send-queue.ts';

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js';
-import { causeIn } from '../../../../proto/grpc/status-text.ts';
-import type { PeerId } from '../../../../proto/model/ids.ts';
-import { peerAddress, peerFields } from '../../../../proto/model/peer-id.ts';
-import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
+import { causeIn } from '../../../../common/grpc/status-text.ts';
+import type { PeerId } from '../../../../common/model/ids.ts';
+import { peerAddress, peerFields } from '../../../../common/model/peer-id.ts';
+import { TlsCredentials } from '../../../../common/security/tls-credentials.ts';
 import type { Frame, Hello, ReceivedFrame } from '../codec/wire-frame.ts';
 import { metadataWith } from '../shared-secret.ts';
 import type { ObservedAddress } from './address-book.ts';

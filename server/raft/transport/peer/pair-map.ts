@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../../proto/model/ids.ts';
+import type { PeerId } from '../../../../common/model/ids.ts';
 
 /** Two nodes of a group. */
 export type Pair = { readonly group: string; readonly from: PeerId; readonly to: PeerId };

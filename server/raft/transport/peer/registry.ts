@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../../proto/model/ids.ts';
+import type { PeerId } from '../../../../common/model/ids.ts';
 import type { LocalNode, Receiver } from '../transport.ts';
 import type { Hello } from '../codec/wire-frame.ts';
 

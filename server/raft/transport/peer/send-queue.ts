@@ -1,4 +1,4 @@
-import type { MonotonicMs } from '../../../../proto/model/ids.ts';
+import type { MonotonicMs } from '../../../../common/model/ids.ts';
 import { wireBytes } from '../codec/frame-encoder.ts';
 import type { AddressedMessage } from '../transport.ts';
 import type { TransportLimits } from './transport-limits.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../clock/clock.ts';
-import type { Logger } from '../../../../proto/model/logger.ts';
-import { escaped, LogLimiter, type LoggedPeer } from '../../../../proto/model/log-limiter.ts';
+import type { Logger } from '../../../../common/logging/logger.ts';
+import { escaped, LogLimiter, type LoggedPeer } from '../../../../common/logging/log-limiter.ts';
 
 /** The transport's traffic counters. */
 export type TrafficEvent =

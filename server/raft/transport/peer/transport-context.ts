@@ -2,7 +2,7 @@ import type { Clock } from '../../clock/clock.ts';
 import type { AddressBook } from './address-book.ts';
 import type { Registry } from './registry.ts';
 import type { SharedSecret } from '../shared-secret.ts';
-import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
+import type { DialingTls } from '../../../../common/security/tls-dialing.ts';
 import type { TrafficLog } from './traffic-log.ts';
 import type { TransportLimits } from './transport-limits.ts';
 

@@ -1,5 +1,5 @@
 import type { SnapshotMeta } from '../../core/message.ts';
-import { RaftError, type RaftErrorCode } from '../../../../proto/model/error.ts';
+import { RaftError, type RaftErrorCode } from '../../../../common/model/error.ts';
 import type { Clock } from '../../clock/clock.ts';
 import { checkFileName } from '../../storage/snapshot/file-name.ts';
 import type {

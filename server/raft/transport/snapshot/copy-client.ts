@@ -1,10 +1,10 @@
 import type { Client } from '@grpc/grpc-js';
 import { RaftServiceService as METHODS } from '../../../../proto/gen/raft/v1/raft.ts';
-import type { UnaryMethod } from '../../../../proto/grpc/unary-call.ts';
-import type { PeerId } from '../../../../proto/model/ids.ts';
-import { peerAddress } from '../../../../proto/model/peer-id.ts';
-import { crc32c } from '../../../../proto/model/crc32c.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import type { UnaryMethod } from '../../../../common/grpc/unary-call.ts';
+import type { PeerId } from '../../../../common/model/ids.ts';
+import { peerAddress } from '../../../../common/model/peer-id.ts';
+import { crc32c } from '../../../../common/files/crc32c.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { Clock } from '../../clock/clock.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-storage.ts';
 import { raftErrorFrom } from '../grpc-status.ts';

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
 import { SECRETS } from '../../../../operator/resources/resource-types.ts';
 import { textIn, type SecretObject } from '../../../../operator/resources/secret-content.ts';
-import { certificateTexts } from '../../../../proto/security/tls-identity.ts';
+import { certificateTexts } from '../../../../common/security/tls-identity.ts';
 import { requires } from '../../../support/requires.ts';
 import { read } from '../../support/api-reads.ts';
 import { externalKubeconfig } from '../../support/cluster-access.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex } from '../../../../proto/model/ids.ts';
-import { toPeerId } from '../../../../proto/model/peer-id.ts';
-import type { Problem } from '../../../../proto/model/problem.ts';
+import { LogIndex } from '../../../../common/model/ids.ts';
+import { toPeerId } from '../../../../common/model/peer-id.ts';
+import type { Problem } from '../../../../common/model/problem.ts';
 import {
   Availability,
   TICK_INTERVAL_MS,

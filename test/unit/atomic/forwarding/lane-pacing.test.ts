@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { resultAt } from '../../../../proto/counters/results.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import type { WriteCall } from '../../../../proto/counters/service.ts';
-import { CALL_BYTES } from '../../../../proto/session/sender.ts';
+import { resultAt } from '../../../../common/counters/results.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import type { WriteCall } from '../../../../common/counters/service.ts';
+import { CALL_BYTES } from '../../../../common/session/sender.ts';
 import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import { leaderRouter } from '../../../support/counters/leader-sender.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';

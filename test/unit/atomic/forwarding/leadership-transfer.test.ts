@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { toPeerId } from '../../../../proto/model/peer-id.ts';
+import { toPeerId } from '../../../../common/model/peer-id.ts';
 import { TICK_INTERVAL_MS } from '../../../../server/atomic/forwarding/availability.ts';
 import { LeadershipTransfer } from '../../../../server/atomic/forwarding/leadership-transfer.ts';
 import { silentLogger, type NodeStatus, type PeerId } from '../../../../server/raft/index.ts';

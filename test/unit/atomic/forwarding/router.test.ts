@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { decodeRows } from '../../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
-import { toPeerId } from '../../../../proto/model/peer-id.ts';
-import { CALL_BYTES } from '../../../../proto/session/sender.ts';
+import { decodeRows } from '../../../../common/counters/row-reader.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import { KEYSPACES_MAX } from '../../../../common/model/keyspace.ts';
+import { toPeerId } from '../../../../common/model/peer-id.ts';
+import { CALL_BYTES } from '../../../../common/session/sender.ts';
 import {
   ForwardingRouter,
   SENDERS_MAX,
@@ -21,9 +21,9 @@ import {
   STOPPING,
   exhausted,
   type Failure,
-} from '../../../../proto/counters/failure.ts';
-import type { Call } from '../../../../proto/counters/service.ts';
-import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
+} from '../../../../common/counters/failure.ts';
+import type { Call } from '../../../../common/counters/service.ts';
+import type { WriteBatch } from '../../../../common/counters/write-batch.ts';
 import { RaftError, type PeerId } from '../../../../server/raft/index.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
-import { TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
-import { decodeRows, parseRows } from '../../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import { ABSOLUTE, IF_LATER } from '../../../../proto/counters/rows.ts';
+import { TTL_MS_MAX } from '../../../../common/counters/operation.ts';
+import { decodeRows, parseRows } from '../../../../common/counters/row-reader.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import { ABSOLUTE, IF_LATER } from '../../../../common/counters/rows.ts';
 import { withRelativeTimes } from '../../../../server/atomic/service/absolute-times.ts';
 
 const NOW_MS = Date.UTC(2026, 0);

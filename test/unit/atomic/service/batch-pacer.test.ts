@@ -1,5 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import type { Load } from '../../../../proto/session/lane.ts';
+import type { Load } from '../../../../common/session/lane.ts';
 import { BatchPacer } from '../../../../server/atomic/service/batch-pacer.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 

@@ -1,25 +1,25 @@
 import { describe, expect, it } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import type { Failure } from '../../../../proto/counters/failure.ts';
-import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.ts';
-import { reserveOperations } from '../../../../proto/counters/reservations.ts';
-import { resultAt } from '../../../../proto/counters/results.ts';
-import { encodingOf } from '../../../../proto/counters/procedures.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import type { EvaluateCall } from '../../../../proto/counters/service.ts';
+import type { Failure } from '../../../../common/counters/failure.ts';
+import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../common/counters/format.ts';
+import { reserveOperations } from '../../../../common/counters/reservations.ts';
+import { resultAt } from '../../../../common/counters/results.ts';
+import { encodingOf } from '../../../../common/counters/procedures.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import type { EvaluateCall } from '../../../../common/counters/service.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 import { ReleasePending } from '../../../../server/atomic/service/draft.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
 import type { AtomicServiceOptions } from '../../../../server/atomic/service/service-core.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { decodeCommand, encodeEvaluated } from '../../../../server/atomic/state/command.ts';
-import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
+import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations/reservations.ts';
 import { DIALECT } from '../../../../server/ports/grpc/counters/messages.ts';
 import { RaftError, Term } from '../../../../server/raft/index.ts';
 import { OTHER, applyData } from '../../../support/counters/atomic-node.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { leaderSender } from '../../../support/counters/leader-sender.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 
 /** Each procedure is a number. It raises `k` by 1 unless `k` has reached it, and outputs `k`. */

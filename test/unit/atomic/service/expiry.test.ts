@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.ts';
-import type { Operation } from '../../../../proto/counters/operation.ts';
+import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../common/counters/format.ts';
+import type { Operation } from '../../../../common/counters/operation.ts';
 import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import { RaftError, Term } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/counters/atomic-node.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import type { CounterPage } from '../../../../proto/counters/service.ts';
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
-import { MonotonicMs } from '../../../../proto/model/ids.ts';
+import type { CounterPage } from '../../../../common/counters/service.ts';
+import type { RowOperation } from '../../../../common/counters/operation.ts';
+import { MonotonicMs } from '../../../../common/model/ids.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;
 

@@ -1,7 +1,7 @@
 import { expect, it, jest } from '@jest/globals';
-import { FIRST_FORMAT } from '../../../../proto/counters/format.ts';
-import { decodeRows } from '../../../../proto/counters/row-reader.ts';
-import type { Rows } from '../../../../proto/counters/rows.ts';
+import { FIRST_FORMAT } from '../../../../common/counters/format.ts';
+import { decodeRows } from '../../../../common/counters/row-reader.ts';
+import type { Rows } from '../../../../common/counters/rows.ts';
 import { Term } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/counters/atomic-node.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { encodingOf } from '../../../../proto/counters/procedures.ts';
-import { resultAt } from '../../../../proto/counters/results.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import type { Failure } from '../../../../proto/counters/failure.ts';
-import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
+import { encodingOf } from '../../../../common/counters/procedures.ts';
+import { resultAt } from '../../../../common/counters/results.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import type { Failure } from '../../../../common/counters/failure.ts';
+import { KEYSPACES_MAX } from '../../../../common/model/keyspace.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { increment } from '../../../support/counters/state-log.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { DONE, MEMORY_FULL } from '../../../../proto/counters/results.ts';
+import { DONE, MEMORY_FULL } from '../../../../common/counters/results.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 import { OTHER } from '../../../support/counters/atomic-node.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { Problems, RaftError, type CommitPosition } from '../../../../server/raft/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 
 const FUTURE: CommitPosition = { lineage: 'a1', term: 1, index: 1_000 };
 const LOST = { reason: 'HISTORY_LOST', outcome: 'notProposed' };

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { MonotonicMs } from '../../../../proto/model/ids.ts';
+import { MonotonicMs } from '../../../../common/model/ids.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';

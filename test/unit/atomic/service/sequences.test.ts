@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.ts';
-import { INT64_MAX, type RowOperation } from '../../../../proto/counters/operation.ts';
-import * as status from '../../../../proto/counters/results.ts';
-import { needsRange, type SequenceRule } from '../../../../proto/counters/sequences.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../common/counters/format.ts';
+import { INT64_MAX, type RowOperation } from '../../../../common/counters/operation.ts';
+import * as status from '../../../../common/counters/results.ts';
+import { needsRange, type SequenceRule } from '../../../../common/counters/sequences.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import type { SequenceOptions } from '../../../../server/atomic/service/sequence-sync.ts';
 import { takeRanges } from '../../../../server/cli/sequences/take-ranges.ts';
 import { MemoryBucket } from '../../../model/sequences/memory-bucket.ts';

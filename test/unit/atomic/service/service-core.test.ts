@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import type { ResultColumns } from '../../../../proto/counters/results.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
+import type { ResultColumns } from '../../../../common/counters/results.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import type { WriteBatch } from '../../../../common/counters/write-batch.ts';
 import { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
-import type { Failure } from '../../../../proto/counters/failure.ts';
+import type { Failure } from '../../../../common/counters/failure.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 import type { ServiceLimits } from '../../../../server/atomic/service/admission.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
@@ -15,7 +15,7 @@ import {
   writes,
   type Write,
 } from '../../../support/counters/atomic-writes.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 
 type Outcome = { readonly old: bigint[] } | Failure;
 

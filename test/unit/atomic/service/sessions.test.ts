@@ -1,9 +1,9 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { ABSOLUTE } from '../../../../proto/counters/rows.ts';
-import { CLIENT_WINDOW } from '../../../../proto/session/window.ts';
+import { ABSOLUTE } from '../../../../common/counters/rows.ts';
+import { CLIENT_WINDOW } from '../../../../common/session/window.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { increment } from '../../../support/counters/state-log.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 
 const ADD = increment('a');
 

@@ -9,7 +9,7 @@ import { RaftError } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/counters/atomic-node.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { openDefault } from '../../../support/counters/default-keyspace.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 
 const MIB = 1 << 20;
 const FLAGS = { memoryBudgetMib: 0, requestWindowS: 120, requestCapacityMib: 0 };

@@ -1,8 +1,8 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
-import { reserveOperations } from '../../../../proto/counters/reservations.ts';
-import { CANCELLED, DONE, NOT_APPLIED } from '../../../../proto/counters/results.ts';
-import { IF_EARLIER } from '../../../../proto/counters/rows.ts';
+import type { RowOperation } from '../../../../common/counters/operation.ts';
+import { reserveOperations } from '../../../../common/counters/reservations.ts';
+import { CANCELLED, DONE, NOT_APPLIED } from '../../../../common/counters/results.ts';
+import { IF_EARLIER } from '../../../../common/counters/rows.ts';
 import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import { DIALECT } from '../../../../server/ports/grpc/counters/messages.ts';
 import { RaftError } from '../../../../server/raft/index.ts';

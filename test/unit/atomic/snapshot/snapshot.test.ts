@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { encodeWrites, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
 import { SnapshotFormatError } from '../../../../server/atomic/snapshot/format.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
-import { MonotonicMs } from '../../../../proto/model/ids.ts';
+import { MonotonicMs } from '../../../../common/model/ids.ts';
 import { systemClock, type Clock } from '../../../../server/raft/index.ts';
 import { applyData } from '../../../support/counters/atomic-node.ts';
 import { writes, type Write } from '../../../support/counters/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/counters/snapshot-folder.ts';
 import { encodeBraftCommand } from '../../../support/counters/braft-command.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 import { defaultOf, openDefault, inDefault } from '../../../support/counters/default-keyspace.ts';
 
 /** Returns the data of log entries 1 to `entries`, which use both counters and sessions. */

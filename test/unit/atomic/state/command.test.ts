@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import { decodeRows } from '../../../../proto/counters/row-reader.ts';
+import type { RowOperation } from '../../../../common/counters/operation.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import { decodeRows } from '../../../../common/counters/row-reader.ts';
 import {
   EntryError,
   decodeCommand,
@@ -16,7 +16,7 @@ import {
 import { AtomicResponse } from '../../../../proto/gen/example/atomic.ts';
 import { writes } from '../../../support/counters/atomic-writes.ts';
 import { encodeBraftCommand } from '../../../support/counters/braft-command.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 import { inDefault } from '../../../support/counters/default-keyspace.ts';
 
 /** The type and the stamp of an entry of writes. */

@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
-import { RowReader } from '../../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { RowReader } from '../../../../common/counters/row-reader.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { Counters } from '../../../../server/atomic/state/counters.ts';
-import { KeyedHashing } from '../../../../server/atomic/state/hashing.ts';
-import { KeyTable } from '../../../../server/atomic/state/key-table.ts';
+import { KeyedHashing } from '../../../../server/atomic/state/table/hashing.ts';
+import { KeyTable } from '../../../../server/atomic/state/table/key-table.ts';
 import { Results } from '../../../../server/atomic/state/results.ts';
 
 const ADD = encodeRows([{ type: 'add', key: 'a', delta: 1n }]);

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import type { Operation } from '../../../../proto/counters/operation.ts';
+import type { Operation } from '../../../../common/counters/operation.ts';
 import {
   DONE,
   MEMORY_FULL,
   REQUEST_ID_REUSED,
   REQUEST_TABLE_FULL,
-} from '../../../../proto/counters/results.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+} from '../../../../common/counters/results.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { encodeWrites } from '../../../../server/atomic/state/command.ts';
 import {
   SETTINGS,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { createHash } from 'node:crypto';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import { MonotonicMs } from '../../../../proto/model/ids.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import { MonotonicMs } from '../../../../common/model/ids.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import {
   encodeCloseSession,
@@ -14,7 +14,7 @@ import { systemClock } from '../../../../server/raft/index.ts';
 import { EntryIterator } from '../../../../server/raft/node/entry-iterator.ts';
 import { encodeBraftCommand } from '../../../support/counters/braft-command.ts';
 import { SEED, SETTINGS, StateLog, increment } from '../../../support/counters/state-log.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 import { defaultOf, openDefault, inDefault } from '../../../support/counters/default-keyspace.ts';
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { Readable } from 'node:stream';
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import type { RowOperation } from '../../../../common/counters/operation.ts';
 import {
   DONE,
   KEYSPACES_FULL,
@@ -9,9 +9,9 @@ import {
   REQUEST_TABLE_FULL,
   SESSION_UNKNOWN,
   resultAt,
-} from '../../../../proto/counters/results.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
+} from '../../../../common/counters/results.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import { KEYSPACES_MAX } from '../../../../common/model/keyspace.ts';
 import type { Proposal } from '../../../../server/atomic/proposal.ts';
 import { Draft, ReleasePending } from '../../../../server/atomic/service/draft.ts';
 import { validateSnapshotStreams } from '../../../../server/atomic/snapshot/files.ts';
@@ -22,7 +22,7 @@ import {
   encodeWrites,
 } from '../../../../server/atomic/state/command.ts';
 import { CLIENT_BYTES_MAX, MEMBER_BYTES_MAX } from '../../../../server/atomic/state/quota.ts';
-import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
+import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations/reservations.ts';
 import type { Settings } from '../../../../server/atomic/state/settings.ts';
 import { StateLog, increment, type BatchOptions } from '../../../support/counters/state-log.ts';
 

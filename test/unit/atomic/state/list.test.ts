@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { KeyTable } from '../../../../server/atomic/state/key-table.ts';
+import { KeyTable } from '../../../../server/atomic/state/table/key-table.ts';
 import { StateLog, increment } from '../../../support/counters/state-log.ts';
 import { defaultOf, openDefault } from '../../../support/counters/default-keyspace.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 
 const named = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `${prefix}${at}`);

@@ -1,4 +1,4 @@
-import { INT64_MAX, INT64_MIN, type Operation } from '../../../../proto/counters/operation.ts';
+import { INT64_MAX, INT64_MIN, type Operation } from '../../../../common/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
@@ -6,7 +6,7 @@ import {
   NOT_APPLIED,
   OVERFLOW,
   type Result,
-} from '../../../../proto/counters/results.ts';
+} from '../../../../common/counters/results.ts';
 
 type Counter = { readonly value: bigint; readonly expiresAt: number | undefined };
 

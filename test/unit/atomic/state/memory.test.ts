@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { encodeWrites } from '../../../../server/atomic/state/command.ts';
-import { POSITIONS } from '../../../../server/atomic/state/key-table.ts';
+import { POSITIONS } from '../../../../server/atomic/state/table/key-table.ts';
 import { budget } from '../../../support/budget.ts';
 import { StateLog, increment } from '../../../support/counters/state-log.ts';
 import { defaultOf, inDefault } from '../../../support/counters/default-keyspace.ts';

@@ -6,7 +6,7 @@ import {
   TTL_MS_MAX,
   canonicalKey,
   type RowOperation,
-} from '../../../../proto/counters/operation.ts';
+} from '../../../../common/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
@@ -14,8 +14,8 @@ import {
   NOT_APPLIED,
   OVERFLOW,
   resultAt,
-} from '../../../../proto/counters/results.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+} from '../../../../common/counters/results.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import {
   IF_EARLIER,
   IF_EXISTS,
@@ -24,7 +24,7 @@ import {
   IF_TTL,
   LINKED,
   REPLACE_TTL,
-} from '../../../../proto/counters/rows.ts';
+} from '../../../../common/counters/rows.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { KeysModel } from '../../../simulation/model/keys-model.ts';
 import { budget } from '../../../support/budget.ts';

@@ -5,15 +5,15 @@ import {
   INT64_MIN,
   TTL_MS_MAX,
   type Operation,
-} from '../../../../proto/counters/operation.ts';
+} from '../../../../common/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
   MEMORY_FULL,
   NOT_APPLIED,
   resultAt,
-} from '../../../../proto/counters/results.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+} from '../../../../common/counters/results.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { budget } from '../../../support/budget.ts';
 import { StateLog, increment } from '../../../support/counters/state-log.ts';

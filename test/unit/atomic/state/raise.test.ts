@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import type { Raise } from '../../../../proto/backup/raise.ts';
-import { INT64_MAX } from '../../../../proto/counters/operation.ts';
+import type { Raise } from '../../../../common/backup/raise.ts';
+import { INT64_MAX } from '../../../../common/counters/operation.ts';
 import { raiseCounters } from '../../../../server/atomic/state/raise.ts';
 import { increment, StateLog } from '../../../support/counters/state-log.ts';
 

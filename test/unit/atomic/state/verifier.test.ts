@@ -5,11 +5,11 @@ import {
 } from '../../../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
 import { encodeWrites } from '../../../../server/atomic/state/command.ts';
-import { NO_RECORD, type KeyChunk } from '../../../../server/atomic/state/key-chunk.ts';
-import type { KeyTable } from '../../../../server/atomic/state/key-table.ts';
-import { ID_RECORD_WORDS, recordEnd } from '../../../../server/atomic/state/record.ts';
-import { RESULT_WORDS } from '../../../../server/atomic/state/session.ts';
-import { MonotonicMs } from '../../../../proto/model/ids.ts';
+import { NO_RECORD, type KeyChunk } from '../../../../server/atomic/state/table/key-chunk.ts';
+import type { KeyTable } from '../../../../server/atomic/state/table/key-table.ts';
+import { ID_RECORD_WORDS, recordEnd } from '../../../../server/atomic/state/table/record.ts';
+import { RESULT_WORDS } from '../../../../server/atomic/state/retries/session.ts';
+import { MonotonicMs } from '../../../../common/model/ids.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
 import { writes } from '../../../support/counters/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/counters/snapshot-folder.ts';

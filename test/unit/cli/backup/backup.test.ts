@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { saveBackup, warningsOf } from '../../../../server/cli/backup/backup.ts';
 import { directoryWriter } from '../../../../server/cli/backup/directory-store.ts';
-import { sealedJson } from '../../../../proto/model/sealed-json.ts';
+import { sealedJson } from '../../../../common/files/sealed-json.ts';
 import { bytesOf, sampleSource } from '../../../support/backup/backup-samples.ts';
 import { save, stage, verify } from '../../../support/backup/directory-backups.ts';
 

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { isMissingFrom } from '../../../../proto/backup/retention.ts';
+import { isMissingFrom } from '../../../../common/backup/retention.ts';
 import { BackupError } from '../../../../server/cli/backup/backup-error.ts';
 import { listEntries } from '../../../../server/cli/backup/catalog.ts';
 import { directoryFolder } from '../../../../server/cli/backup/directory-store.ts';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { messageOf } from '../../../../proto/model/error.ts';
+import { messageOf } from '../../../../common/model/error.ts';
 import { directoryFolder } from '../../../../server/cli/backup/directory-store.ts';
 import { checkOwner, claimDestination, type Writer } from '../../../../server/cli/backup/owner.ts';
 import { describeContent } from '../../../../server/cli/backup/selection.ts';

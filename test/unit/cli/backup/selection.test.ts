@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { BackupSource } from '../../../../proto/backup/manifest.ts';
+import type { BackupSource } from '../../../../common/backup/manifest.ts';
 import { findAncestors } from '../../../../server/cli/backup/ancestry.ts';
 import { saveBackup } from '../../../../server/cli/backup/backup.ts';
 import { directoryFolder } from '../../../../server/cli/backup/directory-store.ts';

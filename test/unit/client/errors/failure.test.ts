@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { Metadata, status } from '@grpc/grpc-js';
-import { failureOfCall } from '../../../../proto/grpc/failure.ts';
+import { failureOfCall } from '../../../../common/grpc/failure.ts';
 import { noConnectionText } from '../../../../client/errors/failure.ts';
 
 const lastError = (text: string): string =>

@@ -1,7 +1,7 @@
 import { Metadata } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import type { ReportedOrigin } from '../../../../proto/grpc/call-metadata.ts';
+import type { ReportedOrigin } from '../../../../common/grpc/call-metadata.ts';
 import { LineageGuard, type LineageMismatch } from '../../../../client/routing/lineage-guard.ts';
 
 const NOTHING = { lineage: '', clusterId: '' };

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { HealthServer } from '../../../../operator/controller/health-server.ts';
 import { createControllerMetrics } from '../../../../operator/controller/metrics.ts';
-import { silentLogger } from '../../../../proto/model/logger.ts';
+import { silentLogger } from '../../../../common/logging/logger.ts';
 
 const problems: { live?: string; ready?: string } = {};
 let failing = false;

@@ -6,7 +6,7 @@ import type { Replica } from '../../../../operator/observation/group/replicas.ts
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
 import type { SecretObject } from '../../../../operator/resources/secret-content.ts';
 import { PUBLIC_TLS_VOLUME } from '../../../../operator/resources/tls.ts';
-import type { TlsParts } from '../../../../proto/security/tls-identity.ts';
+import type { TlsParts } from '../../../../common/security/tls-identity.ts';
 import { chainOf, purposes, type Link } from '../../../support/network/certificate-chains.ts';
 import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
 

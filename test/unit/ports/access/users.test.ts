@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { createHook } from 'node:async_hooks';
-import { KEYSPACE_NAME_BYTES_MAX } from '../../../../proto/model/keyspace.ts';
-import { hashPassword } from '../../../../proto/security/users-file.ts';
+import { KEYSPACE_NAME_BYTES_MAX } from '../../../../common/model/keyspace.ts';
+import { hashPassword } from '../../../../common/security/users-file.ts';
 import type { Identity } from '../../../../server/ports/access/identity.ts';
 import type { Users } from '../../../../server/ports/access/users.ts';
 import { PASSWORD_CALLER, PLAINTEXT_CALLER } from '../../../../server/ports/tls/caller-role.ts';

@@ -8,9 +8,9 @@ import type { NodeStatus, PeerId } from '../../../../server/raft/index.ts';
 import { FOLLOWER_STATUS, LEADER_STATUS } from '../../../support/raft/leader-status.ts';
 import { peerId } from '../../../support/raft/transport-host.ts';
 import { openDefault } from '../../../support/counters/default-keyspace.ts';
-import { MEMORY_FULL } from '../../../../proto/counters/results.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import { STOPPING } from '../../../../proto/counters/failure.ts';
+import { MEMORY_FULL } from '../../../../common/counters/results.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import { STOPPING } from '../../../../common/counters/failure.ts';
 import { allSteps } from '../../../support/counters/all-steps.ts';
 
 const state = new AtomicState();

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
+import { KEYSPACES_MAX } from '../../../../common/model/keyspace.ts';
 import { AbortError } from '../../../../server/ports/resp/protocol/errors.ts';
 import { ScriptCaches, digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
 import { LuaEngine } from '../../../../server/ports/resp/lua/engine.ts';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import process from 'node:process';
-import { MonotonicMs } from '../../../../proto/model/ids.ts';
+import { MonotonicMs } from '../../../../common/model/ids.ts';
 import { digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
 import { LuaEngine } from '../../../../server/ports/resp/lua/engine.ts';
 import { LuaMachine } from '../../../../server/ports/resp/lua/machine.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { NameRule } from '../../../../proto/security/name-rule.ts';
+import { NameRule } from '../../../../common/security/name-rule.ts';
 import { PASSWORD_CALLER, checkRole, roleOf } from '../../../../server/ports/tls/caller-role.ts';
 
 const peers = new NameRule('peer-*');

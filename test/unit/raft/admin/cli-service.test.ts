@@ -5,10 +5,10 @@ import {
   CliServiceService,
   PrepareResetRequest,
 } from '../../../../proto/gen/raft/v1/cli.ts';
-import { LogIndex, Term, type PeerId } from '../../../../proto/model/ids.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { LogIndex, Term, type PeerId } from '../../../../common/model/ids.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import { systemClock } from '../../../../server/raft/clock/clock.ts';
-import { silentLogger } from '../../../../proto/model/logger.ts';
+import { silentLogger } from '../../../../common/logging/logger.ts';
 import type { ChangeGuard } from '../../../../server/raft/node/node.ts';
 import type { ResetPlan } from '../../../../server/raft/node/reset/planned-reset.ts';
 import type { NodeStatus } from '../../../../server/raft/node/node-status.ts';

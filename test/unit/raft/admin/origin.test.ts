@@ -5,7 +5,7 @@ import { CliServiceClient, CliServiceService } from '../../../../proto/gen/raft/
 import { systemClock } from '../../../../server/raft/clock/clock.ts';
 import { cliService } from '../../../../server/raft/admin/cli-service.ts';
 import { GrpcPort } from '../../../../server/ports/grpc/listener/grpc-port.ts';
-import { silentLogger } from '../../../../proto/model/logger.ts';
+import { silentLogger } from '../../../../common/logging/logger.ts';
 
 const PORT = 21_134;
 const server = new GrpcPort({ clock: systemClock });

@@ -10,7 +10,7 @@ import {
   membersOf,
   votersChanged,
 } from '../../../../server/raft/core/configuration.ts';
-import { Incarnation, LogIndex, Term, type PeerId } from '../../../../proto/model/ids.ts';
+import { Incarnation, LogIndex, Term, type PeerId } from '../../../../common/model/ids.ts';
 import type { IndexedConfiguration } from '../../../../server/raft/core/membership.ts';
 import { letterOf, peer } from '../../../support/raft/core-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { entryBytes, type LogEntry } from '../../../../server/raft/core/entry.ts';
-import { LogIndex, Term, type LogId } from '../../../../proto/model/ids.ts';
+import { LogIndex, Term, type LogId } from '../../../../common/model/ids.ts';
 import { RaftLog } from '../../../../server/raft/core/log.ts';
 
 const EMPTY = { firstIndex: LogIndex(1), lastIndex: LogIndex(0), termRuns: [], configurations: [] };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Term } from '../../../../proto/model/ids.ts';
+import { Term } from '../../../../common/model/ids.ts';
 import { CoreCluster, diskOf, letterOf, peer } from '../../../support/raft/core-cluster.ts';
 
 function withLeader(): CoreCluster {

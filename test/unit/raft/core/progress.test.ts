@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { LogIndex, MonotonicMs } from '../../../../proto/model/ids.ts';
+import { LogIndex, MonotonicMs } from '../../../../common/model/ids.ts';
 import {
   becomeProbe,
   becomeReplicate,

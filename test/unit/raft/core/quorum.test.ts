@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import type { PeerId } from '../../../../proto/model/ids.ts';
+import type { PeerId } from '../../../../common/model/ids.ts';
 import type { Configuration } from '../../../../server/raft/core/membership.ts';
 import { hasQuorum, quorumValue } from '../../../../server/raft/core/quorum.ts';
 import { peer } from '../../../support/raft/core-cluster.ts';

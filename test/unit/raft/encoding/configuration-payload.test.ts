@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import * as braft from '../../../../proto/gen/braft/storage.ts';
-import { LogIndex, Term } from '../../../../proto/model/ids.ts';
-import { parsePeers } from '../../../../proto/model/peer-id.ts';
+import { LogIndex, Term } from '../../../../common/model/ids.ts';
+import { parsePeers } from '../../../../common/model/peer-id.ts';
 import {
   decodeConfiguration,
   encodeConfiguration,

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { LogEntry } from '../../../../server/raft/core/entry.ts';
-import { Incarnation, LogIndex, Term } from '../../../../proto/model/ids.ts';
+import { Incarnation, LogIndex, Term } from '../../../../common/model/ids.ts';
 import type { ConfigurationRecord } from '../../../../server/raft/core/membership.ts';
-import { parsePeers } from '../../../../proto/model/peer-id.ts';
-import { crc32c } from '../../../../proto/model/crc32c.ts';
+import { parsePeers } from '../../../../common/model/peer-id.ts';
+import { crc32c } from '../../../../common/files/crc32c.ts';
 import { murmurHash3 } from '../../../../server/raft/encoding/murmur-hash3.ts';
 import {
   decodeRecords,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { setTimeout } from 'node:timers/promises';
-import { Term, LogIndex, MonotonicMs } from '../../../../proto/model/ids.ts';
+import { Term, LogIndex, MonotonicMs } from '../../../../common/model/ids.ts';
 import type { Effect } from '../../../../server/raft/core/effect.ts';
 import type { Event } from '../../../../server/raft/core/event.ts';
 import type { Message } from '../../../../server/raft/core/message.ts';

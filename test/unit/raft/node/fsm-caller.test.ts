@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { configurationOf, initialRecord } from '../../../../server/raft/core/configuration.ts';
 import type { LogEntry } from '../../../../server/raft/core/entry.ts';
-import { LogIndex, Term } from '../../../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../../../common/model/ids.ts';
 import type { SnapshotMeta } from '../../../../server/raft/core/message.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import { FsmCaller, type FsmDependencies } from '../../../../server/raft/node/fsm-caller.ts';
 import { PendingTasks } from '../../../../server/raft/node/pending.ts';
 import type { NodeError, StateMachine } from '../../../../server/raft/node/state-machine.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, Term } from '../../../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../../../common/model/ids.ts';
 import type { HeartbeatRequest } from '../../../../server/raft/core/message.ts';
 import { HeartbeatThrottle } from '../../../../server/raft/node/heartbeat-throttle.ts';
 import {

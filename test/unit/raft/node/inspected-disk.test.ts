@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../../../common/model/ids.ts';
 import type { ConfigurationRecord } from '../../../../server/raft/core/membership.ts';
 import { inspectedDisk } from '../../../../server/raft/node/inspected-disk.ts';
 import type { DiskContent } from '../../../../server/raft/storage/disk-content.ts';

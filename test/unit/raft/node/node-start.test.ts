@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { initialRecord } from '../../../../server/raft/core/configuration.ts';
-import { Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
-import { parsePeerId } from '../../../../proto/model/peer-id.ts';
+import { Lineage, LogIndex, Term } from '../../../../common/model/ids.ts';
+import { parsePeerId } from '../../../../common/model/peer-id.ts';
 import type { HardState } from '../../../../server/raft/core/event.ts';
 import type { Recovered } from '../../../../server/raft/core/recovered.ts';
 import { firstLineage, lineageAfterReset } from '../../../../server/raft/node/lineage.ts';
-import { silentLogger } from '../../../../proto/model/logger.ts';
+import { silentLogger } from '../../../../common/logging/logger.ts';
 import type { NodeOptions } from '../../../../server/raft/node/node-options.ts';
 import { recover } from '../../../../server/raft/node/node-start.ts';
 import type { Identity } from '../../../../server/raft/storage/meta/identity-storage.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../../../common/model/ids.ts';
 import type { Message } from '../../../../server/raft/core/message.ts';
 import { checkMessage } from '../../../../server/raft/node/peer-gate.ts';
 import type { Identity } from '../../../../server/raft/storage/meta/identity-storage.ts';

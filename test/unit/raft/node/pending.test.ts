@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, Term } from '../../../../proto/model/ids.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { LogIndex, Term } from '../../../../common/model/ids.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import { PendingRequests, PendingTasks } from '../../../../server/raft/node/pending.ts';
 
 const id = (index: number, term = 2) => ({ term: Term(term), index: LogIndex(index) });

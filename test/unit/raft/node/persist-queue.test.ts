@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import type { HardState } from '../../../../server/raft/core/event.ts';
 import { initialRecord } from '../../../../server/raft/core/configuration.ts';
-import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../../../common/model/ids.ts';
 import type { Message, SnapshotMeta } from '../../../../server/raft/core/message.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import {
   PersistQueue,
   type PersistDependencies,

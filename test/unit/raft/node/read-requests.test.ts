@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Event } from '../../../../server/raft/core/event.ts';
-import { LogIndex, MonotonicMs } from '../../../../proto/model/ids.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { LogIndex, MonotonicMs } from '../../../../common/model/ids.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import { ReadRequests } from '../../../../server/raft/node/read-requests.ts';
 import { settled } from '../../../support/manual-clock.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import type { ServiceError } from '@grpc/grpc-js';
 import { Metadata, status } from '@grpc/grpc-js';
-import { RAFT_ERROR_NUMBERS } from '../../../../proto/model/rejection.ts';
-import type { RaftErrorCode } from '../../../../proto/model/error.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RAFT_ERROR_NUMBERS } from '../../../../common/model/rejection.ts';
+import type { RaftErrorCode } from '../../../../common/model/error.ts';
+import { RaftError } from '../../../../common/model/error.ts';
 import {
   grpcErrorOf,
   grpcStatusOf,

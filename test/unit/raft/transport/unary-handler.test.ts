@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
-import { RaftError } from '../../../../proto/model/error.ts';
-import { silentLogger, type LogFields } from '../../../../proto/model/logger.ts';
+import { RaftError } from '../../../../common/model/error.ts';
+import { silentLogger, type LogFields } from '../../../../common/logging/logger.ts';
 import { unaryHandler } from '../../../../server/raft/transport/raft-service.ts';
 
 /** Returns the status of a call whose handler throws `error`, and the errors that were logged. */

@@ -2,9 +2,9 @@ import { afterAll, afterEach, describe, expect, it, jest } from '@jest/globals';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { MonotonicMs } from '../../../../proto/model/ids.ts';
-import { NameRule } from '../../../../proto/security/name-rule.ts';
-import type { TlsParts } from '../../../../proto/security/tls-identity.ts';
+import { MonotonicMs } from '../../../../common/model/ids.ts';
+import { NameRule } from '../../../../common/security/name-rule.ts';
+import type { TlsParts } from '../../../../common/security/tls-identity.ts';
 import {
   TestAuthority,
   writeTlsFolder,

@@ -17,7 +17,7 @@ import {
   quarantineIfRequested,
 } from '../../../../server/data-dir/fresh-start.ts';
 import { Incarnation, silentLogger } from '../../../../server/raft/index.ts';
-import { sealedJson } from '../../../../proto/model/sealed-json.ts';
+import { sealedJson } from '../../../../common/files/sealed-json.ts';
 
 const base = mkdtempSync(join(tmpdir(), 'atomicraft-fresh-'));
 const OLD = 'disk-1';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { warningsOf } from '../../../../server/cli/backup/backup.ts';
 import { replicaText } from '../../../../server/cli/commands/replica-text.ts';
-import { Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
+import { Lineage, LogIndex, Term } from '../../../../common/model/ids.ts';
 import { loadSnapshot } from '../../../../server/atomic/snapshot/load.ts';
 import { TurnBudget } from '../../../../server/atomic/turn-budget.ts';
 import { inspectDirectory } from '../../../../server/data-dir/inspect-disk.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ResourceProblems } from '../../../../server/observability/resource-problems.ts';
-import { silentLogger } from '../../../../proto/model/logger.ts';
+import { silentLogger } from '../../../../common/logging/logger.ts';
 import { Problems } from '../../../../server/raft/node/health/problems.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 

@@ -3,7 +3,7 @@ import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { diskCorruptFact, diskLostFact } from '../../../../../operator/observation/evidence.ts';
 import type { Observed, PodView } from '../../../../../operator/observation/observed.ts';
-import type { ProblemKind } from '../../../../../proto/model/problem.ts';
+import type { ProblemKind } from '../../../../../common/model/problem.ts';
 import {
   claim,
   emptyReport,

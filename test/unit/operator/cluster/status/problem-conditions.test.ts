@@ -3,7 +3,7 @@ import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { unobservedStatus } from '../../../../../operator/cluster/status/unobserved-status.ts';
 import { statusEvents } from '../../../../../operator/reconciler/status-events.ts';
-import { PROBLEM_KINDS, type ProblemKind } from '../../../../../proto/model/problem.ts';
+import { PROBLEM_KINDS, type ProblemKind } from '../../../../../common/model/problem.ts';
 import { observed, pod } from '../../../../support/operator/observed.ts';
 
 function statusWith(kind?: ProblemKind, active = true) {

@@ -7,7 +7,7 @@ import {
 } from '../../../../../operator/observation/pods/pod-causes.ts';
 import { ClusterStores } from '../../../../../operator/reconciler/cluster-stores.ts';
 import { commonLabels } from '../../../../../operator/api/names.ts';
-import { messageOf } from '../../../../../proto/model/error.ts';
+import { messageOf } from '../../../../../common/model/error.ts';
 import { parseServerFlags } from '../../../../../server/config/server-options.ts';
 import { brokenPod, pod, spec } from '../../../../support/operator/observed.ts';
 

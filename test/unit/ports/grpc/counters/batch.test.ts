@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
-import type { RowOperation } from '../../../../../proto/counters/operation.ts';
+import { encodeRows } from '../../../../../common/counters/row-writer.ts';
+import type { RowOperation } from '../../../../../common/counters/operation.ts';
 import { OperationBatch } from '../../../../../proto/gen/atomic/v1/atomic.ts';
 import { parseBatch } from '../../../../../server/ports/grpc/counters/batch.ts';
 import { MEMBER_ONLY_ROWS } from '../../../../support/counters/member-only-rows.ts';

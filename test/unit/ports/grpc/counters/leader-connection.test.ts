@@ -13,8 +13,8 @@ import {
   type SessionRequest,
   type SessionResponse,
 } from '../../../../../proto/gen/atomic/v1/atomic.ts';
-import { KEYSPACE_METADATA } from '../../../../../proto/model/keyspace.ts';
-import { toPeerId } from '../../../../../proto/model/peer-id.ts';
+import { KEYSPACE_METADATA } from '../../../../../common/model/keyspace.ts';
+import { toPeerId } from '../../../../../common/model/peer-id.ts';
 import type { LeaderConnection } from '../../../../../server/atomic/forwarding/router.ts';
 import {
   STREAM_IDLE_MS,

@@ -10,7 +10,7 @@ import {
   SessionRequest,
 } from '../../../../../proto/gen/atomic/v1/atomic.ts';
 import type { AtomicServiceCore } from '../../../../../server/atomic/service/service-core.ts';
-import { OUTCOME_TRAILER } from '../../../../../proto/grpc/failure.ts';
+import { OUTCOME_TRAILER } from '../../../../../common/grpc/failure.ts';
 import {
   OTHER_BATCHES_MAX,
   ReceiverStream,
@@ -18,9 +18,9 @@ import {
 } from '../../../../../server/ports/grpc/counters/receiver-stream.ts';
 import { collectGarbage } from '../../../../support/collect-garbage.ts';
 import { MESSAGE_BATCHES_MAX } from '../../../../../server/ports/grpc/counters/definition.ts';
-import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
-import { STOPPING } from '../../../../../proto/counters/failure.ts';
-import type { Call, WriteCall } from '../../../../../proto/counters/service.ts';
+import { encodeRows } from '../../../../../common/counters/row-writer.ts';
+import { STOPPING } from '../../../../../common/counters/failure.ts';
+import type { Call, WriteCall } from '../../../../../common/counters/service.ts';
 import { Identity } from '../../../../../server/ports/access/identity.ts';
 
 const operations = encodeRows([{ type: 'exchange', key: 0n, value: 0n }]).bytes;

@@ -14,10 +14,10 @@ import { credentials, status, type ChannelCredentials } from '@grpc/grpc-js';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import type { GrpcPortLimits } from '../../../../../server/ports/grpc/listener/port-limits.ts';
-import { NameRule } from '../../../../../proto/security/name-rule.ts';
-import { TlsCredentials } from '../../../../../proto/security/tls-credentials.ts';
-import type { DialingTls } from '../../../../../proto/security/tls-dialing.ts';
-import { tlsFromFolder, type TlsSource } from '../../../../../proto/security/tls-identity.ts';
+import { NameRule } from '../../../../../common/security/name-rule.ts';
+import { TlsCredentials } from '../../../../../common/security/tls-credentials.ts';
+import type { DialingTls } from '../../../../../common/security/tls-dialing.ts';
+import { tlsFromFolder, type TlsSource } from '../../../../../common/security/tls-identity.ts';
 import {
   otherKey,
   TestAuthority,

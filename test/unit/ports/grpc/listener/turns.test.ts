@@ -8,8 +8,8 @@ import {
   type MethodDefinition,
   type ServerDuplexStream,
 } from '@grpc/grpc-js';
-import { MonotonicMs } from '../../../../../proto/model/ids.ts';
-import { TurnQueues } from '../../../../../proto/model/turn-queue.ts';
+import { MonotonicMs } from '../../../../../common/model/ids.ts';
+import { TurnQueues } from '../../../../../common/scheduling/turn-queue.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import { ServedCall } from '../../../../../server/ports/grpc/listener/served-call.ts';
 import { Account, CallerMemory } from '../../../../../server/ports/resources/caller-memory.ts';

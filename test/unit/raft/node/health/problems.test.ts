@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { MonotonicMs } from '../../../../../proto/model/ids.ts';
+import { MonotonicMs } from '../../../../../common/model/ids.ts';
 import { Problems } from '../../../../../server/raft/node/health/problems.ts';
 
 const MINUTE_MS = 60_000;

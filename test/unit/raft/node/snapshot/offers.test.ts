@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, Term } from '../../../../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../../../../common/model/ids.ts';
 import { SnapshotOffers } from '../../../../../server/raft/node/snapshot/offers.ts';
 import type { SnapshotReader } from '../../../../../server/raft/storage/snapshot/snapshot-storage.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
-import { Incarnation, MonotonicMs } from '../../../../../proto/model/ids.ts';
+import { Incarnation, MonotonicMs } from '../../../../../common/model/ids.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { NetworkTransport } from '../../../../../server/raft/transport/peer/network-transport.ts';
 import type { SharedSecret } from '../../../../../server/raft/transport/shared-secret.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Incarnation } from '../../../../../proto/model/ids.ts';
+import { Incarnation } from '../../../../../common/model/ids.ts';
 import { incompatibility, Registry } from '../../../../../server/raft/transport/peer/registry.ts';
 import type { Hello } from '../../../../../server/raft/transport/codec/wire-frame.ts';
 import { peerId, RecordingReceiver } from '../../../../support/raft/transport-host.ts';

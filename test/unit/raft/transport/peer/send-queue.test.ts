@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { MonotonicMs } from '../../../../../proto/model/ids.ts';
+import { MonotonicMs } from '../../../../../common/model/ids.ts';
 import type { Message } from '../../../../../server/raft/core/message.ts';
 import { SendQueue } from '../../../../../server/raft/transport/peer/send-queue.ts';
 import { addressed, append, heartbeat, peerId } from '../../../../support/raft/transport-host.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { RaftError } from '../../../../../proto/model/error.ts';
+import { RaftError } from '../../../../../common/model/error.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import type {
   SnapshotFile,

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { LogIndex, Term } from '../../../../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../../../../common/model/ids.ts';
 import type { SnapshotMeta } from '../../../../../server/raft/core/message.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { nodeFileSystem } from '../../../../../server/raft/storage/fs/node-file-system.ts';

@@ -1,0 +1,121 @@
+import type { ReservationInfo } from './reservations.ts';
+import type { Payload } from './procedures.ts';
+import type { ResultColumns } from './results.ts';
+import type { Rows } from './rows.ts';
+import type { CommitPosition } from '../model/commit-position.ts';
+import type { Failure } from './failure.ts';
+import type { Key } from './operation.ts';
+import type { WriteBatch } from './write-batch.ts';
+import type { WriteId } from './write-id.ts';
+
+/** How a read is confirmed: by a quorum, by the leader's lease, or by a quorum for any member. */
+export type ReadConsistency = 'linearizable' | 'lease' | 'member';
+
+/** A call in progress. Either `succeeded` or `failed` is called, exactly once. */
+export type Call<Value> = {
+  /** Milliseconds on the service's clock. */
+  readonly deadline: number;
+  /** The highest position that the caller has seen. The call fails if the group lacks it. */
+  readonly seen?: CommitPosition | undefined;
+  /** The caller cannot retry at another member, so a removed member forwards the call if it can. */
+  readonly isPinned?: boolean;
+  /** Returns false once the caller no longer waits for the result. */
+  readonly isAwaited?: () => boolean;
+  /** `position` is at or after every entry that `value` reflects. */
+  readonly succeeded: (value: Value, position?: CommitPosition) => void;
+  readonly failed: (failure: Failure) => void;
+};
+
+type Attempt = {
+  /**
+   * No other attempt with the same numbers may have been applied, or may still arrive. The leader can
+   * then respond without a log entry if the call changes nothing.
+   */
+  readonly isOnlyCopy?: boolean | undefined;
+  /** How many calls a sender in this process has merged into this one. Default: 1. */
+  readonly requests?: number;
+};
+
+export type WriteCall = Omit<Call<ResultColumns>, 'succeeded'> &
+  Attempt & {
+    readonly batch: WriteBatch;
+    /** Lets a sender merge the call with others. Its results then start at `at`. */
+    readonly mayMerge?: boolean;
+    readonly succeeded: (value: ResultColumns, position?: CommitPosition, at?: number) => void;
+  };
+
+/** A member's procedures (procedures.ts). The result has one output for each. */
+export type EvaluateCall = Call<readonly Uint8Array[]> &
+  Attempt & {
+    readonly procedures: readonly Payload[];
+    readonly writeId: WriteId;
+  };
+
+export type RegisterCall = Call<number> & {
+  /** Selects the members' quota and window. A port may set it only for an authenticated peer. */
+  readonly isMember?: boolean | undefined;
+};
+
+/** `rows` holds only gets and counts. */
+export type ReadCall = Call<ResultColumns> & {
+  readonly rows: Rows;
+  readonly consistency: ReadConsistency;
+  /** Redirects at a follower instead of reading there, as braft does. */
+  readonly leaderOnly?: boolean;
+};
+
+export type CloseCall = Call<void> & { readonly sessionId: number };
+
+export type ListCall = Call<CounterPage> & ListQuery;
+
+export type ListQuery = {
+  /** Default: 0. Only the Redis protocol port selects another. */
+  readonly database?: number | undefined;
+  /** Lists reservations instead of counters: all, or those that hold an amount in one key. */
+  readonly reservations?: { readonly key?: Key | undefined } | undefined;
+  readonly prefix: string;
+  /** The hash position at which the page starts, from 0 to 2^32 - 1. */
+  readonly position: number;
+  /** The preferred number of counters. */
+  readonly pageSize: number;
+  /** Aborts when the caller no longer waits. Pages are served in turn, so others would wait for it. */
+  readonly signal?: AbortSignal | undefined;
+};
+
+/** Returns the position that a page token holds in decimal form, or undefined if it is invalid. */
+export function positionOfPageToken(token: string): number | undefined {
+  const isValid = /^(?:0|[1-9]\d{0,9})?$/.test(token) && Number(token) < 2 ** 32;
+  return isValid ? Number(token) : undefined;
+}
+
+export type CounterPage = {
+  /** An ID appears in its decimal form. */
+  readonly counters: readonly {
+    readonly name: string;
+    readonly value: bigint;
+    readonly ttlMs: number | undefined;
+    /** Set if the key holds a text. Its value is then 0. */
+    readonly isText?: true;
+  }[];
+  /** The page of a query for reservations has no counters. */
+  readonly reservations?: readonly ReservationInfo[];
+  /** The position of the next page, or undefined after the last one. */
+  readonly nextPosition: number | undefined;
+};
+
+/**
+ * The counters of one group, independent of the protocol. Adapters validate the arguments. A
+ * rejection may be reported synchronously.
+ */
+export type CounterService = {
+  /** Operations can fail individually; see the statuses in common/counters/results.ts. */
+  write(call: WriteCall): void;
+  read(call: ReadCall): void;
+  list(call: ListCall): void;
+  /** Opens a session for exactly-once writes and returns its ID. */
+  registerSession(call: RegisterCall): void;
+  closeSession(call: CloseCall): void;
+};
+
+/** What a sender's link serves. Only members send procedures. */
+export type LinkService = CounterService & { evaluate(call: EvaluateCall): void };

@@ -1,0 +1,11 @@
+import type { Quota } from './quota.ts';
+import type { Sequence } from './sequences/sequence.ts';
+
+/** The parts of the replicated state that operations depend on, besides the tables. */
+export type Environment = {
+  readonly timeMs: number;
+  readonly hasSecondFormat: boolean;
+  readonly requestWindowMs: number;
+  readonly quota: Pick<Quota, 'keyBytesMax'>;
+  readonly sequences: readonly Sequence[];
+};

@@ -1,0 +1,72 @@
+// The record of a reservation has its ID as the key and its deadline as the expiry time. Its value is
+// the fingerprint of its arguments (2 words), 1 if it keeps its amounts (1), and its holds. A hold is
+// the generation of its counter (2), the amount (2), the key's bits of its header (1), and the key.
+import type { ReservationInfo } from '../../../../common/counters/reservations.ts';
+import {
+  expiryOf,
+  INT64_WORDS,
+  int64At,
+  KEY_AT,
+  keyBitsOf,
+  keyText,
+  keyWords,
+  nameLength,
+  recordEnd,
+  setHeader,
+  valueAt,
+} from '../table/record.ts';
+
+/** Offsets within the value. */
+export const FINGERPRINT_AT = 0;
+export const KEEPS_AT = 2;
+export const HOLDS_AT = 3;
+
+/** Offsets within a hold. */
+export const GENERATION_AT = 0;
+export const AMOUNT_AT = 2;
+export const KEY_BITS_AT = 4;
+export const HOLD_KEY_AT = 5;
+
+/** Returns the offsets of the holds of the record at `at`. */
+export function holdsOf(words: Int32Array, at = 0): number[] {
+  const offsets: number[] = [];
+  const end = recordEnd(words, at);
+  for (let hold = valueAt(words, at) + HOLDS_AT; hold < end;) {
+    offsets.push(hold);
+    hold += HOLD_KEY_AT + keyWordsOf(words, hold);
+  }
+  return offsets;
+}
+
+export function keepsAmounts(words: Int32Array, at = 0): boolean {
+  return words[valueAt(words, at) + KEEPS_AT] === 1;
+}
+
+/** Writes the header and the key of a hold's counter to the start of `record`. */
+export function copyHeldKey(words: Int32Array, hold: number, record: Int32Array): void {
+  setHeader(record, keyBitsOf(words, hold + KEY_BITS_AT), INT64_WORDS);
+  for (let n = keyWordsOf(words, hold) - 1; n >= 0; n--) {
+    record[KEY_AT + n] = words[hold + HOLD_KEY_AT + n] ?? 0;
+  }
+}
+
+export function describeReservation(
+  words: Int32Array,
+  at: number,
+  timeMs: number,
+): ReservationInfo {
+  return {
+    id: keyText(words, at),
+    ttlMs: expiryOf(words, at) - timeMs,
+    keepOnExpiry: keepsAmounts(words, at),
+    holds: holdsOf(words, at).map((hold) => {
+      const record = new Int32Array(KEY_AT + keyWordsOf(words, hold));
+      copyHeldKey(words, hold, record);
+      return { name: keyText(record, 0), amount: int64At(words, hold + AMOUNT_AT) };
+    }),
+  };
+}
+
+function keyWordsOf(words: Int32Array, hold: number): number {
+  return keyWords(nameLength(words, hold + KEY_BITS_AT));
+}

@@ -1,0 +1,167 @@
+import { byPrefix, endFor } from '../../../../common/backup/sequence-rules.ts';
+import { canonicalKey } from '../../../../common/counters/operation.ts';
+import {
+  covers,
+  largest,
+  ORPHANED_RULES_MAX,
+  overlaps,
+  type KeyPrefix,
+  type SequenceRule,
+} from '../../../../common/counters/sequences.ts';
+import { PrefixTest, updateCounters, withValue } from '../values/key-scan.ts';
+import type { Keyspaces } from '../keyspaces.ts';
+import { raiseInSteps, type RaiseResult } from '../raise.ts';
+import { int64At, valueAt } from '../table/record.ts';
+import type { SequenceChange, SequencesImage } from './sequence-encoding.ts';
+import { Sequence, sequenceOf, type SequenceImage } from './sequence.ts';
+import { Sessions } from '../retries/sessions.ts';
+import type { Steps } from '../steps.ts';
+
+type Opening = Extract<SequenceChange, { type: 'open' }>;
+type OnRaised = (result: RaiseResult) => void;
+
+const REMOVED_MAX = 256;
+const NO_RANGE = { floor: 0n, ceiling: 0n, highest: 0n, isRecorded: true, openings: 0 };
+
+/** The rules of a group's sequences, and the entries that change them. See docs/design/sequences.md. */
+export class Sequences {
+  /** The last lineage that was opened, or undefined in the first format. */
+  lineage: string | undefined;
+  #all: readonly Sequence[] = [];
+  /** The prefixes of removed rules that had a range, oldest first. */
+  #removed: KeyPrefix[] = [];
+  readonly #keyspaces: Keyspaces;
+
+  constructor(keyspaces: Keyspaces) {
+    this.#keyspaces = keyspaces;
+  }
+
+  /** Sorted by keyspace and prefix. */
+  get rules(): SequenceImage[] {
+    return this.#all.map(({ image }) => image);
+  }
+
+  image(): SequencesImage | undefined {
+    const { lineage, rules } = this;
+    return lineage === undefined ? undefined : { lineage, rules, removed: this.#removed };
+  }
+
+  restore({ lineage, rules, removed }: SequencesImage): void {
+    this.#removed = removed;
+    this.lineage = lineage;
+    this.#replace(rules);
+  }
+
+  /** Returns false if the change has had no effect. */
+  *apply(change: SequenceChange, onRaised?: OnRaised): Steps<boolean> {
+    switch (change.type) {
+      case 'open':
+        if (change.lineage === this.lineage) return false;
+        yield* this.#open(change, onRaised);
+        return true;
+      case 'setRules':
+        yield* this.#adopt([
+          ...this.rules.filter((old) => isOrphaned(old, change.rules)).slice(-ORPHANED_RULES_MAX),
+          ...change.rules.map((rule) => this.#successorOf(rule, change.token)),
+        ]);
+        return true;
+      case 'close':
+        for (const sequence of this.#all) sequence.close(change.token);
+        return true;
+      case 'grant':
+        return this.#all.find(({ image }) => isSame(image, change))?.grant(change) ?? false;
+      case 'deleteKey':
+        return this.#keyspaces
+          .view(change.keyspace)
+          .counters.deleteSequence(canonicalKey(change.key), change.database);
+    }
+  }
+
+  /** The state may be older than the leader's rules, and any rule may have issued numbers that it lacks. */
+  *#open({ lineage, token, rules, raises = [], ends = [] }: Opening, onRaised?: OnRaised): Steps {
+    this.lineage = lineage;
+    const raised = yield* raiseInSteps(this.#keyspaces, raises, 'saturate');
+    if (raises.length > 0) onRaised?.(raised);
+    const kept = this.rules
+      .filter((old) => !rules.some((rule) => overlaps(rule, old)))
+      .slice(-ORPHANED_RULES_MAX);
+    const closed = [...kept, ...rules.map((rule) => this.#successorOf(rule, token))].map(
+      (rule): SequenceImage => ({
+        ...rule,
+        state: 'closed',
+        token,
+        ceiling: largest(rule.ceiling, endFor(rule, ends)),
+        // After the source of a restore has vouched for the ceiling, the destination need not have it.
+        isRecorded: rule.isRecorded && endFor(rule, ends) < rule.ceiling,
+        openings: rule.openings + 1,
+      }),
+    );
+    yield* this.#adopt(closed);
+    // A stored result may be that of an entry which another history has replaced, with the same numbers.
+    for (const keyspace of this.#keyspaces.all) {
+      if (keyspace.sequences.length > 0) keyspace.sessions = new Sessions();
+    }
+  }
+
+  /** A rule whose keys have had a range starts closed, because they may be below numbers that were issued. */
+  #successorOf(rule: SequenceRule, token: string): SequenceImage {
+    const earlier = this.rules.filter((old) => overlaps(old, rule));
+    const same = earlier.find((old) => isSame(old, rule));
+    if (same !== undefined) return { ...same, step: rule.step };
+    const hadRange =
+      earlier.some(({ state }) => state !== 'pending') ||
+      this.#removed.some((old) => overlaps(old, rule));
+    return {
+      ...NO_RANGE,
+      ...rule,
+      token,
+      state: hadRange ? 'closed' : 'pending',
+      ceiling: largest(...earlier.map(({ ceiling }) => ceiling)),
+      isRecorded: earlier.every(({ isRecorded }) => isRecorded),
+      openings: Math.max(0, ...earlier.map(({ openings }) => openings)),
+    };
+  }
+
+  /** Replaces the rules, and visits their keys, which other rules or none have governed so far. */
+  *#adopt(rules: readonly SequenceImage[]): Steps {
+    const ranged = this.rules.filter(({ state }) => state !== 'pending');
+    for (const old of ranged) {
+      if (old.floor > 0n && !rules.some((rule) => isSame(rule, old))) yield* this.#applyFloor(old);
+    }
+    this.#removed = [
+      ...this.#removed,
+      ...ranged.map(({ keyspace, prefix }) => ({ keyspace, prefix })),
+    ]
+      .filter((old) => !rules.some((rule) => covers(rule, old)))
+      .slice(-REMOVED_MAX);
+    this.#replace(rules);
+    for (const keyspace of this.#keyspaces.all) {
+      const { sequences } = keyspace;
+      if (sequences.length === 0) continue;
+      yield* updateCounters(keyspace, sequences, (record) =>
+        sequenceOf(sequences, record)?.adopt(record),
+      );
+    }
+  }
+
+  /** Stores the floor of a rule that ends in its keys, which would otherwise fall back below it. */
+  *#applyFloor({ keyspace, prefix, floor }: SequenceImage): Steps {
+    yield* updateCounters(this.#keyspaces.view(keyspace), [new PrefixTest(prefix)], (record) =>
+      int64At(record, valueAt(record, 0)) < floor ? withValue(record, floor) : undefined,
+    );
+  }
+
+  #replace(rules: readonly SequenceImage[]): void {
+    this.#all = rules.toSorted(byPrefix).map((image) => new Sequence(image));
+    this.#keyspaces.setSequences(Map.groupBy(this.#all, ({ image }) => image.keyspace));
+  }
+}
+
+/** Whether a rule stays although `rules` lack it. Its keys would otherwise repeat the numbers that a loss has taken. */
+export function isOrphaned(old: SequenceImage, rules: readonly SequenceRule[]): boolean {
+  return old.state === 'closed' && old.ceiling > 0n && !rules.some((rule) => overlaps(rule, old));
+}
+
+function isSame(first: KeyPrefix, second: KeyPrefix): boolean {
+  return first.keyspace === second.keyspace && first.prefix === second.prefix;
+}

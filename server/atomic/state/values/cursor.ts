@@ -1,0 +1,253 @@
+// The value of a counter's record is its int64 (2 words). While reservations hold amounts in it,
+// its generation (2) and twice their number (1) follow. The lowest bit of that word says that
+// `reserve` has created the counter. Since `SECOND_FORMAT`, a bucket's int64 is followed by the
+// `Ticks` of its rate (4). A key can hold a text instead; see record.ts.
+import { NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../../../../common/counters/operation.ts';
+import type { Ticks } from '../../../../common/counters/rate.ts';
+import { HOLDS_TEXT, KEY_ABSENT, NO_TTL } from '../../../../common/counters/results.ts';
+import type { RowReader } from '../../../../common/counters/row-reader.ts';
+import { NO_RECORD, logicalBytes } from '../table/key-chunk.ts';
+import type { RecordTable } from '../table/key-table.ts';
+import { KeyVersions } from '../table/key-versions.ts';
+import {
+  expiryOf,
+  hasEqualValue,
+  INT64_WORDS,
+  int64At,
+  isExpired,
+  isText,
+  KEY_AT,
+  keyBitsOf,
+  NEVER,
+  numberAt,
+  recordEnd,
+  setExpiry,
+  setHeader,
+  setInt64,
+  setNumber,
+  setRowKey,
+  setText,
+  textOf,
+  valueAt,
+  WORD_BYTES,
+} from '../table/record.ts';
+import type { Environment } from '../environment.ts';
+import type { Results } from '../results.ts';
+import type { UndoLog } from '../table/undo-log.ts';
+
+/** The tables that operations change. `keyBytesMax` limits the first two together. */
+export type Tables<Table extends RecordTable = RecordTable> = {
+  readonly counters: Table;
+  readonly reservations: Table;
+  readonly settlements: Table;
+};
+
+/** The expiry time for a TTL of 0. It is before every group time, and is never stored. */
+export const PAST = -1;
+
+const BUCKET_VALUE_WORDS = 3 * INT64_WORDS;
+const HELD_VALUE_WORDS = 2 * INT64_WORDS + 1;
+/**
+ * All cursors share it, because each draft has one, and an array of this size is slow to allocate.
+ * An operation first writes its key, and ends before another one starts.
+ */
+const RECORD = new Int32Array(KEY_AT + (NAME_BYTES_MAX + TEXT_BYTES_MAX) / WORD_BYTES);
+
+/** Reads and writes one counter at a time, without allocating. An expired counter is absent. */
+export class CounterCursor {
+  /** Increases whenever a counter is stored or removed. */
+  changes = 0;
+  readonly versions = new KeyVersions();
+  // The current counter. Operations change these fields to what their result reports.
+  exists = false;
+  /** The key holds a text. Its value is then 0. */
+  isText = false;
+  low = 0;
+  high = 0;
+  expiresAt = NEVER;
+  /** The number of amounts that reservations hold in it. 0 ends their claim on it when it is stored. */
+  holds = 0;
+  /** Tells the counter from earlier ones with its key. Only valid while it has holds. */
+  generation = 0;
+  isCreatedByReserve = false;
+  /** A record with the current key. */
+  readonly record = RECORD;
+  readonly #tables: Tables;
+  readonly #table: RecordTable;
+  readonly #environment: Environment;
+  readonly #undo: UndoLog;
+  /** Offset of the key's record in the table, which may be expired, or `NO_RECORD`. */
+  #storedAt = NO_RECORD;
+
+  constructor(tables: Tables, environment: Environment, undo: UndoLog) {
+    this.#tables = tables;
+    this.#table = tables.counters;
+    this.#environment = environment;
+    this.#undo = undo;
+  }
+
+  get value(): bigint {
+    const { low, high } = this;
+    return high === low >> 31 ? BigInt(low) : (BigInt(high) << 32n) | BigInt(low >>> 0);
+  }
+
+  set value(value: bigint) {
+    this.low = Number(BigInt.asIntN(32, value));
+    this.high = Number(value >> 32n);
+  }
+
+  /** Only valid if `isText`, and until the next change. */
+  get text(): string {
+    return textOf(this.#table.found, this.#storedAt);
+  }
+
+  /** The rate that `storeBucket` has stored, if the key still has one. Only valid until the next change. */
+  get ticks(): Ticks | undefined {
+    const words = this.#table.found;
+    if (this.expiresAt === NEVER || this.isText) return undefined;
+    const value = valueAt(words, this.#storedAt);
+    if (recordEnd(words, this.#storedAt) - value !== BUCKET_VALUE_WORDS) return undefined;
+    return [int64At(words, value + INT64_WORDS), int64At(words, value + 2 * INT64_WORDS)];
+  }
+
+  /** The part of the quota that is not used. It is negative after the quota was lowered. */
+  get freeBytes(): number {
+    const { counters, reservations } = this.#tables;
+    return this.#environment.quota.keyBytesMax - counters.logicalBytes - reservations.logicalBytes;
+  }
+
+  /** Makes the row's key the current one. */
+  find(row: RowReader): void {
+    setRowKey(this.record, row, INT64_WORDS);
+    this.findRecordKey();
+  }
+
+  /** Makes the key that the caller has written to `record` the current one. */
+  findRecordKey(): void {
+    const at = this.#table.find(this.record);
+    const words = this.#table.found;
+    this.#storedAt = at;
+    this.holds = 0;
+    const expiresAt = at === NO_RECORD ? PAST : expiryOf(words, at);
+    this.exists = !isExpired(expiresAt, this.#environment.timeMs);
+    this.isText = this.exists && isText(words, at);
+    this.expiresAt = this.exists ? expiresAt : NEVER;
+    if (!this.exists || this.isText) {
+      this.low = 0;
+      this.high = 0;
+      return;
+    }
+    const value = valueAt(words, at);
+    this.low = words[value] ?? 0;
+    this.high = words[value + 1] ?? 0;
+    if (recordEnd(words, at) - value !== HELD_VALUE_WORDS) return;
+    const holdsWord = words[value + 2 * INT64_WORDS] ?? 0;
+    this.generation = numberAt(words, value + INT64_WORDS);
+    this.holds = holdsWord >>> 1;
+    this.isCreatedByReserve = (holdsWord & 1) !== 0;
+  }
+
+  /**
+   * Stores the current key, once after each `find`. Returns false if it needs a new record that
+   * exceeds the quota.
+   */
+  store(low: number, high: number, expiresAt: number): boolean {
+    const { record } = this;
+    const value = valueAt(record, 0);
+    record[value] = low;
+    record[value + 1] = high;
+    if (this.holds > 0) {
+      setHeader(record, keyBitsOf(record, 0), HELD_VALUE_WORDS);
+      setNumber(record, value + INT64_WORDS, this.generation);
+      record[value + 2 * INT64_WORDS] = (this.holds << 1) | Number(this.isCreatedByReserve);
+    }
+    const isNew = this.#storedAt === NO_RECORD;
+    return this.#put(expiresAt, isNew ? logicalBytes(1, value + INT64_WORDS) : 0);
+  }
+
+  /** As `store`. It also returns false if the text is longer than the value and exceeds the quota. */
+  storeText(text: Uint8Array, expiresAt: number): boolean {
+    setText(this.record, text);
+    return this.#put(expiresAt, this.#addedBytes());
+  }
+
+  /** As `store` for the current value, with its rate. A bucket of 0.2.0 gets that only if it fits. */
+  storeBucket([perMs, perToken]: Ticks, expiresAt: number): boolean {
+    const { record, low, high } = this;
+    if (!this.#environment.hasSecondFormat) return this.store(low, high, expiresAt);
+    const value = valueAt(record, 0);
+    record[value] = low;
+    record[value + 1] = high;
+    setInt64(record, value + INT64_WORDS, perMs);
+    setInt64(record, value + 2 * INT64_WORDS, perToken);
+    setHeader(record, keyBitsOf(record, 0), BUCKET_VALUE_WORDS);
+    if (this.#put(expiresAt, this.#addedBytes())) return true;
+    setHeader(record, keyBitsOf(record, 0), INT64_WORDS);
+    return this.#storedAt !== NO_RECORD && this.store(low, high, expiresAt);
+  }
+
+  /** Whether the current key holds this text. It overwrites the value in `record`. */
+  hasText(text: Uint8Array): boolean {
+    if (!this.isText) return false;
+    const { record } = this;
+    const header = record[0] ?? 0;
+    setText(record, text);
+    const isEqual = hasEqualValue(record, this.#table.found, this.#storedAt);
+    record[0] = header;
+    return isEqual;
+  }
+
+  /** As `store` for an existing key, whose value stays. */
+  storeExpiry(expiresAt: number): void {
+    const words = this.#table.found;
+    const at = this.#storedAt;
+    for (let n = recordEnd(words, at) - at - 1; n >= 0; n--) this.record[n] = words[at + n] ?? 0;
+    this.#put(expiresAt, 0);
+  }
+
+  remove(): void {
+    if (!this.exists) return;
+    this.#undo.save(this.#table, this.record, this.#storedAt);
+    this.#table.remove();
+    this.#recordChange();
+  }
+
+  /** Returns the expiry time for a row's TTL. */
+  expiryFrom({ ttlMs }: RowReader): number {
+    if (ttlMs === undefined) return NEVER;
+    return ttlMs === 0 ? PAST : this.#environment.timeMs + ttlMs;
+  }
+
+  /** Writes the current counter as a result. Its remaining TTL counts from `timeMs`. */
+  report(results: Results, at: number, status: number, timeMs = this.#environment.timeMs): void {
+    const ttl = this.expiresAt === NEVER ? NO_TTL : Math.max(1, this.expiresAt - timeMs);
+    results.set(at, status, this.low, this.high);
+    results.setTtl(at, this.exists ? ttl : KEY_ABSENT);
+    if (status === HOLDS_TEXT && results.texts !== undefined) results.texts[at] = this.text;
+  }
+
+  /** Returns how much more memory `record` takes than the stored one. */
+  #addedBytes(): number {
+    const at = this.#storedAt;
+    const storedWords = at === NO_RECORD ? 0 : recordEnd(this.#table.found, at) - at;
+    return logicalBytes(Number(at === NO_RECORD), recordEnd(this.record, 0) - storedWords);
+  }
+
+  #put(expiresAt: number, addedBytes: number): boolean {
+    if (expiresAt === PAST) {
+      this.remove();
+      return true;
+    }
+    if (addedBytes > 0 && addedBytes > this.freeBytes) return false;
+    this.#undo.save(this.#table, this.record, this.#storedAt);
+    setExpiry(this.record, 0, expiresAt);
+    this.#table.put(this.record);
+    this.#recordChange();
+    return true;
+  }
+
+  #recordChange(): void {
+    this.versions.recordWrite(this.#table);
+    this.changes++;
+  }
+}

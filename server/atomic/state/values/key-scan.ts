@@ -1,0 +1,93 @@
+// Visits the counters of a table that have given prefixes, for the rare changes that affect many keys.
+import { Buffer } from 'node:buffer';
+import { DIGIT_NINE } from '../../../../common/counters/operation.ts';
+import { Rate } from '../../../../common/counters/rate.ts';
+import { NO_RECORD } from '../table/key-chunk.ts';
+import type { KeyTable } from '../table/key-table.ts';
+import type { KeyVersions } from '../table/key-versions.ts';
+import {
+  expiryOf,
+  int64At,
+  isExpired,
+  isText,
+  KEY_AT,
+  keyText,
+  nameLength,
+  NEVER,
+  recordEnd,
+  setInt64,
+  valueAt,
+} from '../table/record.ts';
+import type { Steps } from '../steps.ts';
+
+/** A keyspace, as far as a scan needs it. */
+type Scanned = {
+  readonly counters: { readonly table: KeyTable; readonly versions: KeyVersions };
+  readonly timeMs: number;
+};
+
+/** Tests the keys of records. For a name, it allocates nothing. */
+export class PrefixTest {
+  readonly #text: string;
+  readonly #bytes: Uint8Array;
+
+  constructor(prefix: string) {
+    this.#text = prefix;
+    this.#bytes = Buffer.from(prefix);
+  }
+
+  matches(words: Int32Array, at: number): boolean {
+    const bytes = this.#bytes;
+    const length = nameLength(words, at);
+    if (length === 0)
+      return (bytes[0] ?? 0) <= DIGIT_NINE && keyText(words, at).startsWith(this.#text);
+    if (length < bytes.length) return false;
+    for (let index = 0; index < bytes.length; index++) {
+      const word = words[at + KEY_AT + (index >> 2)] ?? 0;
+      if (((word >>> (8 * (index & 3))) & 0xff) !== bytes[index]) return false;
+    }
+    return true;
+  }
+}
+
+/**
+ * Passes a copy of each live counter that a test matches to `update`, and stores the record that it
+ * returns, in all databases. Texts are left out. So are the keys of `throttle`, because it would reject
+ * them once they have changed.
+ */
+export function* updateCounters(
+  { counters: { table, versions }, timeMs }: Scanned,
+  tests: readonly Pick<PrefixTest, 'matches'>[],
+  update: (record: Int32Array) => Int32Array | undefined,
+): Steps {
+  for (const chunk of table.chunks()) {
+    const { words } = chunk;
+    const records: Int32Array[] = [];
+    for (let slot = 0; slot < chunk.slotCount; slot++) {
+      const at = chunk.recordAt(slot);
+      if (at === NO_RECORD || isText(words, at) || isExpired(expiryOf(words, at), timeMs)) continue;
+      if (!tests.some((test) => test.matches(words, at)) || isBucket(words, at)) continue;
+      records.push(words.slice(at, recordEnd(words, at)));
+    }
+    for (const record of records) {
+      const updated = update(record);
+      if (updated === undefined) continue;
+      table.set(updated);
+      versions.recordWrite(table);
+    }
+    yield;
+  }
+}
+
+/** Changes the value of a counter's record, and returns the record. */
+export function withValue(record: Int32Array, value: bigint): Int32Array {
+  setInt64(record, valueAt(record, 0), value);
+  return record;
+}
+
+/** `throttle` stores the time at which the key expires. */
+function isBucket(words: Int32Array, at: number): boolean {
+  const expiresAt = expiryOf(words, at);
+  if (expiresAt === NEVER) return false;
+  return expiresAt === Rate.millisecondsOf(int64At(words, valueAt(words, at)));
+}

@@ -1,0 +1,16 @@
+import { expect, it } from '@jest/globals';
+import { exhausted } from '../../../../common/counters/failure.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import type { LinkService, WriteCall } from '../../../../common/counters/service.ts';
+import { Batch } from '../../../../common/session/batch.ts';
+
+it('marks no retry of a write as the only copy, because a proxy may have replayed the first', () => {
+  const sent: WriteCall[] = [];
+  const link: Pick<LinkService, 'write'> = { write: (call) => sent.push(call) };
+  const ignore = (): void => undefined;
+  const batch = new Batch({ type: 'write' }, encodeRows([{ type: 'add', key: 'k', delta: 1n }]));
+  batch.deliver(link as LinkService, ignore, ignore);
+  batch.recordFailure(exhausted('EBUSY', 'the second server has not proposed its copy'));
+  batch.deliver(link as LinkService, ignore, ignore);
+  expect(sent.map(({ isOnlyCopy }) => isOnlyCopy)).toEqual([true, false]);
+});
