@@ -28,4 +28,10 @@ export default class PlainEnvironment extends TestEnvironment {
     this.global.AsyncDisposableStack ??= globalThis.AsyncDisposableStack;
     this.global.DisposableStack ??= globalThis.DisposableStack;
   }
+
+  /** Ends the file's leases of ports, whether it ran in the sandbox or with shared modules. */
+  async teardown() {
+    for (const scope of [this.global, globalThis]) scope[Symbol.for('releasePorts')]?.();
+    await super.teardown();
+  }
 }

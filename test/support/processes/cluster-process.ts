@@ -4,6 +4,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SERVER_ENVIRONMENT } from '../../../scripts/server-environment.ts';
+import { leasePorts, type PortLease } from '../network/port-lease.ts';
 import { programFile, TEST_NODE_FLAGS } from './programs.ts';
 import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
 
@@ -25,9 +26,13 @@ export type ServerProcess = {
 
 export type ClusterProcessOptions = {
   readonly size: number;
-  /** Server n uses `firstPort + n` for gRPC and `firstPort + n + 100` for HTTP. */
-  readonly firstPort: number;
-  /** Server n also serves Redis clients, at `firstPort + n + 50`. */
+  /**
+   * For a caller that needs the ports before the cluster exists or after it stops. By default, the
+   * cluster leases its own until `stop`.
+   */
+  readonly ports?: PortLease;
+  readonly firstPort?: number;
+  /** The servers also serve Redis clients. */
   readonly resp?: boolean;
   /** 1000 by default, as with `npm start`. */
   readonly electionTimeoutMs?: number;
@@ -75,12 +80,15 @@ export class ClusterProcess {
   readonly servers: ServerProcess[] = [];
   readonly folder = mkdtempSync(join(tmpdir(), 'atomicraft-'));
   readonly conf: string;
+  /** Server n uses the offsets n for gRPC, 50 + n for Redis clients and 100 + n for HTTP. */
+  readonly ports: PortLease;
   readonly #options: ClusterProcessOptions;
   readonly #hosts: Hosts;
   readonly #programs: Program[] = [];
 
   constructor(options: ClusterProcessOptions) {
     this.#options = options;
+    this.ports = options.ports ?? leasePorts();
     this.#hosts = options.hosts ?? LOOPBACK;
     const numbers = Array.from({ length: options.size }, (_, number) => number);
     this.conf = numbers.map((number) => this.#addressOf(number)).join(',');
@@ -190,11 +198,12 @@ export class ClusterProcess {
     for (const { child } of this.servers) child.kill('SIGCONT');
     await Promise.all(this.servers.map((server) => this.kill(server)));
     await Promise.all(this.#programs.map(({ ended }) => ended));
+    if (this.#options.ports === undefined) this.ports[Symbol.dispose]();
     if (!keepFiles) rmSync(this.folder, { recursive: true, force: true });
   }
 
   #addressOf(number: number): string {
-    return `${this.#hosts.addressOf(number)}:${String(this.#options.firstPort + number)}`;
+    return `${this.#hosts.addressOf(number)}:${String((this.#options.firstPort ?? this.ports.first) + number)}`;
   }
 
   #programOf(number: number): string {
@@ -207,7 +216,7 @@ export class ClusterProcess {
   }
 
   #launch(number: number, extra: readonly string[], last: readonly string[] = []): ServerProcess {
-    const port = this.#options.firstPort + number;
+    const port = (this.#options.firstPort ?? this.ports.first) + number;
     const httpPort = port + 100;
     const respPort = port + 50;
     const dataPath = this.#options.dataPathOf?.(number) ?? join(this.folder, String(number));
