@@ -19,7 +19,6 @@ const TARGETS = {
   simulate: { program: 'node', args: ['test/simulation/main.ts'] },
   fuzz: { program: 'node', args: ['--expose-gc', 'test/fuzz/main.ts'] },
   bench: { program: 'node', args: ['test/bench/main.ts'] },
-  'bench:operator': { program: 'node', args: ['--expose-gc', 'test/bench/operator/main.ts'] },
   'test:simulated': { program: 'jest', args: [], suite: 'simulated' },
   'test:system': { program: 'jest', args: [], suite: 'system' },
   'test:languages': { program: 'jest', args: [], suite: 'languages' },

@@ -14,15 +14,12 @@ it('rejects a flag that belongs to another mode', async () => {
   expect(stderr).toContain('--of requires --scale');
 });
 
-it('rejects a workload flag in the comparison with Valkey', async () => {
-  const { code, stderr } = await runProgram('test/bench/main.ts', ['--peer=valkey', '--servers=5']);
-  expect(code).toBe(1);
-  expect(stderr).toContain('cannot be used with --peer valkey');
-});
-
 it.each([
-  [['--peer=etcd', '--only=resp'], '--only applies only to the default comparison'],
-  [['--restart=1', '--baseline=HEAD'], '--baseline applies only to the default comparison'],
+  [['--servers=5'], 'the comparison always has three servers'],
+  [['--peer=etcd'], '--peer requires --restart or --memory'],
+  [['--restart=1', '--baseline=HEAD'], 'cannot be used with'],
+  [['--record', '--only=resp'], 'cannot be used with'],
+  [['--baseline=HEAD', '--starts=1'], 'cannot estimate its error from one start'],
   [['--only=resp,disk'], 'expected resp, scripts, grpc'],
   [['--slot-seconds=0'], 'expected more than 0 seconds'],
 ])('rejects %j', async (flags, message) => {
@@ -32,7 +29,7 @@ it.each([
 });
 
 it('rejects a list with a non-integer element', async () => {
-  const { code, stderr } = await runProgram('test/bench/main.ts', ['--in-flight=1,many']);
+  const { code, stderr } = await runProgram('test/bench/main.ts', ['--scale=1,many']);
   expect(code).toBe(1);
-  expect(stderr).toContain('expected a whole number from 1 to 100000');
+  expect(stderr).toContain('expected a whole number from 1 to 16000000');
 });

@@ -1,5 +1,5 @@
 // What one keyspace can do to the members and to other keyspaces. The assertions compare processor
-// times or count entries within one run; `npm run bench -- --turns` checks the absolute bound.
+// times or count entries within one run; `npm run bench -- --turns` measures absolute times.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
+import { withFaultsOf } from '../systems/closed-loop.ts';
 import { GoClient } from '../systems/go-client.ts';
 import type { CommitBuild } from '../../support/releases/commit-build.ts';
 import { startGroup, type Contender, type Context, type Load } from './contender.ts';
@@ -18,27 +19,27 @@ export async function groupLosingLeader(
   const { system, servers } = await startGroup(context, { resp: true, baseline });
   const { cluster } = servers;
   const client = context.running.use(new GoClient(context.peersProgram, 'resp-load'));
-  const connectToFollower = async () => {
-    const leader = await cluster.leader();
-    const { respPort } = cluster.server((leader.number + 1) % cluster.servers.length);
-    const increment = (durationMs: number) =>
-      client.increment(`127.0.0.1:${respPort}`, { inFlight: 1, durationMs, wait: 'none' });
-    // Otherwise the signal could come while the load generator is still starting.
-    await increment(0);
-    return increment;
-  };
   const loadOf = (workload: Workload, loseLeader: () => Promise<() => Promise<void>>): Load => ({
     workload,
     setup: system,
-    warmUp: async (durationMs) => (await connectToFollower())(durationMs),
-    run: async () => {
-      const increment = await connectToFollower();
+    run: async ({ warmUpMs }) => {
+      const leader = await cluster.leader();
+      const { respPort } = cluster.server((leader.number + 1) % cluster.servers.length);
+      const increment = (durationMs: number) =>
+        client.increment(`127.0.0.1:${respPort}`, {
+          inFlight: 1,
+          warmUpMs: 0,
+          durationMs,
+          wait: 'none',
+        });
+      // A load of its own, or the signal could come while the load generator is still starting.
+      const warmUp = await increment(warmUpMs);
       const [outcome, recover] = await Promise.all([
         increment(WATCHED_MS),
         pause(QUIET_MS + Math.random() * SPREAD_MS).then(loseLeader),
       ]);
       await recover();
-      return outcome;
+      return withFaultsOf(warmUp, outcome);
     },
   });
   const loads = [

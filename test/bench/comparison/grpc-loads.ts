@@ -4,14 +4,7 @@ import { runClosedLoop } from '../systems/closed-loop.ts';
 import { EtcdServers } from '../systems/etcd-servers.ts';
 import { GoClient } from '../systems/go-client.ts';
 import type { CommitBuild } from '../../support/releases/commit-build.ts';
-import {
-  CALLERS,
-  OTHER_SYSTEM_PORTS,
-  startGroup,
-  type Contender,
-  type Context,
-  type Load,
-} from './contender.ts';
+import { CALLERS, startGroup, type Contender, type Context, type Load } from './contender.ts';
 
 /** Starts a group of this commit or of the baseline, with the client of the same commit. */
 export async function groupOverGrpc(context: Context, baseline?: CommitBuild): Promise<Contender> {
@@ -22,9 +15,9 @@ export async function groupOverGrpc(context: Context, baseline?: CommitBuild): P
   const client = running.use((baseline?.client.connect ?? connect)(options));
   const stockClient = running.use(new GoClient(peersProgram, 'atomic-load'));
   // Unary calls to the leader. Each caller has its own connection and counter.
-  const stock: Load['run'] = async (durationMs) => {
+  const stock: Load['run'] = async (length) => {
     const { port } = await cluster.leader();
-    const plan = { operation: 'add', inFlight: CALLERS, connections: CALLERS, durationMs } as const;
+    const plan = { operation: 'add', inFlight: CALLERS, connections: CALLERS, ...length } as const;
     return stockClient.count(`127.0.0.1:${port}`, plan);
   };
   const loads: readonly Load[] = [
@@ -36,16 +29,14 @@ export async function groupOverGrpc(context: Context, baseline?: CommitBuild): P
 
 /** Starts an etcd cluster. */
 export async function etcd(context: Context): Promise<Contender> {
-  const { running, peersProgram, servers: size, firstPort } = context;
-  const servers = running.use(
-    new EtcdServers(peersProgram, { size, firstPort: firstPort + OTHER_SYSTEM_PORTS }),
-  );
+  const { running, peersProgram, servers: size } = context;
+  const servers = running.use(new EtcdServers(peersProgram, size));
   await servers.healthy();
   const client = running.use(new GoClient(peersProgram, 'etcd-load'));
   const casOver =
     (connections: number): Load['run'] =>
-    async (durationMs) => {
-      const plan = { operation: 'cas', inFlight: CALLERS, connections, durationMs } as const;
+    async (length) => {
+      const plan = { operation: 'cas', inFlight: CALLERS, connections, ...length } as const;
       return client.count(await servers.leaderAddress(), plan);
     };
   const loads: readonly Load[] = [
@@ -70,5 +61,5 @@ function compareExchangeLoad(client: AtomicClient): Load['run'] {
     values[caller] = newValue;
     return client.compareExchange(ids[caller] ?? 0n, { expectedValue, newValue });
   };
-  return (durationMs) => runClosedLoop({ increment, total }, { inFlight: CALLERS, durationMs });
+  return (length) => runClosedLoop({ increment, total }, { inFlight: CALLERS, ...length });
 }

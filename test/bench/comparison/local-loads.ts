@@ -21,12 +21,13 @@ export async function groupWithLocalCalls(
   const loadOf = (workload: Load['workload'], load: CountingLoad): Load => ({
     workload,
     setup: system,
-    run: (durationMs) => runClosedLoop(load, { inFlight: CALLERS, durationMs }),
+    run: (length) => runClosedLoop(load, { inFlight: CALLERS, ...length }),
   });
-  const loads = [loadOf('sequence', sequenceLoad(client))];
-  if (baseline === undefined) {
-    loads.push(loadOf('add', addLoad(client)), loadOf('allowance', allowanceLoad(client)));
-  }
+  const loads = [
+    loadOf('add', addLoad(client)),
+    loadOf('allowance', allowanceLoad(client)),
+    loadOf('sequence', sequenceLoad(client)),
+  ];
   return { system, servers, loads };
 }
 

@@ -1,34 +1,32 @@
-import type { BarChart } from '../report/chart.ts';
-import { median } from '../report/median.ts';
+import { withError } from '../report/estimate.ts';
 import { table } from '../report/table.ts';
-import { verdictTable } from '../report/verdict.ts';
 import {
   compare,
-  goalsOf,
-  isRow,
-  PAUSE_TOLERANCE,
+  figureOf,
+  isFailover,
+  leaderCpuUsOf,
+  p50MsOf,
+  p99MsOf,
   pauseSecondsOf,
+  peakOf,
   rateOf,
-  resultsOf,
   rowsOf,
+  serversCpuUsOf,
   type Pairing,
-  type RowResult,
 } from './figures.ts';
+import { changesOf, faultsOf } from './verdict.ts';
 import {
+  LOADS_OF_PART,
   SETUP_NAMES,
   SYNCED,
   SYSTEM_NAMES,
   WORKLOADS,
   type CountingSlot,
   type Measurements,
-  type Part,
   type PeakMemory,
-  type Row,
-  type Setup,
-  type Workload,
 } from './workloads.ts';
 
-/** Every comparison with another system. */
+/** Every comparison of throughput, except those with a baseline. */
 const PAIRINGS: readonly Pairing[] = [
   { workload: 'transaction', others: SYNCED },
   { workload: 'incr', others: SYNCED },
@@ -45,63 +43,25 @@ const PAIRINGS: readonly Pairing[] = [
   { workload: 'lock', others: SYNCED },
   { workload: 'client', others: ['etcd'] },
   { workload: 'stock', others: ['etcd'] },
+  { workload: 'allowance', others: ['own'], on: 'add' },
 ];
-
-/** Workloads that the plot shows in the panel of the workload that they are compared with. */
-const PANEL_OF: Readonly<Partial<Record<Workload, Workload>>> = {
-  rejected: 'incr',
-  spread: 'incr',
-  'hot-script': 'script',
-  throttle: 'script',
-};
-
-const LOADS_OF_PART: Readonly<Record<Part, string>> = {
-  resp: 'Redis loads without scripts',
-  scripts: 'scripts and CL.THROTTLE',
-  grpc: 'gRPC loads',
-  local: 'allowances and sequences',
-  failover: 'failovers',
-};
-
-const COLOURS: Readonly<Record<Setup, string>> = {
-  own: '#0072b2',
-  baseline: '#a6cee3',
-  valkey: '#e69f00',
-  pipelined: '#e69f00',
-  apart: '#e69f00',
-  asynchronous: '#d55e00',
-  etcd: '#009e73',
-};
-
-const TOLERANCES =
-  `A pause "holds by the baseline" if it is at most ${PAUSE_TOLERANCE.share * 100} % plus ` +
-  `${PAUSE_TOLERANCE.seconds} s above the baseline's.`;
 
 /** Returns the line that is printed after a slot. */
 export function progressOf(slot: CountingSlot): string {
-  const { part, title } = WORKLOADS[slot.workload];
-  const logged = slot.logged === undefined ? '' : `, ${slot.logged} in the log`;
-  const speed = `${rateOf(slot)}/s, p99 ${milliseconds(slot.p99Us)} ms${logged}`;
-  const figure = part === 'failover' ? `${pauseSecondsOf(slot)} s` : speed;
-  return `${title}: ${SETUP_NAMES[slot.setup]}: ${figure}`;
+  const speed = `${Math.round(rateOf(slot))}/s, p99 ${p99MsOf(slot).toFixed(1)} ms`;
+  const figure = isFailover(slot) ? `${pauseSecondsOf(slot)} s` : speed;
+  return `${WORKLOADS[slot.workload].title}: ${SETUP_NAMES[slot.setup]}: ${figure}`;
 }
 
-/** Returns the tables of a run, in the form that docs/reference/performance.md shows. */
+/** Returns all tables of a run. Those that decide its exit code come last. */
 export function markdownOf(measurements: Measurements): string {
   const { slots, memory } = measurements;
-  const goals = goalsOf(measurements);
+  const faults = faultsOf(measurements);
   return [
-    verdictTable(goals),
-    ...(goals.some(({ baselineBound }) => baselineBound !== undefined) ? [TOLERANCES] : []),
     ...section(
-      'Where we win',
-      'Each comparison with a higher throughput and a lower latency, as ours / theirs:',
-      comparisonRows(slots, 'won'),
-    ),
-    ...section(
-      'Where we lose',
-      'Each comparison with a lower throughput or a higher latency, as ours / theirs:',
-      comparisonRows(slots, 'lost'),
+      'All workloads',
+      'Unless stated, 64 connections call the leader, on one key. A pipeline counts as 16 operations with one latency.',
+      resultRows(slots),
     ),
     ...section(
       'Processor time',
@@ -118,16 +78,20 @@ export function markdownOf(measurements: Measurements): string {
       'The longest time without a reply, for one Redis connection that sends INCR to a follower:',
       pauseRows(slots),
     ),
+    ...section('Rejected calls', 'A rejected INCREX needs no log entry:', loggedRows(slots)),
     ...section(
-      'Latency under a light load',
-      'An open loop: each latency counts from the time at which the request was due.',
-      pacedRows(slots),
+      'Ratios',
+      'Our throughput divided by the other in the same round:',
+      ratioRows(slots),
     ),
     ...section(
-      'All workloads',
-      'Unless stated, 64 connections call the leader, on one key. A pipeline counts as 16 operations with one latency.',
-      resultRows(slots),
+      'Compared with the baseline',
+      "Our figure divided by the baseline's. The limit is this run's error, widened for the number of rows; more --starts narrow it.",
+      changeRows(measurements),
     ),
+    faults.length === 0
+      ? 'No call failed, and every total is exact.'
+      : faults.map((fault) => `- FAILED: ${fault}`).join('\n'),
   ].join('\n\n');
 }
 
@@ -139,148 +103,76 @@ function section(title: string, introduction: string, rows: Rows): readonly stri
   return rows.length > 1 ? [`### ${title}`, introduction, table(rows)] : [];
 }
 
-function comparisonRows(slots: readonly CountingSlot[], outcome: 'won' | 'lost'): Rows {
-  const results = resultsOf(slots);
-  const rows = PAIRINGS.flatMap((pairing) => {
-    const compared = compare(pairing, slots);
-    if (compared === undefined) return [];
-    const ours = results.find((row) => isRow(row, { workload: pairing.workload, setup: 'own' }));
-    const theirs = results.find((row) => isRow(row, compared.other));
-    if (ours === undefined || theirs === undefined) return [];
-    const isSlower = ours.p50Us > theirs.p50Us || ours.p99Us > theirs.p99Us;
-    if (outcome !== (compared.ratio >= 1 && !isSlower ? 'won' : 'lost')) return [];
-    const p50 = `${milliseconds(ours.p50Us)} / ${milliseconds(theirs.p50Us)}`;
-    const p99 = `${milliseconds(ours.p99Us)} / ${milliseconds(theirs.p99Us)}`;
-    const other = nameBeside(ours.workload, theirs);
-    return [[WORKLOADS[ours.workload].title, other, compared.ratio.toFixed(2), p50, p99]];
-  });
-  return [['workload', 'compared with', 'throughput', 'p50 ms', 'p99 ms'], ...rows];
-}
-
-function processorRows(all: readonly CountingSlot[]): Rows {
-  const measured = all.filter(
-    ({ workload, serverCpuUs }) => workload !== 'paced' && serverCpuUs?.length,
-  );
-  const rows = rowsOf(measured).map(({ workload, setup, slots }, at, others) => {
-    const perOperation = (usOf: (servers: readonly number[]) => number): string =>
-      median(
-        slots.map(({ serverCpuUs = [], operations }) => usOf(serverCpuUs) / operations),
-      ).toFixed(1);
-    return [
-      others[at - 1]?.workload === workload ? '' : WORKLOADS[workload].title,
-      SETUP_NAMES[setup],
-      perOperation(([leader = NaN]) => leader),
-      perOperation((servers) => servers.reduce((sum, us) => sum + us, 0)),
-    ];
-  });
-  return [['workload', 'system', 'leader or primary', 'all servers'], ...rows];
-}
-
-/** Names a row's system, and also its workload if that is not `workload`. */
-function nameBeside(workload: Workload, row: Row): string {
-  const name = SETUP_NAMES[row.setup];
-  return row.workload === workload ? name : `${name}: ${WORKLOADS[row.workload].title}`;
-}
-
-function memoryRows(memory: readonly PeakMemory[]): Rows {
-  const rows = memory.map(({ part, system, resident, anonymous }) => [
-    LOADS_OF_PART[part],
-    SYSTEM_NAMES[system],
-    resident,
-    anonymous,
-  ]);
-  return [['during', 'system', 'resident MiB', 'anonymous MiB'], ...rows];
-}
-
-function pausesOf(all: readonly CountingSlot[]): readonly (Row & { seconds: number[] })[] {
-  return rowsOf(all)
-    .filter(({ workload }) => WORKLOADS[workload].part === 'failover')
-    .map(({ slots, ...row }) => ({ ...row, seconds: slots.map(pauseSecondsOf) }));
-}
-
-function pauseRows(slots: readonly CountingSlot[]): Rows {
-  const rows = pausesOf(slots).map(({ workload, setup, seconds }) => [
-    WORKLOADS[workload].title,
+/** Returns the given figures of each measured row. The keys are the columns' titles. */
+function figureRows(
+  all: readonly CountingSlot[],
+  figures: Readonly<Record<string, (slot: CountingSlot) => number>>,
+): Rows {
+  const rows = rowsOf(all).map(({ workload, setup, slots }, at, others) => [
+    others[at - 1]?.workload === workload ? '' : WORKLOADS[workload].title,
     SETUP_NAMES[setup],
-    ...[median(seconds), Math.min(...seconds), Math.max(...seconds)].map((one) => one.toFixed(2)),
+    ...Object.values(figures).map((figure) => withError(figureOf(slots, figure))),
   ]);
-  return [['event', 'system', 'median s', 'lowest', 'highest'], ...rows];
-}
-
-function pacedRows(slots: readonly CountingSlot[]): Rows {
-  const rows = resultsOf(slots)
-    .filter(({ workload }) => workload === 'paced')
-    .map(({ workload, setup, p50Us, p99Us }) => [
-      WORKLOADS[workload].title,
-      SETUP_NAMES[setup],
-      milliseconds(p50Us),
-      milliseconds(p99Us),
-    ]);
-  return [['workload', 'system', 'p50 ms', 'p99 ms'], ...rows];
-}
-
-function closedLoopsOf(slots: readonly CountingSlot[]): readonly RowResult[] {
-  return resultsOf(slots).filter(({ workload }) => workload !== 'paced');
+  return [['workload', 'system', ...Object.keys(figures)], ...rows];
 }
 
 function resultRows(slots: readonly CountingSlot[]): Rows {
-  const rows = closedLoopsOf(slots).map((result, at, results) => [
-    results[at - 1]?.workload === result.workload ? '' : WORKLOADS[result.workload].title,
-    SETUP_NAMES[result.setup],
-    result.opsPerSecond,
-    result.opsPerSecondLowest,
-    result.opsPerSecondHighest,
-    milliseconds(result.p50Us),
-    milliseconds(result.p99Us),
-  ]);
-  return [['workload', 'system', 'ops/s', 'lowest', 'highest', 'p50 ms', 'p99 ms'], ...rows];
+  const loads = slots.filter((slot) => !isFailover(slot));
+  return figureRows(loads, { 'ops/s': rateOf, 'p50 ms': p50MsOf, 'p99 ms': p99MsOf });
 }
 
-/** Returns a bar chart with a panel for each comparison of throughput, for memory and for pauses. */
-export function chartOf({ slots, memory }: Measurements): BarChart {
-  const byPanel = Map.groupBy(
-    closedLoopsOf(slots),
-    ({ workload }) => PANEL_OF[workload] ?? workload,
+function processorRows(slots: readonly CountingSlot[]): Rows {
+  const measured = slots.filter(
+    ({ workload, serverCpuUs }) => workload !== 'paced' && serverCpuUs?.length,
   );
-  const throughputs = [...byPanel].map(([workload, results]) => ({
-    title: `${WORKLOADS[workload].title}: operations a second`,
-    bars: results
-      .filter((result) => !isSlowerSynced(result, slots))
-      .map((result) => ({
-        name: isSynced(result) ? 'Synced Valkey' : nameBeside(workload, result),
-        value: result.opsPerSecond,
-        text: `${result.opsPerSecond.toLocaleString('en-US')} (p99 ${milliseconds(result.p99Us)} ms)`,
-        colour: COLOURS[result.setup],
-      })),
-  }));
-  const peaks = memory.map(({ part, system, resident, anonymous }) => ({
-    name: `${SYSTEM_NAMES[system]}: ${LOADS_OF_PART[part]}`,
-    value: resident,
-    text: `${resident} (${anonymous} anonymous)`,
-    colour: COLOURS[system],
-  }));
-  const pauses = pausesOf(slots).map(({ workload, setup, seconds }) => ({
-    name: `${SETUP_NAMES[setup]}: leader ${workload}`,
-    value: median(seconds),
-    text: `${median(seconds).toFixed(2)} s`,
-    colour: COLOURS[setup],
-  }));
-  const panels = [
-    ...throughputs,
-    { title: 'Peak resident MiB of a server (less is better)', bars: peaks },
-    { title: 'Longest pause at a Redis client (less is better)', bars: pauses },
-  ];
-  return { panels: panels.filter(({ bars }) => bars.length > 0) };
+  return figureRows(measured, {
+    'leader or primary': leaderCpuUsOf,
+    'all servers': serversCpuUsOf,
+  });
 }
 
-const isSynced = ({ setup }: Row): boolean => SYNCED.some((one) => one === setup);
-
-/** The chart shows the same form of synced Valkey as the tables. */
-function isSlowerSynced(row: Row, slots: readonly CountingSlot[]): boolean {
-  const faster = compare({ workload: row.workload, others: SYNCED }, slots)?.other;
-  return isSynced(row) && faster !== undefined && !isRow(row, faster);
+function pauseRows(slots: readonly CountingSlot[]): Rows {
+  return figureRows(slots.filter(isFailover), { seconds: pauseSecondsOf });
 }
 
-function milliseconds(microseconds: number): string {
-  return (microseconds / 1_000).toFixed(microseconds < 1_000 ? 2 : 1);
+function memoryRows(memory: readonly PeakMemory[]): Rows {
+  const rows = memory
+    .filter(({ start }) => start === 1)
+    .map(({ part, system }) => {
+      const peaks = memory.filter((one) => one.part === part && one.system === system);
+      const cells = [peakOf(peaks, 'resident'), peakOf(peaks, 'anonymous')].map((peak) =>
+        withError(peak),
+      );
+      return [LOADS_OF_PART[part], SYSTEM_NAMES[system], ...cells];
+    });
+  return [['during', 'system', 'resident MiB', 'anonymous MiB'], ...rows];
+}
+
+function loggedRows(all: readonly CountingSlot[]): Rows {
+  const rows = rowsOf(all.filter(({ logged }) => logged !== undefined)).map(({ setup, slots }) => [
+    SETUP_NAMES[setup],
+    slots.reduce((sum, { logged = 0 }) => sum + logged, 0),
+  ]);
+  return [['system', 'calls in the log'], ...rows];
+}
+
+function ratioRows(slots: readonly CountingSlot[]): Rows {
+  const rows = PAIRINGS.flatMap((pairing) => {
+    const compared = compare(pairing, slots);
+    if (compared === undefined) return [];
+    const on = pairing.on === undefined ? '' : `: ${WORKLOADS[pairing.on].title}`;
+    const other = `${SETUP_NAMES[compared.other.setup]}${on}`;
+    return [[WORKLOADS[pairing.workload].title, other, withError(compared.ratio)]];
+  });
+  return [['workload', 'compared with', 'ratio'], ...rows];
+}
+
+function changeRows(measurements: Measurements): Rows {
+  const rows = changesOf(measurements).map(({ what, ratio, limit, verdict }) => [
+    what,
+    withError(ratio),
+    limit.toPrecision(3),
+    verdict,
+  ]);
+  return [['figure', 'ratio', 'limit', 'verdict'], ...rows];
 }

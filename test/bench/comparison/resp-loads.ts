@@ -1,15 +1,10 @@
 import type { AtomicraftServers } from '../systems/atomicraft-servers.ts';
+import { withFaultsOf } from '../systems/closed-loop.ts';
 import { GoClient, type IncrPlan } from '../systems/go-client.ts';
+import type { SlotLength } from '../systems/target.ts';
 import { findValkey, ValkeyServers, type FsyncPolicy } from '../systems/valkey-servers.ts';
 import type { CommitBuild } from '../../support/releases/commit-build.ts';
-import {
-  CALLERS,
-  OTHER_SYSTEM_PORTS,
-  startGroup,
-  type Contender,
-  type Context,
-  type Load,
-} from './contender.ts';
+import { CALLERS, startGroup, type Contender, type Context, type Load } from './contender.ts';
 import { SYNCED, type SlotOutcome, type Workload } from './workloads.ts';
 
 const KEYS = 100_000;
@@ -24,15 +19,13 @@ const VALKEY_SETUPS = {
 } as const satisfies Record<string, Pick<IncrPlan, 'wait'> & { policy: FsyncPolicy }>;
 
 /** By default, `CALLERS` connections send INCR for one key. */
-type Plan = Partial<IncrPlan> & Pick<IncrPlan, 'wait' | 'durationMs'>;
+type Plan = Partial<IncrPlan> & Pick<IncrPlan, 'wait' | keyof SlotLength>;
 
 type RespWorkload = {
   readonly workload: Workload;
-  readonly plan?: Omit<Plan, 'wait' | 'durationMs'>;
+  readonly plan?: Omit<Plan, 'wait' | keyof SlotLength>;
   /** Spreads the connections over all of our members. */
   readonly isSpread?: true;
-  /** The baseline runs what a goal needs, and what could raise the peak of its memory. */
-  readonly skipsBaseline?: true;
   readonly valkey?: readonly (keyof typeof VALKEY_SETUPS)[];
 };
 
@@ -45,17 +38,12 @@ const RESP_WORKLOADS: readonly RespWorkload[] = [
   { workload: 'spread', isSpread: true },
   { workload: 'many', plan: { inFlight: 1_000 }, valkey: SYNCED },
   // With one connection, a pipelined WAITAOF takes up to a second per call on Valkey 9.1.0.
-  {
-    workload: 'single',
-    plan: { inFlight: 1 },
-    skipsBaseline: true,
-    valkey: ['apart', 'asynchronous'],
-  },
+  { workload: 'single', plan: { inFlight: 1 }, valkey: ['apart', 'asynchronous'] },
   { workload: 'paced', plan: { perSecond: 200 } },
   { workload: 'script', plan: { request: 'script', keys: KEYS }, valkey: SYNCED },
   { workload: 'hot-script', plan: { request: 'script', keys: 1 }, isSpread: true },
   { workload: 'throttle', plan: { request: 'throttle', keys: KEYS } },
-  { workload: 'lock', plan: { request: 'lock' }, skipsBaseline: true, valkey: SYNCED },
+  { workload: 'lock', plan: { request: 'lock' }, valkey: SYNCED },
 ];
 
 /** Starts a group of this commit or of the baseline, with its loads over the Redis protocol. */
@@ -64,36 +52,34 @@ export async function groupOverResp(context: Context, baseline?: CommitBuild): P
   const { cluster } = servers;
   const client = context.running.use(new GoClient(context.peersProgram, 'resp-load'));
   const loadOf = ({ workload, plan, isSpread }: RespWorkload): Load => {
-    const run = async (durationMs: number, isWarmUp = false): Promise<SlotOutcome> => {
+    const run = async (length: SlotLength): Promise<SlotOutcome> => {
       const members = isSpread === true ? cluster.servers : [await cluster.leader()];
       const addresses = members.map(({ respPort }) => `127.0.0.1:${respPort}`).join(',');
-      return send(client, addresses, { ...plan, durationMs, isWarmUp, wait: 'none' }, servers);
+      return send(client, addresses, { ...plan, ...length, wait: 'none' }, servers);
     };
     return {
       workload,
       setup: system,
       run: workload === 'rejected' ? countingLogged(servers, run) : run,
-      warmUp: (durationMs) => run(durationMs, true),
     };
   };
-  const workloads = RESP_WORKLOADS.filter((one) => system === 'own' || one.skipsBaseline !== true);
-  return { system, servers, loads: workloads.map(loadOf) };
+  return { system, servers, loads: RESP_WORKLOADS.map(loadOf) };
 }
 
 /** Starts a Valkey primary with two replicas. */
 export async function valkey(context: Context): Promise<Contender> {
-  const { running, peersProgram, firstPort, print } = context;
+  const { running, peersProgram, print } = context;
   const program = await findValkey(print);
-  const servers = running.use(new ValkeyServers(program, firstPort + OTHER_SYSTEM_PORTS));
+  const servers = running.use(new ValkeyServers(program));
   const client = running.use(new GoClient(peersProgram, 'resp-load'));
   const loads = RESP_WORKLOADS.flatMap(({ workload, plan, valkey: setups = [] }) =>
     setups.map((setup): Load => {
       const { wait, policy } = VALKEY_SETUPS[setup];
-      const run = (durationMs: number, isWarmUp = false): Promise<SlotOutcome> =>
+      const run = (length: SlotLength): Promise<SlotOutcome> =>
         servers.withFsync(policy, () =>
-          send(client, servers.primaryAddress, { ...plan, durationMs, isWarmUp, wait }, servers),
+          send(client, servers.primaryAddress, { ...plan, ...length, wait }, servers),
         );
-      return { workload, setup, run, warmUp: (durationMs) => run(durationMs, true) };
+      return { workload, setup, run };
     }),
   );
   return { system: 'valkey', servers, loads };
@@ -120,13 +106,13 @@ async function send(
 
 /** Also reports how many operations the leader has applied from its log during the load. */
 function countingLogged({ cluster }: AtomicraftServers, run: Load['run']): Load['run'] {
-  return async (durationMs) => {
+  return async (length) => {
     // The first load writes the key, which is not a rejected call.
-    await run(0);
+    const first = await run({ warmUpMs: 0, durationMs: 0 });
     const leader = await cluster.leader();
     const applied = () => cluster.metric(leader, 'atomic_applied_operations_total');
     const before = await applied();
-    const outcome = await run(durationMs);
-    return { ...outcome, logged: (await applied()) - before };
+    const outcome = await run(length);
+    return { ...withFaultsOf(first, outcome), logged: (await applied()) - before };
   };
 }

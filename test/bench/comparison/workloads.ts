@@ -4,6 +4,14 @@ import type { CountingOutcome } from '../systems/closed-loop.ts';
 export const PARTS = ['resp', 'scripts', 'grpc', 'local', 'failover'] as const;
 export type Part = (typeof PARTS)[number];
 
+export const LOADS_OF_PART: Readonly<Record<Part, string>> = {
+  resp: 'Redis loads without scripts',
+  scripts: 'scripts and CL.THROTTLE',
+  grpc: 'gRPC loads',
+  local: 'allowances and sequences',
+  failover: 'failovers',
+};
+
 /** The programs that are compared. `baseline` is an earlier commit of ours. */
 export const SYSTEM_NAMES = {
   own: 'Atomicraft',
@@ -94,10 +102,17 @@ export type SlotOutcome = CountingOutcome & {
 };
 
 /** One timed measurement of a row. */
-export type CountingSlot = Row & SlotOutcome & { readonly round: number };
+export type CountingSlot = Row &
+  SlotOutcome & {
+    /** Numbers the sets of fresh processes, from 1. */
+    readonly start: number;
+    /** From 1 in each start, or 0 for its warm-up. */
+    readonly round: number;
+  };
 
 /** The highest memory use of any server of a system, in MiB, over all loads of a part. */
 export type PeakMemory = {
+  readonly start: number;
   readonly part: Part;
   readonly system: SystemId;
   readonly resident: number;
@@ -107,5 +122,15 @@ export type PeakMemory = {
 
 export type Measurements = {
   readonly slots: readonly CountingSlot[];
+  /** Verified like the slots, but part of no figure. */
+  readonly warmUps: readonly CountingSlot[];
   readonly memory: readonly PeakMemory[];
 };
+
+export function joinMeasurements(all: readonly Measurements[]): Measurements {
+  return {
+    slots: all.flatMap(({ slots }) => slots),
+    warmUps: all.flatMap(({ warmUps }) => warmUps),
+    memory: all.flatMap(({ memory }) => memory),
+  };
+}

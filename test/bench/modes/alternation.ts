@@ -1,5 +1,5 @@
 import type { Spread } from '../report/spread.ts';
-import type { FillableTarget } from '../systems/target.ts';
+import type { Target } from '../systems/target.ts';
 import type { ModeOptions } from './mode.ts';
 
 /**
@@ -15,9 +15,9 @@ export function orderIn<Item>(round: number, items: readonly Item[]): readonly I
  * them.
  */
 export async function alternately(
-  targets: readonly FillableTarget[],
+  targets: readonly Target[],
   { times, stop }: Pick<ModeOptions, 'stop'> & { readonly times: number },
-  take: (target: FillableTarget, turn: string) => Promise<number>,
+  take: (target: Target, turn: string) => Promise<number>,
 ): Promise<readonly Spread[]> {
   const spreads = targets.map((target) => ({ target, values: [] as number[] }));
   for (let time = 1; time <= times; time++) {

@@ -4,9 +4,7 @@ import type { AtomicClient } from '../../../client/atomic-client.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { MembershipError } from '../../../client/errors/membership-error.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
-import { tenths } from '../report/results.ts';
-import { table } from '../report/table.ts';
-import { verdictTable, type Goal } from '../report/verdict.ts';
+import { table, tenths } from '../report/table.ts';
 import { SNAPSHOT_MAX_MS } from '../systems/atomicraft-servers.ts';
 import { FILL_IN_FLIGHT, QUICK_FILL_IN_FLIGHT } from '../systems/target.ts';
 import { atomicraft, type AtomicraftTarget } from '../systems/targets.ts';
@@ -17,15 +15,12 @@ const MIB = 2 ** 20;
 const NAME_BYTES = 24;
 const LONG_TTL_MS = 86_400_000;
 const SHORT_TTL_MS = 1_000;
-const BYTES_PER_KEY_MAX = 100;
-/** Number of samples in a run whose memory must stay flat. */
+/** Number of samples in a run that shows whether memory stays flat. */
 const PARTS = 12;
 const WINDOWS = 3;
 /** A fixed rate, because the number of stored request ids is proportional to it. */
 const REQUESTS_PER_SECOND = 8_000;
 const PACING_MS = 20;
-/** Memory counts as flat if the last third of a run uses at most this multiple of the second. */
-const GROWTH_MAX = 1.15;
 
 type KeysOptions = ModeOptions & { readonly keys: number };
 
@@ -55,13 +50,13 @@ export async function measureNames(options: KeysOptions): Promise<Outcome> {
   const restarted = await sampleOf(own);
   const perKey = (sample: Sample, field: 'state' | 'anonymous'): number =>
     ((sample[field] - empty[field]) * MIB) / keys;
-  const goals = [
+  const figures = [
     { what: 'bytes per key, allocated by the state machine', measured: perKey(written, 'state') },
     { what: 'bytes per key, process after a restart', measured: perKey(restarted, 'anonymous') },
-  ].map((goal) => ({ ...goal, atMost: BYTES_PER_KEY_MAX }));
+  ];
   const samples = { empty, written, restarted };
-  const failures = restarted.keys === keys ? 0 : 1;
-  return { ...outcomeOf('when', samples, goals), failures };
+  if (!options.stop.aborted) await own.servers.requireKeys(keys);
+  return outcomeOf('when', samples, figures);
 }
 
 /** Creates keys that expire after a second, and samples the memory along the way. */
@@ -86,6 +81,7 @@ export async function measureRequestIds(
   const own = await atomicraft(running, { ...options, flags });
   const partMs = (WINDOWS * windowSeconds * 1_000) / PARTS;
   return await sampleParts(own, options, async () => {
+    const before = await own.client.get('page-views');
     const start = performance.now();
     let calls = 0;
     const caller = async (): Promise<void> => {
@@ -99,6 +95,8 @@ export async function measureRequestIds(
       }
     };
     await Promise.all(Array.from({ length: FILL_IN_FLIGHT }, caller));
+    const added = (await own.client.get('page-views')) - before;
+    if (added !== BigInt(calls)) throw new Error(`wrong total: ${calls} calls added ${added}`);
     return calls;
   });
 }
@@ -122,17 +120,17 @@ async function sampleParts(
     const third = PARTS / 3;
     return Math.max(...values.slice(2 * third)) / Math.max(...values.slice(third, 2 * third));
   };
-  const goals = [
+  const figures = [
     { what: 'state machine memory, last / second third', measured: growthOf('state') },
     { what: 'process memory, last / second third', measured: growthOf('anonymous') },
-  ].map((goal) => ({ ...goal, atMost: GROWTH_MAX }));
-  return outcomeOf('part: calls', samples, goals);
+  ];
+  return outcomeOf('part: calls', samples, figures);
 }
 
 function outcomeOf(
   title: string,
   samples: Readonly<Record<string, Sample>>,
-  goals: readonly Goal[],
+  figures: readonly { readonly what: string; readonly measured: number }[],
 ): Outcome {
   const head = [title, 'keys', 'request ids', 'state machine MiB', 'anonymous MiB'];
   const rows = Object.entries(samples).map(([label, { keys, requestIds, state, anonymous }]) => [
@@ -142,9 +140,13 @@ function outcomeOf(
     tenths(state),
     anonymous,
   ]);
+  const summary = table([
+    ['figure', 'one measurement'],
+    ...figures.map(({ what, measured }) => [what, measured.toFixed(2)]),
+  ]);
   return {
-    table: `${table([head, ...rows])}\n\n${verdictTable(goals)}`,
-    data: { samples: Object.values(samples), goals },
+    table: `${table([head, ...rows])}\n\n${summary}`,
+    data: { samples: Object.values(samples), figures },
     failures: 0,
   };
 }

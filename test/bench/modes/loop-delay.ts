@@ -1,6 +1,5 @@
 import type { ServerProcess } from '../../support/processes/cluster-process.ts';
-import { tenths } from '../report/results.ts';
-import { table } from '../report/table.ts';
+import { table, tenths } from '../report/table.ts';
 import { loadBy } from '../systems/atomicraft-client.ts';
 import { SNAPSHOT_MAX_MS } from '../systems/atomicraft-servers.ts';
 import { LoopProbe, type LoopDelay } from '../systems/loop-probe.ts';

@@ -1,7 +1,8 @@
 import { table } from '../report/table.ts';
 import { memoryOf, type MemoryUse } from '../systems/process-usage.ts';
-import type { FillableTarget, System, Target } from '../systems/target.ts';
-import { startTargets, type ModeOptions, type Outcome } from './mode.ts';
+import type { System, Target } from '../systems/target.ts';
+import { atomicraft } from '../systems/targets.ts';
+import { startPeers, type ModeOptions, type Outcome } from './mode.ts';
 
 export type MemoryOptions = ModeOptions & { readonly counters: number };
 
@@ -14,14 +15,9 @@ type GroupMemory = MemoryUse & {
 /** Measures server memory when empty, after writing each counter once, and after a restart. */
 export async function measureMemory(options: MemoryOptions): Promise<Outcome> {
   await using running = new AsyncDisposableStack();
-  return await fillAndMeasureMemory(await startTargets(running, options), options);
-}
-
-/** Like `measureMemory`, for empty groups that are already running. */
-export async function fillAndMeasureMemory(
-  targets: readonly FillableTarget[],
-  { counters, stop, print }: MemoryOptions,
-): Promise<Outcome<{ counters: number; memory: readonly GroupMemory[] }>> {
+  const { counters, stop, print } = options;
+  const own = await atomicraft(running, options);
+  const targets = [own, ...(await startPeers(running, options))];
   const memory: GroupMemory[] = [];
   const take = async (target: Target, when: GroupMemory['when']): Promise<void> => {
     memory.push({ system: target.system, when, ...(await maxMemoryOf(target)) });
@@ -38,6 +34,7 @@ export async function fillAndMeasureMemory(
     await target.servers.healthy();
     await take(target, 'restarted');
   }
+  if (!stop.aborted) await own.servers.requireKeys(counters);
   const rows = memory.map(({ system, when, resident, anonymous }) => [
     system,
     when,

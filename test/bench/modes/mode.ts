@@ -1,4 +1,3 @@
-import type { Chart } from '../report/chart.ts';
 import { fillBy, benchClient } from '../systems/atomicraft-client.ts';
 import {
   atomicraft,
@@ -7,8 +6,12 @@ import {
   type AtomicraftTarget,
   type TargetOptions,
 } from '../systems/targets.ts';
-import type { SlotLength } from '../systems/slot.ts';
-import { HANG_GUARD_MS, QUICK_FILL_IN_FLIGHT, type FillableTarget } from '../systems/target.ts';
+import {
+  HANG_GUARD_MS,
+  QUICK_FILL_IN_FLIGHT,
+  type SlotLength,
+  type Target,
+} from '../systems/target.ts';
 
 /** Options common to all measurement modes. */
 export type ModeOptions = TargetOptions & {
@@ -27,8 +30,7 @@ export type Outcome<Data = Readonly<Record<string, unknown>>> = {
   readonly table: string;
   /** Machine-readable result. */
   readonly data: Data;
-  readonly chart?: Chart;
-  /** Operations that failed though no server was killed. */
+  /** The number of failed calls, wrong results and regressions. Any of them fails the run. */
   readonly failures: number;
 };
 
@@ -61,16 +63,7 @@ export async function startWithLog(
 export async function startPeers(
   running: AsyncDisposableStack,
   options: ModeOptions,
-): Promise<readonly FillableTarget[]> {
+): Promise<readonly Target[]> {
   if (options.peer === undefined) return [];
   return [await etcd(running, await buildPeers(options.print), options)];
-}
-
-/** Starts our group, and the comparison system if one was requested. */
-export async function startTargets(
-  running: AsyncDisposableStack,
-  options: ModeOptions,
-): Promise<readonly [AtomicraftTarget, ...FillableTarget[]]> {
-  const own = await atomicraft(running, options);
-  return [own, ...(await startPeers(running, options))];
 }

@@ -1,5 +1,5 @@
+import { ratioOf, withError, type Estimate } from '../report/estimate.ts';
 import { median } from '../report/median.ts';
-import { ratioOf } from '../report/results.ts';
 import { table } from '../report/table.ts';
 import { flood, type FloodOutcome, type FloodPlan } from '../systems/flood.ts';
 import { memoryOf } from '../systems/process-usage.ts';
@@ -19,7 +19,7 @@ type Overload = {
   readonly peaks: readonly Flooded[];
   readonly overloads: readonly Flooded[];
   /** Completed writes per second under overload, divided by the peak rate. */
-  readonly goodput: number;
+  readonly goodput: Estimate;
   /** Highest peak resident memory of any server, in MiB. */
   readonly memory: number;
   readonly elections: number;
@@ -34,6 +34,7 @@ export async function measureOverload(options: OverloadOptions): Promise<Outcome
   await using running = new AsyncDisposableStack();
   const { servers, load } = await atomicraft(running, options);
   const { term } = await servers.progress();
+  let allFailures = 0;
   const offer = async (bound: Partial<FloodPlan>): Promise<Flooded> => {
     const plan = {
       durationMs: length.durationMs,
@@ -46,6 +47,7 @@ export async function measureOverload(options: OverloadOptions): Promise<Outcome
       flood(port, plan, stop),
       load({ operation: 'exchange', inFlight: 1, durationMs: plan.durationMs }),
     ]);
+    allFailures += flooded.failures + failures;
     return { ...flooded, bystanderP99Us: p99Us, failures: flooded.failures + failures };
   };
   if (length.warmUpMs > 0)
@@ -73,7 +75,7 @@ export async function measureOverload(options: OverloadOptions): Promise<Outcome
     memory: Math.max(...[leader, ...followers].map((pid) => memoryOf(pid).residentPeak)),
     elections: (await servers.progress()).term - term,
   };
-  return { table: tablesOf(data, times), data, failures: failuresOf([...peaks, ...overloads]) };
+  return { table: tablesOf(data, times), data, failures: allFailures };
 }
 
 function tablesOf(
@@ -93,7 +95,7 @@ function tablesOf(
   ]);
   const summary = table([
     ['goodput / peak', 'most resident MiB', 'elections'],
-    [goodput.toFixed(2), memory, elections],
+    [withError(goodput), memory, elections],
   ]);
   return `${rates}\n\n${summary}`;
 }

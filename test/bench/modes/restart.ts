@@ -1,5 +1,4 @@
-import { spreadTable, type Spread } from '../report/spread.ts';
-import type { FillableTarget } from '../systems/target.ts';
+import { spreadTable } from '../report/spread.ts';
 import { startPeers, startWithLog, type ModeOptions, type Outcome } from './mode.ts';
 import { alternately } from './alternation.ts';
 
@@ -13,26 +12,16 @@ export type RestartOptions = ModeOptions & { readonly times: number; readonly co
  * snapshot, so they replay the whole log.
  */
 export async function measureRestart(options: RestartOptions): Promise<Outcome> {
-  const { counters, print } = options;
+  const { times, counters, stop, print } = options;
   await using running = new AsyncDisposableStack();
   const peers = await startPeers(running, options);
   for (const { system, fill } of peers) {
     print(`${system}: writing ${String(counters)} counters`);
     await fill(counters);
   }
-  return await restartBeside(peers, options);
-}
-
-/** Like `measureRestart`, for comparison systems that are already filled. */
-export async function restartBeside(
-  peers: readonly FillableTarget[],
-  options: RestartOptions,
-): Promise<Outcome<{ counters: number; downtimesSeconds: readonly Spread[] }>> {
-  const { times, counters, stop, print } = options;
-  await using running = new AsyncDisposableStack();
-  const targets = [await startWithLog(running, options, { entries: counters, counters }), ...peers];
+  const own = await startWithLog(running, options, { entries: counters, counters });
   const spreads = await alternately(
-    targets,
+    [own, ...peers],
     { times, stop },
     async ({ servers, firstRead }, turn) => {
       await servers.killAll();
@@ -45,6 +34,7 @@ export async function restartBeside(
       return seconds;
     },
   );
+  if (!stop.aborted) await own.servers.requireKeys(counters);
   return {
     table: spreadTable('s to the first read', spreads),
     data: { counters, downtimesSeconds: spreads },

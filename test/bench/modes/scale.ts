@@ -1,10 +1,10 @@
 import type { LoadTarget } from '../../../server/cli/load/load.ts';
-import { ratioOf, resultOf, type Result } from '../report/results.ts';
+import { estimateOf, ratioOf, withError, type Estimate } from '../report/estimate.ts';
 import { table } from '../report/table.ts';
 import { fillBy, loadBy } from '../systems/atomicraft-client.ts';
-import { failuresOf, measureSlot, type Slot, type SlotKind } from '../systems/slot.ts';
-import { QUICK_FILL_IN_FLIGHT, type Target } from '../systems/target.ts';
-import { atomicraft } from '../systems/targets.ts';
+import { failuresOf, measureSlot, type Slot } from '../systems/slot.ts';
+import { QUICK_FILL_IN_FLIGHT } from '../systems/target.ts';
+import { atomicraft, type AtomicraftTarget } from '../systems/targets.ts';
 import { NO_SNAPSHOTS, startWithLog, type ModeOptions, type Outcome } from './mode.ts';
 import { orderIn } from './alternation.ts';
 
@@ -15,10 +15,7 @@ export type Dimension = (typeof DIMENSIONS)[number];
 /**
  * Uses exchange, because a compare-exchange on a random counter would mismatch and store nothing.
  */
-const LOAD: SlotKind = { system: 'atomicraft', operation: 'exchange', inFlight: 256 };
-/** All groups must fit in the 100 ports below the status page ports. */
-const PORTS_PER_GROUP = 10;
-const STEPS_MAX = 10;
+const LOAD = { operation: 'exchange', inFlight: 256 } as const;
 /**
  * Length of the initial warm-up, as a multiple of a slot's warm-up. Filling warms up a large group,
  * but not a small one.
@@ -30,32 +27,31 @@ export type ScaleOptions = ModeOptions & {
   readonly sizes: readonly number[];
 };
 
-type Step = Result & {
+type Step = {
+  readonly slots: readonly Slot[];
   readonly size: number;
   /** Number of log entries before the first round. */
   readonly logEntries: number;
   /** Throughput divided by that of the first size. */
-  readonly ratio: number;
+  readonly ratio: Estimate;
 };
 
 /**
  * Measures the cost of operations as one dimension grows. Starts a group for each size and applies
  * the same load to each in turn. Snapshots are disabled.
- *
- * @throws Error if there are too many sizes.
  */
 export async function measureScale(
   options: ScaleOptions,
 ): Promise<Outcome<{ of: Dimension; steps: readonly Step[] }>> {
   const { of, sizes, rounds, length, stop, print } = options;
-  if (sizes.length > STEPS_MAX) throw new Error(`--scale: expected at most ${STEPS_MAX} sizes`);
   await using running = new AsyncDisposableStack();
-  const groups: { size: number; logEntries: number; target: Target; slots: Slot[] }[] = [];
-  for (const [at, size] of sizes.entries()) {
+  const groups: { size: number; logEntries: number; target: AtomicraftTarget; slots: Slot[] }[] =
+    [];
+  const warmUps = [];
+  for (const size of sizes) {
     if (stop.aborted) break;
-    const firstPort = options.firstPort + at * PORTS_PER_GROUP;
-    const target = await startOfSize(running, { ...options, firstPort }, size);
-    await target.load({ ...LOAD, durationMs: COLD_WARM_UPS * length.warmUpMs });
+    const target = await startOfSize(running, options, size);
+    warmUps.push(await target.load({ ...LOAD, durationMs: COLD_WARM_UPS * length.warmUpMs }));
     const { committedIndex: logEntries } = await target.servers.progress();
     groups.push({ size, logEntries, target, slots: [] });
   }
@@ -67,19 +63,20 @@ export async function measureScale(
     }
   }
   const steps = groups.map(({ size, logEntries, slots }) => ({
-    ...resultOf(LOAD, slots),
+    slots,
     size,
     logEntries,
     ratio: ratioOf(slots, groups[0]?.slots ?? [], ({ opsPerSecond }) => opsPerSecond),
   }));
-  return { table: tableOf(of, steps), data: { of, steps }, failures: failuresOf(steps) };
+  const failures = failuresOf([...warmUps, ...steps.flatMap(({ slots }) => slots)]);
+  return { table: tableOf(of, steps), data: { of, steps }, failures };
 }
 
 async function startOfSize(
   running: AsyncDisposableStack,
   options: ScaleOptions,
   size: number,
-): Promise<Target> {
+): Promise<AtomicraftTarget> {
   switch (options.of) {
     case 'counters':
       return startWithCounters(running, options, size);
@@ -93,7 +90,7 @@ async function startWithCounters(
   running: AsyncDisposableStack,
   options: ModeOptions,
   counters: number,
-): Promise<Target> {
+): Promise<AtomicraftTarget> {
   const { stop, print } = options;
   const own = await atomicraft(running, { ...options, flags: NO_SNAPSHOTS });
   print(`${own.system}: writing ${counters} counters`);
@@ -114,15 +111,13 @@ function spreadOver(client: LoadTarget, counters: number): LoadTarget {
 
 function tableOf(of: Dimension, steps: readonly Step[]): string {
   const head = [of, 'ops/s', 'relative to first', 'p50 us', 'p99 us', 'CPU us/op', 'entries/sync'];
-  const rows = steps.map((step) => [
-    step.size,
-    step.opsPerSecond,
-    step.ratio.toFixed(2),
-    step.p50Us,
-    step.p99Us,
-    step.cpuUsPerOp.all,
-    step.entriesPerSync,
-    step.leaderMemory,
-  ]);
+  const rows = steps.map(({ size, slots, ratio }) => {
+    const cell = (name: keyof Slot): string =>
+      withError(estimateOf(slots.map((slot) => slot[name])));
+    const details = (['p50Us', 'p99Us', 'cpuUs', 'entriesPerSync', 'leaderMemory'] as const).map(
+      cell,
+    );
+    return [size, cell('opsPerSecond'), withError(ratio), ...details];
+  });
   return table([[...head, 'leader MiB'], ...rows]);
 }

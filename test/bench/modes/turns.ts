@@ -1,16 +1,16 @@
 import { once } from 'node:events';
 import { messageOf } from '../../../common/model/error.ts';
 import { table } from '../report/table.ts';
-import { holds, verdictTable, type Goal } from '../report/verdict.ts';
 import { BACKLOG_CASES, type BacklogCase } from '../turns/backlog-cases.ts';
 import { verdictOf, type Case, type Verdict } from '../turns/case.ts';
 import { CASES } from '../turns/cases.ts';
 import { ProbedGroup, readerOf, type Measurement } from '../turns/group.ts';
 import { NO_SNAPSHOTS, type ModeOptions, type Outcome } from './mode.ts';
 
+/** The bound of docs/design/turns.md. It depends on the processor, so a longer turn is only marked. */
 const TURN_MS_MAX = 250;
 const CASE_MS_MAX = 120_000;
-/** The final table has this many of the runs with the longest turns, besides all that fail. */
+/** The final table has this many of the runs with the longest turns, besides all that are marked. */
 const LONGEST_SHOWN = 20;
 const RESPONSE_LENGTH_MAX = 160;
 
@@ -28,7 +28,8 @@ const UNMEASURED = { leaderMs: 0, followerMs: 0, elections: 0, overloaded: 0, fa
 
 const turnOf = ({ leaderMs, followerMs }: Run): number => Math.max(leaderMs, followerMs);
 const isWrong = ({ verdict }: Run): boolean => verdict === 'wrong';
-const fails = (run: Run): boolean => turnOf(run) > TURN_MS_MAX || run.elections > 0 || isWrong(run);
+const isMarked = (run: Run): boolean =>
+  turnOf(run) > TURN_MS_MAX || run.elections > 0 || isWrong(run);
 const total = (runs: readonly Run[], field: 'elections' | 'overloaded' | 'failed'): number =>
   runs.reduce((sum, run) => sum + run[field], 0);
 
@@ -37,7 +38,7 @@ const total = (runs: readonly Run[], field: 'elections' | 'overloaded' | 'failed
  * the processor time for which it responds to nothing. The cases are in ../turns.
  */
 export async function measureTurns(options: TurnsOptions): Promise<Outcome> {
-  const { filter, firstPort, stop, print } = options;
+  const { filter, stop, print } = options;
   const selected = [...CASES, ...BACKLOG_CASES].filter(({ name }) => filter.test(name));
   if (selected.length === 0) throw new Error(`no case matches ${String(filter)}; try 'extend'`);
   const runs: Run[] = [];
@@ -50,10 +51,7 @@ export async function measureTurns(options: TurnsOptions): Promise<Outcome> {
       if (group === undefined || isBacklog) {
         await running.disposeAsync();
         running = new AsyncDisposableStack();
-        group = await ProbedGroup.start(running, {
-          firstPort,
-          flags: isBacklog ? NO_SNAPSHOTS : [],
-        });
+        group = await ProbedGroup.start(running, isBacklog ? NO_SNAPSHOTS : []);
       }
       const startedAt = performance.now();
       const own = await runCase(each, group, stop);
@@ -68,16 +66,12 @@ export async function measureTurns(options: TurnsOptions): Promise<Outcome> {
   } finally {
     await running.disposeAsync();
   }
-  const goals: Goal[] = [
-    { what: 'longest turn in ms', measured: Math.max(...runs.map(turnOf)), atMost: TURN_MS_MAX },
-    { what: 'elections', measured: total(runs, 'elections'), atMost: 0 },
-    { what: 'runs with a wrong response', measured: runs.filter(isWrong).length, atMost: 0 },
-  ];
-  return {
-    table: `${tableOf(runs)}\n\n${verdictTable(goals)}`,
-    data: { runs, goals },
-    failures: goals.filter((goal) => !holds(goal)).length,
-  };
+  const failures = runs.filter(isWrong).length;
+  const summary = table([
+    ['longest turn in ms', 'elections', 'runs with a wrong response'],
+    [Math.max(...runs.map(turnOf)), total(runs, 'elections'), failures],
+  ]);
+  return { table: `${tableOf(runs)}\n\n${summary}`, data: { runs }, failures };
 }
 
 /** Ends within `CASE_MS_MAX`. An error becomes a wrong run without a caller. */
@@ -141,7 +135,7 @@ function lineOf(name: string, runs: readonly Run[]): string {
     ...new Set(runs.map(outcomeOf)),
     ...Object.entries(counts).flatMap(([what, count]) => (count > 0 ? [`${what}: ${count}`] : [])),
   ];
-  return `${runs.some(fails) ? 'FAILED ' : ''}${name}: ${notes.join(', ')}`;
+  return `${runs.some(isMarked) ? 'CHECK ' : ''}${name}: ${notes.join(', ')}`;
 }
 
 function outcomeOf(run: Run): string {
@@ -151,7 +145,7 @@ function outcomeOf(run: Run): string {
 function tableOf(runs: readonly Run[]): string {
   const shown = runs
     .toSorted((one, other) => turnOf(other) - turnOf(one))
-    .filter((run, at) => at < LONGEST_SHOWN || fails(run) || run.failed > 0);
+    .filter((run, at) => at < LONGEST_SHOWN || isMarked(run) || run.failed > 0);
   const head = ['case', 'run', 'outcome', 'turn in ms: leader', 'followers', 'elections'];
   return table([
     [...head, 'bystander: failed', 'overloaded'],

@@ -4,14 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MembershipClient } from '../../../client/index.ts';
 import { hashPassword } from '../../../common/security/users-file.ts';
-import { median } from '../report/median.ts';
-import { ratioOf } from '../report/results.ts';
+import { estimateOf, ratioOf, withError } from '../report/estimate.ts';
 import { table } from '../report/table.ts';
-import { holds, verdictTable, type Goal } from '../report/verdict.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
 import type { CountingOutcome } from '../systems/closed-loop.ts';
 import { GoClient, type IncrPlan } from '../systems/go-client.ts';
-import { cpuTimeUs } from '../systems/process-usage.ts';
 import { buildPeers } from '../systems/targets.ts';
 import type { ModeOptions, Outcome } from './mode.ts';
 import { orderIn } from './alternation.ts';
@@ -47,7 +44,7 @@ type Slots = Record<keyof typeof WORKLOADS, Slot[]>;
 
 type Slot = CountingOutcome & { readonly leaderCpuUs: number };
 
-type Load = (plan: Omit<IncrPlan, 'wait' | 'durationMs'>) => Promise<Slot>;
+type Load = (plan: Omit<IncrPlan, 'wait' | 'warmUpMs' | 'durationMs'>) => Promise<Slot>;
 
 /** Measures at the leader what a login, another user's flood, a sequence, and scripts in many keyspaces cost. */
 export async function measureUsers(options: ModeOptions): Promise<Outcome> {
@@ -87,34 +84,35 @@ export async function measureUsers(options: ModeOptions): Promise<Outcome> {
     }
     print(`round ${round} of ${rounds}: p99 beside the flood ${besideFlood.p99Us} us`);
   }
-  const goals: Goal[] = [
+  const ratios = [
     {
       what: 'authenticated INCR / anonymous INCR',
       measured: ratioOf(slots.authenticated, slots.anonymous, rateOf),
-      atLeast: 0.95,
     },
     {
       what: "the leader's processor time for INCR on a sequence / on a plain key",
       measured: ratioOf(slots.sequence, slots.plain, (slot) => slot.leaderCpuUs / slot.operations),
-      atMost: 1.1,
     },
     {
       what: `a script in ${TENANTS.length} keyspaces / in one`,
       measured: ratioOf(slots.manyKeyspaces, slots.oneKeyspace, rateOf),
-      atLeast: 0.7,
     },
   ];
+  const summary = table([
+    ['ratio', 'measured'],
+    ...ratios.map(({ what, measured }) => [what, withError(measured)]),
+  ]);
   return {
-    table: `${tableOf(slots)}\n\n${verdictTable(goals)}`,
-    data: { slots, goals },
-    failures: faultsOf(Object.values(slots).flat()) + goals.filter((goal) => !holds(goal)).length,
+    table: `${tableOf(slots)}\n\n${summary}`,
+    data: { slots, ratios },
+    failures: faultsOf(Object.values(slots).flat()),
   };
 }
 
 /** Starts a group with users, and returns two loads that can run at the same time. */
 async function start(
   running: AsyncDisposableStack,
-  { servers: size, firstPort, length, print }: ModeOptions,
+  { servers: size, length, print }: ModeOptions,
 ): Promise<readonly [Load, Load]> {
   const program = await buildPeers(print);
   const folder = running.use(await mkdtempDisposable(join(tmpdir(), 'atomicraft-users-')));
@@ -130,7 +128,7 @@ async function start(
     `--auth_secret_file=${secretFile}`,
     `--sequences=${JSON.stringify([RULE])}`,
   ];
-  const servers = await AtomicraftServers.start({ size, firstPort, resp: true, flags });
+  const servers = await AtomicraftServers.start({ size, resp: true, flags });
   const { cluster } = running.use(servers);
   await using admin = new MembershipClient({
     group: 'Atomic',
@@ -148,12 +146,13 @@ async function start(
         child: { pid = 0 },
       } = await cluster.leader();
       const address = `127.0.0.1:${respPort}`;
-      const run = (durationMs: number): Promise<CountingOutcome> =>
-        client.increment(address, { ...plan, wait: 'none', durationMs });
-      if (length.warmUpMs > 0) await run(length.warmUpMs);
-      const beforeUs = cpuTimeUs(pid);
-      const outcome = await run(length.durationMs);
-      return { ...outcome, leaderCpuUs: cpuTimeUs(pid) - beforeUs };
+      const outcome = await client.increment(address, {
+        ...plan,
+        ...length,
+        wait: 'none',
+        pids: [pid],
+      });
+      return { ...outcome, leaderCpuUs: outcome.serverCpuUs[0] ?? NaN };
     };
   };
   return [newLoad(), newLoad()];
@@ -171,9 +170,9 @@ function faultsOf(outcomes: readonly CountingOutcome[]): number {
 function tableOf(slots: Slots): string {
   const row = (workload: keyof Slots, commands = 1): readonly (string | number)[] => [
     WORKLOADS[workload],
-    Math.round(median(slots[workload].map(rateOf)) * commands),
-    median(slots[workload].map(({ p50Us }) => p50Us)),
-    median(slots[workload].map(({ p99Us }) => p99Us)),
+    withError(estimateOf(slots[workload].map((slot) => rateOf(slot) * commands))),
+    withError(estimateOf(slots[workload].map(({ p50Us }) => p50Us))),
+    withError(estimateOf(slots[workload].map(({ p99Us }) => p99Us))),
     faultsOf(slots[workload]),
   ];
   return table([

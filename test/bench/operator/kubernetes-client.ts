@@ -20,7 +20,8 @@ export class KubernetesClient implements KubernetesApi, Disposable {
   readonly port: Promise<number>;
 
   constructor() {
-    this.#child = fork(join(import.meta.dirname, 'kubernetes-process.ts'));
+    // Detached, so that it still responds while the operator stops after Ctrl-C.
+    this.#child = fork(join(import.meta.dirname, 'kubernetes-process.ts'), { detached: true });
     this.port = new Promise((resolve, reject) => {
       this.#waiting.set(0, { resolve: (port) => resolve(Number(port)), reject });
     });

@@ -24,15 +24,23 @@ func measureCounting(p plan, perCall int64, increment func(caller int64) error, 
 	}
 	var succeeded atomic.Int64
 	var firstFailure sync.Once
-	measured := measure(p, func(caller, _ int64) (int64, error) {
+	counted := func(caller int64) error {
 		err := increment(caller)
 		if err == nil {
 			succeeded.Add(1)
 		} else {
 			firstFailure.Do(func() { fmt.Fprintf(os.Stderr, "a call failed: %v\n", err) })
 		}
-		return 0, err
-	})
+		return err
+	}
+	var warmUpFailures int64
+	if p.WarmUpMs > 0 {
+		warmUp := p
+		warmUp.DurationMs = p.WarmUpMs
+		warmUpFailures = measure(warmUp, counted).Failures
+	}
+	measured := measure(p, counted)
+	measured.Failures += warmUpFailures
 	after, err := total()
 	return countingReport{measured, after - before - perCall*succeeded.Load()}, err
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -18,7 +17,7 @@ import (
 // Upper bound of the latency histogram; larger than any call timeout.
 const latencyMaxUs = 60_000_000
 
-// Default call timeout, the same as for the TypeScript client in the benchmark.
+// The call timeout, the same as for the TypeScript client in the benchmark.
 const callTimeout = 10 * time.Second
 
 // Time after which an unavailable group is considered hung.
@@ -29,8 +28,8 @@ type plan struct {
 	Operation  string `json:"operation"`
 	InFlight   int    `json:"inFlight"`
 	DurationMs int64  `json:"durationMs"`
-	// Timeout of one attempt in milliseconds; 0 means callTimeout.
-	TryMs int64 `json:"tryMs"`
+	// Unmeasured load before the slot. Its calls are verified too.
+	WarmUpMs int64 `json:"warmUpMs"`
 	// If positive, the loop is open: the callers take turns to start this many calls a second.
 	PerSecond int `json:"perSecond"`
 	// The server processes whose CPU time the report includes.
@@ -39,40 +38,23 @@ type plan struct {
 	fromFirstReply bool
 }
 
-func (p plan) try() time.Duration {
-	if p.TryMs == 0 {
-		return callTimeout
-	}
-	return time.Duration(p.TryMs) * time.Millisecond
-}
-
-// A report has the JSON fields of LoadOutcome in systems/target.ts.
+// A report has the figures of one slot.
 type report struct {
-	Operations   int64   `json:"operations"`
-	Seconds      float64 `json:"seconds"`
-	P50Us        int64   `json:"p50Us"`
-	P99Us        int64   `json:"p99Us"`
-	P999Us       int64   `json:"p999Us"`
-	Failures     int64   `json:"failures"`
-	ProcessCPUUs int64   `json:"processCpuUs"`
+	Operations int64   `json:"operations"`
+	Seconds    float64 `json:"seconds"`
+	P50Us      int64   `json:"p50Us"`
+	P99Us      int64   `json:"p99Us"`
+	Failures   int64   `json:"failures"`
 	// The longest time that a caller waited for a successful response.
 	LongestGapMs int64 `json:"longestGapMs"`
 	// The CPU time of each of the plan's Pids during the slot.
 	ServerCPUUs []int64 `json:"serverCpuUs"`
 }
 
-// An attempt makes one call for a caller, given the result of that caller's previous call.
-type attempt func(caller, held int64) (int64, error)
+// An attempt makes one call for a caller.
+type attempt func(caller int64) error
 
-// run measures compare-exchanges or reads, with one key per caller.
-func run(c client, p plan) (report, error) {
-	if p.Operation != "cas" && p.Operation != "get" {
-		return report{}, fmt.Errorf("unknown operation %q", p.Operation)
-	}
-	return measure(p, func(key, held int64) (int64, error) { return call(c, p, key, held) }), nil
-}
-
-// measure reports every call that completes before the end of the slot.
+// measure reports the calls that succeed before the end of the slot, and all that fail.
 func measure(p plan, try attempt) report {
 	var ended atomic.Bool
 	callers := make([]caller, p.InFlight)
@@ -86,11 +68,11 @@ func measure(p plan, try attempt) report {
 	}
 	replied := make(chan struct{})
 	noteReply := sync.OnceFunc(func() { close(replied) })
-	tryAndNote := func(caller, held int64) (int64, error) {
+	tryAndNote := func(caller int64) error {
 		defer noteReply()
-		return try(caller, held)
+		return try(caller)
 	}
-	serverCPU, cpu, start := serverCPUUs(p.Pids), cpuUs(), time.Now()
+	serverCPU, start := serverCPUUs(p.Pids), time.Now()
 	var running sync.WaitGroup
 	for key := range callers {
 		one := &callers[key]
@@ -103,11 +85,11 @@ func measure(p plan, try attempt) report {
 	}
 	if p.fromFirstReply {
 		<-replied
-		serverCPU, cpu, start = serverCPUUs(p.Pids), cpuUs(), time.Now()
+		serverCPU, start = serverCPUUs(p.Pids), time.Now()
 	}
 	time.Sleep(time.Duration(p.DurationMs) * time.Millisecond)
 	ended.Store(true)
-	seconds, used := time.Since(start).Seconds(), cpuUs()-cpu
+	seconds := time.Since(start).Seconds()
 	for i, total := range serverCPUUs(p.Pids) {
 		serverCPU[i] = total - serverCPU[i]
 	}
@@ -123,9 +105,7 @@ func measure(p plan, try attempt) report {
 		Seconds:      seconds,
 		P50Us:        all.ValueAtPercentile(50),
 		P99Us:        all.ValueAtPercentile(99),
-		P999Us:       all.ValueAtPercentile(99.9),
 		Failures:     failures,
-		ProcessCPUUs: used,
 		LongestGapMs: longest.Milliseconds(),
 		ServerCPUUs:  serverCPU,
 	}
@@ -153,20 +133,16 @@ func (one *caller) awaitTurn() time.Time {
 }
 
 func (one *caller) loop(try attempt, record func(time.Duration), key int64, ended *atomic.Bool) {
-	// The first call learns the value that an earlier slot left.
-	held := int64(0)
 	lastSuccess := time.Now()
 	for !ended.Load() {
 		start := one.awaitTurn()
-		next, err := try(key, held)
-		if ended.Load() {
-			break
-		}
-		if err != nil {
+		if try(key) != nil {
 			one.failures++
 			continue
 		}
-		held = next
+		if ended.Load() {
+			break
+		}
 		now := time.Now()
 		record(now.Sub(start))
 		one.longestGap = max(one.longestGap, now.Sub(lastSuccess))
@@ -176,11 +152,9 @@ func (one *caller) loop(try attempt, record func(time.Duration), key int64, ende
 }
 
 func call(c client, p plan, key, held int64) (int64, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), p.try())
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	switch p.Operation {
-	case "get":
-		return c.get(ctx, key)
 	case "add":
 		return c.add(ctx, key)
 	default:
@@ -241,16 +215,8 @@ func firstRead(connect func() (client, error), every time.Duration) error {
 	return nil
 }
 
-// cpuUs is the CPU time that this process has used, user and system together.
-func cpuUs() int64 {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		panic(err)
-	}
-	return usage.Utime.Nano()/1_000 + usage.Stime.Nano()/1_000
-}
-
-// serverCPUUs is as cpuUs for other processes. Linux counts it in hundredths of a second.
+// serverCPUUs returns the CPU time that each process has used, user and system together. Linux counts
+// it in hundredths of a second.
 func serverCPUUs(pids []int) []int64 {
 	used := make([]int64, len(pids))
 	for i, pid := range pids {

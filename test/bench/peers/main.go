@@ -7,10 +7,12 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 
 	"go.etcd.io/etcd/server/v3/etcdmain"
 )
@@ -91,8 +93,8 @@ type command struct {
 	plan
 	// Write the keys below this once each.
 	Fill int64 `json:"fill"`
-	// Read once, with a new client for each attempt.
-	FirstRead bool `json:"firstRead"`
+	// Read once, and start an attempt with a new client at this interval until then.
+	FirstReadEveryMs int64 `json:"firstReadEveryMs"`
 	// Count over this many new connections, and verify the total.
 	Connections int `json:"connections"`
 }
@@ -101,11 +103,11 @@ func execute(o command, c client, connect func() (client, error)) (any, error) {
 	switch {
 	case o.Connections > 0:
 		return count(connect, o.Connections, o.plan)
-	case o.FirstRead:
-		return report{}, firstRead(connect, o.try())
+	case o.FirstReadEveryMs > 0:
+		return report{}, firstRead(connect, time.Duration(o.FirstReadEveryMs)*time.Millisecond)
 	case o.Fill > 0:
 		return report{}, fill(c, o.Fill, o.InFlight)
 	default:
-		return run(c, o.plan)
+		return nil, errors.New("the command needs connections, firstReadEveryMs or fill")
 	}
 }

@@ -66,8 +66,6 @@ type respPlan struct {
 	Keys int `json:"keys"`
 	// If positive, each call is a pipeline of this many INCR.
 	Pipeline int `json:"pipeline"`
-	// Skips the totals, which take long to read from many keys.
-	IsWarmUp bool `json:"isWarmUp"`
 	// The arguments of AUTH, if the connections log in. They use the logins in turn, each of which
 	// must have a keyspace of its own.
 	Logins [][]string `json:"logins"`
@@ -85,7 +83,7 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 	if p.Wait != "none" && p.Wait != "pipelined" && p.Wait != "apart" {
 		return countingReport{}, fmt.Errorf("unknown wait mode %q", p.Wait)
 	}
-	deadline := time.Now().Add(time.Duration(p.DurationMs)*time.Millisecond + hangGuard)
+	deadline := time.Now().Add(time.Duration(p.WarmUpMs+p.DurationMs)*time.Millisecond + hangGuard)
 	connections := make([]respConnection, p.InFlight)
 	for i := range connections {
 		socket, err := net.Dial("tcp", addresses[i%len(addresses)])
@@ -142,9 +140,6 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 			total += sum
 		}
 		return total, nil
-	}
-	if p.IsWarmUp {
-		return measureCounting(p.plan, 0, increment, func() (int64, error) { return 0, nil })
 	}
 	if workload.changesNothing {
 		return measureCounting(p.plan, 0, increment, total)

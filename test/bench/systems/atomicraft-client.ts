@@ -37,7 +37,6 @@ export async function loadBy(
     processCpuUs: report.clientCpuUsPerOperation * operations,
     p50Us: latency.p50Us,
     p99Us: latency.p99Us,
-    p999Us: latency.p999Us,
   };
 }
 

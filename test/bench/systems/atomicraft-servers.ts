@@ -9,7 +9,6 @@ export const SNAPSHOT_MAX_MS = 600_000;
 
 export type AtomicraftOptions = {
   readonly size: number;
-  readonly firstPort: number;
   /** Also opens the Redis port. */
   readonly resp?: boolean;
   readonly flags?: readonly string[];
@@ -78,6 +77,17 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
     );
   }
 
+  /** @throws Error unless every server has this many keys once it has caught up. */
+  async requireKeys(expected: number): Promise<void> {
+    await this.healthy();
+    const counts = await this.metric('atomic_counters');
+    if (counts.every((count) => count === expected)) return;
+    throw new Error(
+      `wrong total: ${expected} keys were written, but the servers have ${counts.join(', ')}`,
+    );
+  }
+
+  /** Stops the leader. Resolves with a function that restarts it and waits until all are healthy. */
   async stopLeader(signal: 'SIGKILL' | 'SIGTERM'): Promise<() => Promise<void>> {
     const leader = await this.cluster.leader();
     await this.cluster.kill(leader, signal);

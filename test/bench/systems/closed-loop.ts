@@ -1,5 +1,5 @@
 import { Latencies } from '../../../server/cli/load/latencies.ts';
-import type { LoadOutcome } from './target.ts';
+import type { LoadOutcome, SlotLength } from './target.ts';
 
 /** Client-side results of a load in which every call increments a counter. */
 export type CountingOutcome = Pick<
@@ -9,6 +9,9 @@ export type CountingOutcome = Pick<
   /** The increase of the counters minus what the successful calls have added. It must be 0. */
   readonly discrepancy: number;
 };
+
+/** The calls of the warm-up are verified, but not timed. */
+export type CountingPlan = SlotLength & { readonly inFlight: number };
 
 export type CountingLoad = {
   /** Makes one call for the caller with this number. */
@@ -20,11 +23,12 @@ export type CountingLoad = {
 /** Runs `inFlight` callers with one call in flight each, and checks the total afterwards. */
 export async function runClosedLoop(
   { increment, total }: CountingLoad,
-  { inFlight, durationMs }: { readonly inFlight: number; readonly durationMs: number },
+  { inFlight, warmUpMs, durationMs }: CountingPlan,
 ): Promise<CountingOutcome> {
   const before = await total();
   const latencies = new Latencies();
-  const end = performance.now() + durationMs;
+  const timedFrom = performance.now() + warmUpMs;
+  const end = timedFrom + durationMs;
   let succeeded = 0;
   let failures = 0;
   const runCaller = async (caller: number): Promise<void> => {
@@ -39,7 +43,7 @@ export async function runClosedLoop(
       succeeded++;
       const now = performance.now();
       if (now >= end) break;
-      latencies.record(now - start);
+      if (now >= timedFrom) latencies.record(now - start);
       start = now;
     }
   };
@@ -52,5 +56,17 @@ export async function runClosedLoop(
     p99Us,
     failures,
     discrepancy: Number((await total()) - before) - succeeded,
+  };
+}
+
+/** Adds the failed calls and a wrong total of an unreported load to the outcome of the next one. */
+export function withFaultsOf<Outcome extends CountingOutcome>(
+  earlier: CountingOutcome,
+  outcome: Outcome,
+): Outcome {
+  return {
+    ...outcome,
+    failures: earlier.failures + outcome.failures,
+    discrepancy: outcome.discrepancy === 0 ? earlier.discrepancy : outcome.discrepancy,
   };
 }

@@ -4,8 +4,8 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
-import { metricOf } from './metric.ts';
-import type { Progress, ServerPids, Servers } from './target.ts';
+import { leasePorts } from '../../support/network/port-lease.ts';
+import type { ServerPids, Servers } from './target.ts';
 
 const START_MS = 60_000;
 const RESPONSE_TIMEOUT_MS = 2_000;
@@ -22,27 +22,24 @@ type EtcdServer = {
 
 type EtcdStatus = {
   readonly leader?: string;
-  readonly raftIndex?: string;
-  readonly raftTerm?: string;
   readonly header?: { readonly member_id?: string };
 };
 
 /** Real etcd processes on loopback with default settings, using the same disk as our servers. */
 export class EtcdServers implements Servers, AsyncDisposable {
   readonly #servers: EtcdServer[] = [];
+  readonly #ports = leasePorts();
   readonly #program: string;
   readonly #folder = mkdtempSync(join(tmpdir(), 'etcd-bench-'));
   readonly #flags: readonly (readonly string[])[];
 
-  /**
-   * `program` is built from test/bench/peers. Each server uses two ports, starting at `firstPort`.
-   */
-  constructor(program: string, { size, firstPort }: { size: number; firstPort: number }) {
+  /** `program` is built from test/bench/peers. */
+  constructor(program: string, size: number) {
     this.#program = program;
     const members = Array.from({ length: size }, (_, at) => ({
       name: `e${String(at)}`,
-      client: `http://127.0.0.1:${String(firstPort + 2 * at)}`,
-      peer: `http://127.0.0.1:${String(firstPort + 2 * at + 1)}`,
+      client: `http://127.0.0.1:${this.#ports.at(2 * at)}`,
+      peer: `http://127.0.0.1:${this.#ports.at(2 * at + 1)}`,
     }));
     const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
     this.#flags = members.map(({ name, client, peer }) => [
@@ -81,25 +78,8 @@ export class EtcdServers implements Servers, AsyncDisposable {
     return { leader: pidOf(leader), followers };
   }
 
-  async progress(): Promise<Progress> {
-    const name = 'etcd_disk_wal_fsync_duration_seconds_count';
-    const all = await Promise.all(this.#servers.map(({ address }) => metricOf(address, name)));
-    const { raftIndex, raftTerm } = await statusOf(await this.#leader());
-    const syncs = all.reduce((sum, one) => sum + one, 0);
-    return { syncs, committedIndex: Number(raftIndex), term: Number(raftTerm) };
-  }
-
-  async stopLeader(signal: 'SIGKILL' | 'SIGTERM'): Promise<() => Promise<void>> {
-    const leader = await this.#leader();
-    await end(leader, signal);
-    return async () => {
-      this.#start(leader);
-      await this.healthy();
-    };
-  }
-
   async killAll(): Promise<void> {
-    await Promise.all(this.#servers.map((server) => end(server, 'SIGKILL')));
+    await Promise.all(this.#servers.map((server) => kill(server)));
   }
 
   startAll(): void {
@@ -115,6 +95,7 @@ export class EtcdServers implements Servers, AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.killAll();
+    this.#ports[Symbol.dispose]();
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
@@ -149,10 +130,10 @@ export class EtcdServers implements Servers, AsyncDisposable {
   }
 }
 
-async function end({ child }: EtcdServer, signal: NodeJS.Signals): Promise<void> {
+async function kill({ child }: EtcdServer): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const ended = once(child, 'exit');
-  child.kill(signal);
+  child.kill('SIGKILL');
   await ended;
 }
 

@@ -2,14 +2,14 @@ import { spawn, type ChildProcessByStdio } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
-import type { CountingOutcome } from './closed-loop.ts';
-import { FILL_IN_FLIGHT, FIRST_READ_TRY_MS, type LoadOutcome, type LoadPlan } from './target.ts';
+import type { CountingOutcome, CountingPlan } from './closed-loop.ts';
+import { FILL_IN_FLIGHT, FIRST_READ_TRY_MS, type LoadOutcome } from './target.ts';
 
 /** Program name that selects the load generator; see test/bench/peers/main.go. */
 type LoadName = 'etcd-load' | 'atomic-load' | 'resp-load';
 
 /** A closed loop of callers over the Redis protocol, each on its own connection. */
-export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
+export type IncrPlan = CountingPlan & {
   /** How `WAITAOF 1 1` follows each call: not at all, in the same write, or after the reply. */
   readonly wait: 'none' | 'pipelined' | 'apart';
   /** What each call sends; see `workloadOf` in test/bench/peers/resp.go. Default: `incr`. */
@@ -22,8 +22,6 @@ export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
   readonly perSecond?: number;
   /** The processes whose CPU time the outcome reports. */
   readonly pids?: readonly number[];
-  /** Skips the check of the total, which takes long with many keys. */
-  readonly isWarmUp?: boolean;
   /** The connections send AUTH with these in turn. Each user must have a keyspace of its own. */
   readonly logins?: readonly (readonly [user: string, password: string])[];
 };
@@ -32,7 +30,7 @@ type RespOutcome = CountingOutcome &
   Pick<LoadOutcome, 'longestGapMs'> & { readonly serverCpuUs: readonly number[] };
 
 /** A closed loop of callers that each increment their own counter with unary calls. */
-type CountPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
+type CountPlan = CountingPlan & {
   readonly operation: 'add' | 'cas';
   /** Number of clients that the callers share. Each client has its own connection. */
   readonly connections: number;
@@ -42,7 +40,8 @@ type CountPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
 type Command =
   | IncrPlan
   | CountPlan
-  | (Partial<LoadPlan> & { readonly fill?: number; readonly firstRead?: boolean });
+  | { readonly fill: number; readonly inFlight: number }
+  | { readonly firstReadEveryMs: number };
 
 type Running = {
   readonly address: string;
@@ -59,11 +58,6 @@ export class GoClient implements AsyncDisposable {
   constructor(program: string, name: LoadName) {
     this.#program = program;
     this.#name = name;
-  }
-
-  /** Runs a load against `address`, which is one server or a comma-separated list. */
-  load(address: string, plan: LoadPlan): Promise<LoadOutcome> {
-    return this.#send(address, plan);
   }
 
   /** Runs a load over the Redis protocol, spread over the comma-separated `addresses`. */
@@ -83,7 +77,7 @@ export class GoClient implements AsyncDisposable {
 
   /** Resolves when a new client has completed a linearizable read. */
   async firstRead(address: string): Promise<void> {
-    await this.#send(address, { firstRead: true, tryMs: FIRST_READ_TRY_MS });
+    await this.#send(address, { firstReadEveryMs: FIRST_READ_TRY_MS });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

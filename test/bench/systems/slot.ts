@@ -1,83 +1,45 @@
-import type { LoadKind } from '../../../server/cli/load/load.ts';
 import { cpuTimeUs, memoryOf } from './process-usage.ts';
-import type { ServerPids, System, Target } from './target.ts';
+import type { LoadOutcome, LoadPlan, SlotLength } from './target.ts';
+import type { AtomicraftTarget } from './targets.ts';
 
-/** The workload of a slot, which is one timed measurement. */
-export type SlotKind = {
-  readonly system: System;
-  readonly operation: LoadKind;
-  readonly inFlight: number;
-};
-
-/** Result of one slot. CPU times are in microseconds per operation. */
-export type Slot = SlotKind & {
+/** Result of one timed load. */
+export type Slot = Pick<LoadOutcome, 'p50Us' | 'p99Us' | 'failures'> & {
   readonly opsPerSecond: number;
-  readonly p50Us: number;
-  readonly p99Us: number;
-  readonly p999Us: number;
-  readonly failures: number;
-  /** Whether the term changed. If so, `leaderCpuUs` refers to the old leader. */
-  readonly elected: boolean;
-  readonly clientCpuUs: number;
-  readonly leaderCpuUs: number;
-  /** Total of all followers. */
-  readonly followersCpuUs: number;
-  /** Log syncs per second and server. */
-  readonly syncsPerSecond: number;
+  /** For each operation, in the client and all servers. */
+  readonly cpuUs: number;
   readonly entriesPerSync: number;
   /** Memory of the leader in MiB at the end, without mapped files. */
   readonly leaderMemory: number;
 };
 
-export type SlotLength = { readonly warmUpMs: number; readonly durationMs: number };
-
-/** Warms up a group, then measures it under load, including the servers' CPU time and syncs. */
+/** Warms up a group, then measures it under load. The failures include those of the warm-up. */
 export async function measureSlot(
-  { system, servers, load }: Target,
-  { operation, inFlight }: Pick<SlotKind, 'operation' | 'inFlight'>,
+  { servers, load }: AtomicraftTarget,
+  plan: Omit<LoadPlan, 'durationMs'>,
   { warmUpMs, durationMs }: SlotLength,
 ): Promise<Slot> {
-  if (warmUpMs > 0) await load({ operation, inFlight, durationMs: warmUpMs });
-  const pids = await servers.pids();
+  const warmUps = warmUpMs > 0 ? [await load({ ...plan, durationMs: warmUpMs })] : [];
+  const { leader, followers } = await servers.pids();
+  const pids = [leader, ...followers];
+  const serverCpuUs = (): number => pids.reduce((sum, pid) => sum + cpuTimeUs(pid), 0);
   const from = await servers.progress();
-  const before = serverCpuUs(pids);
-  const outcome = await load({ operation, inFlight, durationMs });
-  const after = serverCpuUs(pids);
+  const beforeUs = serverCpuUs();
+  const outcome = await load({ ...plan, durationMs });
+  const usedUs = serverCpuUs() - beforeUs;
   const to = await servers.progress();
-  const syncs = (to.syncs - from.syncs) / (1 + pids.followers.length);
-  const { operations, seconds, p50Us, p99Us, p999Us, failures, processCpuUs } = outcome;
-  const perOperation = (us: number): number => us / Math.max(1, operations);
+  const syncs = (to.syncs - from.syncs) / pids.length;
+  const { operations, seconds, p50Us, p99Us, processCpuUs } = outcome;
   return {
-    system,
-    operation,
-    inFlight,
     p50Us,
     p99Us,
-    p999Us,
-    failures,
-    elected: to.term !== from.term,
+    failures: failuresOf([...warmUps, outcome]),
     opsPerSecond: Math.round(operations / seconds),
-    clientCpuUs: perOperation(processCpuUs),
-    leaderCpuUs: perOperation(after.leader - before.leader),
-    followersCpuUs: perOperation(after.followers - before.followers),
-    syncsPerSecond: Math.round(syncs / seconds),
+    cpuUs: (processCpuUs + usedUs) / Math.max(1, operations),
     entriesPerSync: (to.committedIndex - from.committedIndex) / Math.max(1, syncs),
-    leaderMemory: memoryOf(pids.leader).anonymous,
+    leaderMemory: memoryOf(leader).anonymous,
   };
-}
-
-/** Returns the CPU microseconds per operation, summed over all processes. */
-export function cpuUsOf({ clientCpuUs, leaderCpuUs, followersCpuUs }: Slot): number {
-  return clientCpuUs + leaderCpuUs + followersCpuUs;
 }
 
 export function failuresOf(slots: readonly Pick<Slot, 'failures'>[]): number {
   return slots.reduce((sum, { failures }) => sum + failures, 0);
-}
-
-function serverCpuUs({ leader, followers }: ServerPids): { leader: number; followers: number } {
-  return {
-    leader: cpuTimeUs(leader),
-    followers: followers.reduce((sum, pid) => sum + cpuTimeUs(pid), 0),
-  };
 }

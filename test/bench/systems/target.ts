@@ -1,18 +1,15 @@
 import type { LoadKind } from '../../../server/cli/load/load.ts';
 
-/**
- * The system under test. `atomicraft-unary` is our servers with a standard gRPC client and one call
- * per operation.
- */
-export type System = 'atomicraft' | 'atomicraft-unary' | 'etcd';
+export type System = 'atomicraft' | 'etcd';
+
+/** A slot is one timed load, after a warm-up. */
+export type SlotLength = { readonly warmUpMs: number; readonly durationMs: number };
 
 /** A closed loop of `inFlight` callers, each with its own counter and one call in flight. */
 export type LoadPlan = {
   readonly operation: LoadKind;
   readonly inFlight: number;
   readonly durationMs: number;
-  /** Timeout of one attempt of a Go client, after which it retries. Default: 10 s. */
-  readonly tryMs?: number;
 };
 
 /** Client-side results of a load. */
@@ -21,7 +18,6 @@ export type LoadOutcome = {
   readonly seconds: number;
   readonly p50Us: number;
   readonly p99Us: number;
-  readonly p999Us: number;
   readonly failures: number;
   /** CPU time of the client process during the load. */
   readonly processCpuUs: number;
@@ -44,12 +40,6 @@ export type Progress = {
 export type Servers = {
   /** Resolves when there is a leader. */
   pids(): Promise<ServerPids>;
-  progress(): Promise<Progress>;
-  /**
-   * Stops the leader. Resolves with a function that restarts it and waits until the group is
-   * healthy.
-   */
-  stopLeader(signal: 'SIGKILL' | 'SIGTERM'): Promise<() => Promise<void>>;
   killAll(): Promise<void>;
   /** Restarts all servers without waiting for them. */
   startAll(): void;
@@ -60,13 +50,7 @@ export type Servers = {
 /** A group and the client used to measure it. */
 export type Target = {
   readonly system: System;
-  readonly operations: readonly LoadKind[];
   readonly servers: Servers;
-  readonly load: (plan: LoadPlan) => Promise<LoadOutcome>;
-};
-
-/** A target that also supports the memory and restart measurements. */
-export type FillableTarget = Target & {
   /** Writes the counters 0 to `counters` - 1 once each. */
   readonly fill: (counters: number) => Promise<void>;
   /** Resolves when a new client has completed a linearizable read. */

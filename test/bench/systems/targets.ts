@@ -5,21 +5,18 @@ import { fillBy, firstReadOf, loadBy, benchClient } from './atomicraft-client.ts
 import { AtomicraftServers, type AtomicraftOptions } from './atomicraft-servers.ts';
 import { EtcdServers } from './etcd-servers.ts';
 import { GoClient } from './go-client.ts';
-import type { FillableTarget, Target } from './target.ts';
-
-/** Offset of etcd's ports from those of our servers. */
-const ETCD_PORTS = 200;
+import type { LoadOutcome, LoadPlan, Target } from './target.ts';
 
 export type TargetOptions = {
   /** Number of servers in a group. */
   readonly servers: number;
-  readonly firstPort: number;
   readonly stop: AbortSignal;
 };
 
-export type AtomicraftTarget = FillableTarget & {
+export type AtomicraftTarget = Target & {
   readonly servers: AtomicraftServers;
   readonly client: AtomicClient;
+  readonly load: (plan: LoadPlan) => Promise<LoadOutcome>;
 };
 
 /** Starts our servers and returns a target that uses our client. */
@@ -32,7 +29,6 @@ export async function atomicraft(
   const client = running.use(benchClient(conf));
   return {
     system: 'atomicraft',
-    operations: ['cas', 'get', 'exchange'],
     servers,
     client,
     load: (plan) => loadBy(client, plan, stop),
@@ -41,48 +37,18 @@ export async function atomicraft(
   };
 }
 
-/** Returns a target that calls the same servers with a stock Go gRPC client. */
-export function atomicraftUnary(
-  running: AsyncDisposableStack,
-  program: string,
-  servers: AtomicraftServers,
-): Target {
-  const client = running.use(new GoClient(program, 'atomic-load'));
-  return {
-    system: 'atomicraft-unary',
-    operations: ['cas', 'get'],
-    servers,
-    load: async (plan) => {
-      const { port } = await servers.cluster.leader();
-      return client.load(`127.0.0.1:${String(port)}`, plan);
-    },
-  };
-}
-
-/**
- * Starts etcd and returns a target that uses etcd's client, connected directly to the leader for
- * the lowest latency.
- */
+/** Starts etcd and returns a target that uses etcd's client. */
 export async function etcd(
   running: AsyncDisposableStack,
   program: string,
-  { servers: size, firstPort }: TargetOptions,
-): Promise<FillableTarget> {
-  const servers = running.use(
-    new EtcdServers(program, { size, firstPort: firstPort + ETCD_PORTS }),
-  );
+  { servers: size }: TargetOptions,
+): Promise<Target> {
+  const servers = running.use(new EtcdServers(program, size));
   await servers.healthy();
   const client = running.use(new GoClient(program, 'etcd-load'));
   return {
     system: 'etcd',
-    operations: ['cas', 'get'],
     servers,
-    load: async (plan) =>
-      // A client that retries after a timeout needs all addresses to fail over.
-      client.load(
-        plan.tryMs === undefined ? await servers.leaderAddress() : servers.addresses,
-        plan,
-      ),
     fill: (keys) => client.fill(servers.addresses, keys),
     firstRead: () => client.firstRead(servers.addresses),
   };

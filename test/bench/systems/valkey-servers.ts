@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { installCondaPackages } from '../../../scripts/local-kubernetes/conda.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
+import { leasePorts } from '../../support/network/port-lease.ts';
 import { REFERENCES, referenceFolder } from '../../support/resp/reference-programs.ts';
 import { HANG_GUARD_MS, type ServerPids } from './target.ts';
 
@@ -29,18 +30,17 @@ export async function findValkey(print: (line: string) => void): Promise<string>
 
 /** A Valkey primary and two replicas with `appendfsync always`, on the same disk as our servers. */
 export class ValkeyServers implements AsyncDisposable {
-  readonly #port: number;
+  /** The primary listens on the first port, and the replicas on the following ones. */
+  readonly #ports = leasePorts();
   readonly #folder = mkdtempSync(join(tmpdir(), 'valkey-bench-'));
   readonly #children: readonly ChildProcess[];
 
-  /** The primary listens on `firstPort`, and the replicas on the following ports. */
-  constructor(program: string, firstPort: number) {
-    this.#port = firstPort;
+  constructor(program: string) {
     this.#children = Array.from({ length: 1 + REPLICAS }, (_, at) => this.#launch(program, at));
   }
 
   get primaryAddress(): string {
-    return `127.0.0.1:${this.#port}`;
+    return `127.0.0.1:${this.#ports.first}`;
   }
 
   pids(): Promise<ServerPids> {
@@ -80,19 +80,20 @@ export class ValkeyServers implements AsyncDisposable {
       child.kill('SIGKILL');
       await ended;
     }
+    this.#ports[Symbol.dispose]();
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
   async #setFsync(policy: FsyncPolicy): Promise<void> {
     const commands = `CONFIG SET appendfsync ${policy}\r\nQUIT\r\n`;
     for (const at of this.#children.keys()) {
-      const replies = await this.#send(commands, this.#port + at);
+      const replies = await this.#send(commands, this.#ports.at(at));
       if (replies !== '+OK\r\n+OK\r\n') throw new Error(`Valkey rejected appendfsync: ${replies}`);
     }
   }
 
   /** Sends inline commands and returns all replies until the server disconnects. */
-  async #send(commands: string, port = this.#port): Promise<string> {
+  async #send(commands: string, port = this.#ports.first): Promise<string> {
     const socket = createConnection(port, '127.0.0.1').setEncoding('utf8');
     socket.write(commands);
     return (await socket.toArray()).join('');
@@ -103,7 +104,7 @@ export class ValkeyServers implements AsyncDisposable {
     mkdirSync(cwd);
     const settings = {
       bind: ['127.0.0.1'],
-      port: [String(this.#port + at)],
+      port: [String(this.#ports.at(at))],
       logfile: ['valkey.log'],
       save: [''],
       appendonly: ['yes'],
@@ -111,7 +112,7 @@ export class ValkeyServers implements AsyncDisposable {
       // A rewrite would slow down Valkey's slot, or run on into one of ours.
       'auto-aof-rewrite-percentage': ['0'],
       'repl-diskless-sync-delay': ['0'],
-      ...(at > 0 && { replicaof: ['127.0.0.1', String(this.#port)] }),
+      ...(at > 0 && { replicaof: ['127.0.0.1', String(this.#ports.first)] }),
     };
     const args = Object.entries(settings).flatMap(([name, values]) => [`--${name}`, ...values]);
     return spawn(program, args, { cwd, stdio: 'ignore' });

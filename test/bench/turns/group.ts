@@ -78,7 +78,7 @@ export class ProbedGroup {
   /** Starts a group that stops when `running` is disposed. */
   static async start(
     running: AsyncDisposableStack,
-    { firstPort, flags }: { readonly firstPort: number; readonly flags: readonly string[] },
+    flags: readonly string[],
   ): Promise<ProbedGroup> {
     const probe = running.use(new LoopProbe());
     const { path } = running.use(await mkdtempDisposable(join(tmpdir(), 'atomicraft-turns-')));
@@ -87,7 +87,6 @@ export class ProbedGroup {
     const files = [`--users_file=${path}/users`, `--auth_secret_file=${path}/secret`];
     const servers = await AtomicraftServers.start({
       size: 3,
-      firstPort,
       resp: true,
       flags: [...FLAGS, ...files, ...flags],
       ...probe.serverOptions,

@@ -1,6 +1,6 @@
-import { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { wholeNumber } from '../../../server/cli/commands/arguments.ts';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { Latencies } from '../../../server/cli/load/latencies.ts';
 import { connectReplica } from '../../../operator/observation/group/replicas.ts';
 import { systemClock } from '../../../operator/controller/clock.ts';
@@ -10,7 +10,8 @@ import type { Logger } from '../../../common/logging/logger.ts';
 import { RunningOperator } from '../../support/operator/running-operator.ts';
 import { KubernetesClient } from './kubernetes-client.ts';
 import type { Progress } from './kubernetes-process.ts';
-import { machineLine } from '../report/machine.ts';
+import type { Outcome } from '../modes/mode.ts';
+import { table } from '../report/table.ts';
 
 const MEBIBYTE = 2 ** 20;
 const SECONDS = 1_000;
@@ -18,7 +19,11 @@ const POLL_MS = 250;
 /** Time to wait after creation until the operator has written the final watermarks. */
 const QUIET_MS = 40 * SECONDS;
 
-type Flags = { readonly clusters: number; readonly idleSeconds: number };
+type OperatorOptions = {
+  readonly clusters: number;
+  readonly idleSeconds: number;
+  readonly stop: AbortSignal;
+};
 type Row = readonly [name: string, value: string];
 
 /** Logs only warnings and errors, because hundreds of clusters produce too many info lines. */
@@ -30,7 +35,8 @@ const LOGGER: Logger = {
 };
 
 function memory(): { readonly heap: number; readonly resident: number } {
-  globalThis.gc?.();
+  setFlagsFromString('--expose-gc');
+  runInNewContext('gc()');
   const { heapUsed, rss } = process.memoryUsage();
   return { heap: heapUsed / MEBIBYTE, resident: rss / MEBIBYTE };
 }
@@ -61,34 +67,44 @@ async function startOperator(api: KubernetesClient): Promise<{
   return { operator, reconciliations };
 }
 
-async function measure({ clusters, idleSeconds }: Flags): Promise<readonly Row[]> {
-  using api = new KubernetesClient();
+/**
+ * Measures one operator with many clusters. A child process provides an in-memory API server, pods
+ * that start immediately, and fake members that always respond.
+ */
+export async function measureOperator({
+  clusters,
+  idleSeconds,
+  stop,
+}: OperatorOptions): Promise<Outcome> {
+  const wait = (ms: number): Promise<void> => sleep(ms, undefined, { signal: stop });
+  await using running = new AsyncDisposableStack();
+  const api = running.use(new KubernetesClient());
   const { operator, reconciliations } = await startOperator(api);
-  await sleep(SECONDS);
+  running.defer(() => operator.stop());
+  await wait(SECONDS);
   const empty = memory();
   const startMs = performance.now();
   await api.applyClusters(clusters);
   let created: Progress;
   do {
-    await sleep(POLL_MS);
+    await wait(POLL_MS);
     created = await api.progress();
   } while (created.settled < clusters);
   const creationSeconds = (performance.now() - startMs) / SECONDS;
   const creating = reconciliations.summary();
-  await sleep(QUIET_MS);
+  await wait(QUIET_MS);
   reconciliations.reset();
   const before = { ...(await api.progress()), cpu: process.cpuUsage() };
-  await sleep(idleSeconds * SECONDS);
+  await wait(idleSeconds * SECONDS);
   const { user, system } = process.cpuUsage(before.cpu);
   const after = await api.progress();
   const idle = reconciliations.summary();
   const full = memory();
-  await operator.stop();
   const idleCalls = after.calls - after.watches - (before.calls - before.watches);
   const each = (value: number): string => (value / clusters).toFixed(1);
   const times = ({ p50Us, p99Us }: typeof idle): string =>
     `${(p50Us / SECONDS).toFixed(1)} / ${(p99Us / SECONDS).toFixed(1)} ms`;
-  return [
+  const rows: readonly Row[] = [
     ['clusters of three members', String(clusters)],
     ['all of them created within', `${creationSeconds.toFixed(1)} s`],
     ['API calls to create one', `${each(created.calls)}, ${each(created.writes)} of them writes`],
@@ -103,21 +119,9 @@ async function measure({ clusters, idleSeconds }: Flags): Promise<readonly Row[]
       `${full.resident.toFixed(0)} MiB, ${empty.resident.toFixed(0)} MiB without clusters`,
     ],
   ];
+  return {
+    table: table([['figure', 'one measurement'], ...rows]),
+    data: { figures: Object.fromEntries(rows) },
+    failures: 0,
+  };
 }
-
-const program = new Command('npm run bench:operator --')
-  .description(
-    'Benchmark one operator with many clusters. A child process provides an in-memory API server, pods that start immediately, and fake members that always respond.',
-  )
-  .option('--clusters <n>', 'number of three-member AtomicClusters', wholeNumber(1, 2_000), 300)
-  .option(
-    '--idle-seconds <n>',
-    'how long to measure once all clusters are healthy',
-    wholeNumber(1, 3_600),
-    60,
-  );
-const rows = await measure(program.parse().opts<Flags>());
-const width = Math.max(...rows.map(([name]) => name.length));
-console.log(machineLine());
-for (const [name, value] of rows) console.log(`${name.padEnd(width)}  ${value}`);
-process.exit(0);

@@ -1,0 +1,260 @@
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
+import { PARTS, WORKLOAD_NAMES, type Part, type Workload } from './comparison/workloads.ts';
+import { DIMENSIONS, type Dimension } from './modes/scale.ts';
+
+export type Flags = {
+  readonly peer?: 'etcd';
+  readonly only?: readonly (Part | Workload)[];
+  readonly baseline?: string;
+  readonly starts: number;
+  readonly record?: true;
+  readonly restart?: number;
+  readonly memory?: number;
+  readonly names?: number;
+  readonly churn?: number;
+  readonly requestIds?: number;
+  readonly snapshot?: number;
+  readonly scale?: readonly number[];
+  readonly of: Dimension;
+  readonly overload?: number;
+  readonly users?: true;
+  readonly turns?: RegExp;
+  readonly operator?: number;
+  readonly idleSeconds: number;
+  readonly counters: number;
+  readonly servers: number;
+  readonly rounds: number;
+  readonly slotSeconds: number;
+  readonly warmUpSeconds: number;
+  readonly json?: string;
+  readonly markdown?: string;
+};
+
+/** Just below the default limit on the number of counters in a server. */
+const COUNTERS_MAX = 16_000_000;
+/**
+ * The speed of a shared machine changes within seconds, so short slots give the best ratios. With the
+ * first build of etcd, the run must take less than ten minutes on two slow cores.
+ */
+const COMPARISON_DEFAULTS = { rounds: 6, slotSeconds: 0.3, warmUpSeconds: 0.1 };
+const MODE_DEFAULTS = { rounds: 5, slotSeconds: 8, warmUpSeconds: 2 };
+/** With fewer, the error is too wide to show most regressions. */
+const BASELINE_STARTS = 8;
+
+/** Returns a parser for a list such as `1,64,256`, with each number from 1 to `max`. */
+const numbers =
+  (max: number) =>
+  (text: string): readonly number[] =>
+    text.split(',').map(wholeNumber(1, max));
+
+/** Returns a parser for a list such as `incr,get`, with each word one of `choices`. */
+function words<Word extends string>(choices: readonly Word[]): (text: string) => readonly Word[] {
+  return (text) =>
+    [...new Set(text.split(','))].map((word) => {
+      const choice = choices.find((one) => one === word);
+      if (choice === undefined) throw new InvalidArgumentError(`expected ${choices.join(', ')}`);
+      return choice;
+    });
+}
+
+function pattern(text: string): RegExp {
+  try {
+    return new RegExp(text, 'i');
+  } catch {
+    throw new InvalidArgumentError("expected a regular expression, such as 'extend|command'.");
+  }
+}
+
+function positiveSeconds(text: string): number {
+  const value = seconds(text);
+  if (value === 0) throw new InvalidArgumentError('expected more than 0 seconds.');
+  return value;
+}
+
+/** Mutually exclusive modes that replace the comparison. */
+const MODES = [
+  'restart',
+  'memory',
+  'names',
+  'churn',
+  'requestIds',
+  'snapshot',
+  'scale',
+  'users',
+  'turns',
+  'overload',
+  'operator',
+] as const;
+/** Flags that apply only to some modes. */
+const MODES_OF_FLAG = {
+  of: ['scale'],
+  counters: ['restart'],
+  peer: ['restart', 'memory'],
+  idleSeconds: ['operator'],
+};
+const COMPARISON_FLAGS = ['only', 'baseline', 'starts', 'record'];
+
+function modeOptions(): readonly Option[] {
+  const counters = wholeNumber(1, COUNTERS_MAX);
+  const times = wholeNumber(1, 10_000);
+  return [
+    new Option(
+      '--restart <times>',
+      'measure the time from restarting all servers to the first read',
+    ).argParser(times),
+    new Option('--memory <counters>', 'measure server memory with this many counters').argParser(
+      counters,
+    ),
+    new Option(
+      '--names <keys>',
+      'measure the memory per key for 24-byte names with a TTL',
+    ).argParser(counters),
+    new Option(
+      '--churn <keys>',
+      'show whether memory stays flat while this many short-lived keys are created',
+    ).argParser(wholeNumber(1_000, 1_000_000_000)),
+    new Option(
+      '--request-ids <seconds>',
+      'show whether memory stays flat under writes with request ids, for three windows of this length',
+    ).argParser(wholeNumber(1, 3_600)),
+    new Option(
+      '--snapshot <counters>',
+      'measure event loop delay during table growth, snapshot creation and snapshot installation',
+    ).argParser(counters),
+    new Option(
+      '--scale <list>',
+      'measure throughput at each size of the --of dimension, such as 1000,1000000',
+    ).argParser(numbers(COUNTERS_MAX)),
+    new Option(
+      '--users',
+      "compare authenticated with anonymous INCR, a sequence with a plain key, and scripts in 32 keyspaces with one, and measure one caller beside another user's flood; the first build requires Go",
+    ),
+    new Option(
+      '--turns [cases]',
+      'send the most expensive requests of every kind, and measure the CPU time for which a server responds to nothing; a regular expression selects cases by name',
+    )
+      .preset('.')
+      .argParser(pattern)
+      .conflicts('servers'),
+    new Option(
+      '--overload <times>',
+      'measure goodput when the offered load is this multiple of the peak',
+    ).argParser(wholeNumber(1, 100)),
+    new Option('--operator [clusters]', 'measure one operator with this many simulated clusters')
+      .preset('300')
+      .argParser(wholeNumber(1, 2_000))
+      .conflicts('servers'),
+  ].map((option) => {
+    const others = MODES.filter((mode) => mode !== option.attributeName());
+    return option.conflicts([...others, ...COMPARISON_FLAGS]);
+  });
+}
+
+function defaultsOf(name: keyof typeof MODE_DEFAULTS): string {
+  return `(default: ${COMPARISON_DEFAULTS[name]} in the comparison, otherwise ${MODE_DEFAULTS[name]})`;
+}
+
+function commandLine(): Command {
+  const command = new Command('npm run bench --')
+    .description(
+      'Benchmark real servers on this machine, with every write synced to disk. By default, compares them with Valkey and etcd in under ten minutes; this requires Go. Fails for a failed call or a wrong total. Each flag from --restart to --operator selects a different measurement. test/bench/README.md describes the method.',
+    )
+    .option(
+      '--only <list>',
+      `parts (${PARTS.join(', ')}) or workloads (${WORKLOAD_NAMES.join(', ')}) of the comparison to run`,
+      words([...PARTS, ...WORKLOAD_NAMES]),
+    )
+    .option(
+      '--baseline <commit>',
+      "compare with this commit (0.3.0 or later) instead of Valkey and etcd, and also fail for a regression beyond the run's error",
+    )
+    .option(
+      '--starts <n>',
+      `run the comparison this many times with fresh processes (default: 1, or ${BASELINE_STARTS} with --baseline)`,
+      wholeNumber(1, 100),
+    )
+    .addOption(
+      new Option(
+        '--record',
+        'write the results into README.md, docs/reference/performance.md and their picture',
+      ).conflicts(['only', 'baseline']),
+    );
+  for (const option of modeOptions()) command.addOption(option);
+  return command
+    .addOption(
+      new Option(
+        '--peer <system>',
+        'also measure this system with --restart or --memory; requires Go',
+      ).choices(['etcd']),
+    )
+    .addOption(
+      new Option('--of <what>', 'what --scale varies').choices(DIMENSIONS).default('counters'),
+    )
+    .option(
+      '--counters <n>',
+      'number of counters to write before --restart',
+      wholeNumber(1, COUNTERS_MAX),
+      1_000_000,
+    )
+    .option(
+      '--idle-seconds <n>',
+      'how long --operator measures once all clusters are healthy',
+      wholeNumber(1, 3_600),
+      60,
+    )
+    .option(
+      '--servers <n>',
+      'number of servers in the group, except in the comparison',
+      wholeNumber(1, 7),
+      3,
+    )
+    .option(
+      '--rounds <n>',
+      `number of measurements (slots) of each workload ${defaultsOf('rounds')}`,
+      wholeNumber(1, 1_000),
+    )
+    .option(
+      '--slot-seconds <n>',
+      `duration of one measurement ${defaultsOf('slotSeconds')}`,
+      positiveSeconds,
+    )
+    .option(
+      '--warm-up-seconds <n>',
+      `unmeasured load before each measurement ${defaultsOf('warmUpSeconds')}`,
+      seconds,
+    )
+    .option('--json <file>', 'write the results to this file')
+    .option('--markdown <file>', 'write the tables to this file');
+}
+
+/** Parses the command line and adds the defaults. Exits the process if the flags are invalid. */
+export function readFlags(): Flags {
+  const command = commandLine().parse();
+  const isSet = (name: string): boolean => command.getOptionValueSource(name) === 'cli';
+  const flagOf = (name: string): string =>
+    command.options.find((option) => option.attributeName() === name)?.long ?? name;
+  for (const [name, modes] of Object.entries(MODES_OF_FLAG)) {
+    if (!isSet(name) || modes.some(isSet)) continue;
+    const required = modes.map(flagOf).join(' or ');
+    command.error(
+      `error: ${flagOf(name)} requires ${required}; add that or remove ${flagOf(name)}`,
+    );
+  }
+  const isComparison = !MODES.some(isSet);
+  if (isComparison && isSet('servers')) {
+    command.error('error: the comparison always has three servers; remove --servers');
+  }
+  const defaults = {
+    ...(isComparison ? COMPARISON_DEFAULTS : MODE_DEFAULTS),
+    starts: isSet('baseline') ? BASELINE_STARTS : 1,
+  };
+  for (const [name, value] of Object.entries(defaults)) {
+    if (!isSet(name)) command.setOptionValue(name, value);
+  }
+  const flags = command.opts<Flags>();
+  if (flags.baseline !== undefined && flags.starts < 2) {
+    command.error('error: --baseline cannot estimate its error from one start; raise --starts');
+  }
+  return flags;
+}
