@@ -15,7 +15,8 @@ it('shrinks a failing run to a smaller one that fails the same checker', async (
   while (found.foundBy === undefined && failing.seed++ < SEEDS_MAX) found = await simulate(failing);
   expect(found.foundBy).toBeDefined();
 
-  const { forMs, clients, faults } = await shrink(failing, found);
+  const goal = { foundBy: found.foundBy, cpuSecondsMax: Infinity, onRun: () => undefined };
+  const { forMs, clients, faults } = await shrink(failing, goal);
 
   expect(faults.length).toBeLessThan(found.faults / 2);
   const smaller = { ...failing, forMs, faults: new Set(faults) };

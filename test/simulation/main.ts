@@ -1,17 +1,20 @@
+import { setImmediate } from 'node:timers/promises';
 import { SingleBar } from 'cli-progress';
 import { BRANCHES, ReachedBranches, type CoreStep } from './report/branches.ts';
 import { coreTraceLine } from './report/core-trace.ts';
 import { flagsText, readFlags, type Replay } from './flags.ts';
-import { commit, record } from './report/record.ts';
+import { cpuSeconds } from './cpu-time.ts';
+import { commitIfKnown, record } from './report/record.ts';
 import { reportText, Tally, type Report } from './report/report.ts';
 import { drawRecoverySettings, type Settings } from './settings.ts';
-import { shrink } from './shrink.ts';
+import { shrink, type Size } from './shrink.ts';
 import { simulate, type SimulationOptions, type SimulationResult } from './simulation.ts';
 
 /** Number of counted runs after which every rare branch must have been reached. */
 const THOROUGH = 500;
 
-const flags = readFlags();
+const commit = commitIfKnown();
+const flags = readFlags(commit);
 const reached = new ReachedBranches();
 
 function onStep(step: CoreStep): void {
@@ -30,10 +33,27 @@ function optionsOf(seed: number): SimulationOptions {
 
 async function run(seed: number): Promise<SimulationResult> {
   const options = optionsOf(seed);
-  const result = await simulate({ ...options, readable: flags.trace, onStep });
+  const result = await simulateCatching({ ...options, readable: flags.trace, onStep });
   if (flags.trace) for (const line of result.lines) console.log(line);
   if (result.violation !== undefined) await explain(options, result);
   return result;
+}
+
+/** An uncaught error would end a real server. Here it fails its seed, and the others still run. */
+async function simulateCatching(options: SimulationOptions): Promise<SimulationResult> {
+  let uncaught: string | undefined;
+  const onError = (error: Error): void => {
+    uncaught ??= `uncaught error: ${error.stack ?? error.message}`;
+  };
+  process.on('uncaughtException', onError);
+  try {
+    const result = await simulate(options);
+    // Node reports unhandled rejections only at the end of a turn.
+    await setImmediate();
+    return { ...result, violation: result.violation ?? uncaught };
+  } finally {
+    process.off('uncaughtException', onError);
+  }
 }
 
 /** Prints the violation, a command that reproduces it, and a command for a shrunk run. */
@@ -41,26 +61,31 @@ async function explain(options: SimulationOptions, result: SimulationResult): Pr
   const { seed, violation = '' } = result;
   const { recovery, clients, faults } = flags;
   const replay: Replay = { seed, forMs: flags.for * 1_000, recovery, clients, faults };
-  const { name, isChanged } = commit();
-  const where = `${name}${isChanged ? ' with changes' : ''}`;
-  console.error(`\nseed ${String(seed)} on ${where}: ${violation}`);
+  console.error(`\nseed ${String(seed)} on ${commitText()}: ${violation}`);
   console.error(`replay with: ${commandOf(replay)}`);
-  if (flags.trace || flags.coreTrace) return;
-  const { runs, ...size } = await shrink(options, result);
-  console.error(`shrunk in ${String(runs)} runs to: ${commandOf({ ...replay, ...size })}`);
+  const { trace, coreTrace, shrinkSeconds: cpuSecondsMax } = flags;
+  if (trace || coreTrace || cpuSecondsMax === 0 || result.foundBy === undefined) return;
+  console.error(`searching for a smaller run for about ${cpuSecondsMax} s of CPU time (--shrink-seconds)`);
+  const size = await shrink(options, { foundBy: result.foundBy, cpuSecondsMax, onRun: printTrial });
+  console.error(`smallest run found: ${commandOf({ ...replay, ...size })}`);
+}
+
+function printTrial({ forMs, clients, faults }: Size, fails: boolean): void {
+  const size = `${forMs / 1_000} s, ${clients} clients, up to ${faults.length} faults`;
+  console.error(`  ${size}: ${fails ? 'reproduced' : 'not reproduced'}`);
+}
+
+function commitText(): string {
+  if (commit === undefined) return 'an unknown commit';
+  return commit.isChanged ? `${commit.name} with changes` : commit.name;
 }
 
 const commandOf = (replay: Replay): string => `npm run simulate -- ${flagsText(replay)} --trace`;
 
-/** Returns the user and system CPU time of this process. */
-function cpuSeconds(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1e6;
-}
-
 async function runAll(tally: Tally): Promise<void> {
-  const { seed: only, seeds, cpuMinutes = 0 } = flags;
-  const { from, to } = only === undefined ? seeds : { from: only, to: only };
+  const { seeds, cpuMinutes = 0 } = flags;
+  const { from, to } = seeds;
+  console.error(`seeds ${from}..${to} on ${commitText()}`);
   const isDue = (seed: number): boolean => seed <= to || cpuSeconds() < cpuMinutes * 60;
   const bar = new SingleBar({
     format: '[{bar}] {value} of {total} seeds, {violations} violations',
@@ -87,14 +112,11 @@ function missingOf({ counted, branches }: Report): readonly string[] {
 }
 
 async function main(): Promise<void> {
-  if (flags.record && commit().isChanged) {
-    throw new Error('cannot use --record with uncommitted changes; commit them first');
-  }
   const tally = new Tally();
   await runAll(tally);
   const report = tally.report(reached.counts());
   console.log(flags.json ? JSON.stringify(report) : reportText(report, cpuSeconds()));
-  if (flags.record) record(report, flags.recovery ? 'recoveries' : 'simulations');
+  if (flags.record) record(report, commitText(), flags.recovery ? 'recoveries' : 'simulations');
   const missing = missingOf(report);
   for (const branch of missing)
     console.error(`branch not reached in ${String(report.counted)} runs: ${branch}`);

@@ -1,44 +1,42 @@
-import { simulate, RUN_MS, type SimulationOptions, type SimulationResult } from './simulation.ts';
+import { simulate, RUN_MS, type SimulationOptions } from './simulation.ts';
+import { cpuSeconds } from './cpu-time.ts';
 import { planFaults } from './faults/fault-plan.ts';
 import { drawSettings, type Settings } from './settings.ts';
 
-/** The smallest failing run that was found. */
-export type Shrunk = {
+/** The options that are minimized. */
+export type Size = {
   readonly forMs: number;
   readonly clients: number;
   /** The numbers of the faults needed to reproduce the failure. */
   readonly faults: readonly number[];
-  readonly runs: number;
 };
 
-/** The options that are minimized. */
-type Size = Pick<Shrunk, 'forMs' | 'clients' | 'faults'>;
+type Goal = {
+  /** The checker that must still fail. */
+  readonly foundBy: string | undefined;
+  /** The search starts no further run after this much CPU time. */
+  readonly cpuSecondsMax: number;
+  readonly onRun: (size: Size, fails: boolean) => void;
+};
 
 /**
  * Reduces the time, clients and faults of a failing run while the same checker still fails (delta
  * debugging). Each fault has its own seed, so removing one does not change the others.
  */
-export async function shrink(
-  failing: SimulationOptions,
-  { foundBy }: SimulationResult,
-  runsMax = 200,
-): Promise<Shrunk> {
+export async function shrink(failing: SimulationOptions, goal: Goal): Promise<Size> {
   const settings: Settings = { ...drawSettings(failing.seed), ...failing.settings };
   const forMs = failing.forMs ?? RUN_MS;
-  const faults = planFaults(settings, forMs).map(({ number }) => number);
-  const search = new Search(failing, { foundBy, runsMax });
+  const faults = planFaults(settings, forMs).map(({ number }) => number).filter((number) => failing.faults?.has(number) !== false);
+  const search = new Search(failing, goal);
   let size: Size = { forMs, clients: settings.clients, faults };
   size = await search.withLessTime(size);
   size = await search.withFewerFaults(size);
   size = await search.withFewerClients(size);
-  size = await search.withFewerFaults(size);
-  return { ...size, runs: search.runs };
+  return search.withFewerFaults(size);
 }
 
-type Goal = { readonly foundBy: string | undefined; readonly runsMax: number };
-
 class Search {
-  runs = 0;
+  readonly #startedAt = cpuSeconds();
   readonly #failing: SimulationOptions;
   readonly #goal: Goal;
 
@@ -83,15 +81,17 @@ class Search {
     return smallest;
   }
 
-  async #fails({ forMs, clients, faults }: Size): Promise<boolean> {
-    if (this.runs >= this.#goal.runsMax) return false;
-    this.runs++;
+  async #fails(size: Size): Promise<boolean> {
+    if (cpuSeconds() - this.#startedAt >= this.#goal.cpuSecondsMax) return false;
+    const { forMs, clients, faults } = size;
     const { foundBy } = await simulate({
       ...this.#failing,
       forMs,
       faults: new Set(faults),
       settings: { ...this.#failing.settings, clients },
     });
-    return foundBy !== undefined && foundBy === this.#goal.foundBy;
+    const fails = foundBy !== undefined && foundBy === this.#goal.foundBy;
+    this.#goal.onRun(size, fails);
+    return fails;
   }
 }

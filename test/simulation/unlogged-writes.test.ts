@@ -31,3 +31,7 @@ it('accepts a failed transaction whose bucket has refilled since the last stamp'
 it('rejects a transaction that has taken from the refilled bucket', () => {
   expect(isExplained([THROTTLE], 600)).toBe(false);
 });
+
+it('accepts a failed transaction that reports a bucket which it has created', () => {
+  expect(isExplained([{ ...THROTTLE, key: REJECTED.key }, REJECTED], 600)).toBe(true);
+});

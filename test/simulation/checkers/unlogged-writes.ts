@@ -35,7 +35,7 @@ export class UnloggedWrites {
 }
 
 /**
- * The leader's time is ahead of the last stamp, by as much as the remaining TTLs show. No outcome may
+ * The leader's time is ahead of the last stamp, by as much as the results show. No outcome may
  * depend on that, because the next leader continues from the stamp.
  */
 function hasResults(keys: KeysModel, write: Write, results: readonly Result[]): boolean {
@@ -51,8 +51,9 @@ function hasResults(keys: KeysModel, write: Write, results: readonly Result[]): 
   if (atStamp.hasChanged || !(mayFailLater || atStamp.results.every(isSameOutcome))) return false;
   const aheadMs = atStamp.results.map(({ ttlMs, value }, at) => {
     const found = results[at];
-    if (ttlMs !== undefined) return ttlMs - (found?.ttlMs ?? 0);
-    // Values that come from a throttle are times in nanoseconds. Its key need not have a TTL.
+    if (ttlMs !== undefined && ttlMs !== found?.ttlMs) return ttlMs - (found?.ttlMs ?? 0);
+    // Values that come from a throttle are times in nanoseconds. Its key need not have a TTL, and
+    // a bucket that the transaction itself has created has the same TTL at any time.
     return Math.ceil(Math.abs(Number(value - (found?.value ?? 0n))) / 1e6);
   });
   const later = keys.copy();

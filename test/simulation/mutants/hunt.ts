@@ -1,3 +1,6 @@
+import { isDeepStrictEqual } from 'node:util';
+import { cpuSeconds } from '../cpu-time.ts';
+import { drawSettings, type Settings } from '../settings.ts';
 import { simulate } from '../simulation.ts';
 import { MUTANT_SETTINGS, type Mutant } from './mutant.ts';
 
@@ -14,6 +17,31 @@ export type Hunt = {
 
 const RUN_MS = 30_000;
 
+/** The runs of the unmodified code so far. Many mutants have the same seed and settings. */
+const baselines: { readonly settings: Settings; readonly violation: string | undefined }[] = [];
+
+function runOf({ settings }: Mutant, seed: number) {
+  return { seed, forMs: RUN_MS, settings: { ...drawSettings(seed), ...MUTANT_SETTINGS, ...settings } };
+}
+
+/** Runs a mutant's settings without its bug, unless an equal run has already happened. */
+export async function runUnmodified(
+  mutant: Mutant,
+  seed: number,
+): Promise<{ readonly violation: string | undefined; readonly isRepeated: boolean }> {
+  const run = runOf(mutant, seed);
+  const earlier = baselines.find(({ settings }) => isEqual(settings, run.settings));
+  if (earlier !== undefined) return { violation: earlier.violation, isRepeated: true };
+  const { violation } = await simulate(run);
+  baselines.push({ settings: run.settings, violation });
+  return { violation, isRepeated: false };
+}
+
+/** The order of the kinds affects which faults are drawn. */
+function isEqual(first: Settings, second: Settings): boolean {
+  return isDeepStrictEqual([first, ...first.faultKinds], [second, ...second.faultKinds]);
+}
+
 function* seedsAfter(first: number): Generator<number, never> {
   yield first;
   for (let seed = 1; ; seed++) if (seed !== first) yield seed;
@@ -24,28 +52,23 @@ function* seedsAfter(first: number): Generator<number, never> {
  * limit is reached.
  */
 export async function hunt(
-  { bug, settings }: Mutant,
+  mutant: Mutant,
   cpuSecondsMax: number,
   firstSeed = 1,
 ): Promise<Hunt> {
-  const world = { forMs: RUN_MS, settings: { ...MUTANT_SETTINGS, ...settings } };
-  const startedAt = process.cpuUsage();
-  const cpuSeconds = (): number => {
-    const { user, system } = process.cpuUsage(startedAt);
-    return (user + system) / 1_000_000;
-  };
+  const startedAt = cpuSeconds();
   const seeds = seedsAfter(firstSeed);
   let seed = 0;
   const ended = (foundBy: string | undefined, reason: string): Hunt => {
-    return { seed, cpuSeconds: cpuSeconds(), foundBy, reason };
+    return { seed, cpuSeconds: cpuSeconds() - startedAt, foundBy, reason };
   };
-  while (cpuSeconds() < cpuSecondsMax) {
+  while (cpuSeconds() - startedAt < cpuSecondsMax) {
     seed = seeds.next().value;
-    const { violation, foundBy } = await simulate({ ...world, seed, bug });
+    const { violation, foundBy } = await simulate({ ...runOf(mutant, seed), bug: mutant.bug });
     if (violation === undefined) continue;
     const found = ended(foundBy, violation);
     // The violation counts only if the same seed passes without the injected bug.
-    const { violation: baselineViolation } = await simulate({ ...world, seed });
+    const { violation: baselineViolation } = await runUnmodified(mutant, seed);
     if (baselineViolation === undefined) return found;
     return ended(
       undefined,

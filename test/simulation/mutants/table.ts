@@ -8,9 +8,12 @@ const COLUMNS: readonly Column[] = [
   { title: 'Found by' },
 ];
 
-/** Returns the seed with which each mutant's last search ended. */
+const NOT_FOUND = '**not found**';
+
+/** Returns the seed that has last detected each mutant. */
 export function recordedSeeds(): ReadonlyMap<string, number> {
-  return new Map(readTable('mutants').map(([name = '', seed]) => [name, Number(seed)]));
+  const rows = readTable('mutants').filter((row) => !row.includes(NOT_FOUND));
+  return new Map(rows.map(([name = '', seed]) => [name, Number(seed)]));
 }
 
 /** Updates the rows for `hunts` in the mutant table. `names` lists all mutants. */
@@ -25,6 +28,6 @@ export function updatePage(names: readonly string[], hunts: ReadonlyMap<string, 
   });
 }
 
-function rowOf(name: string, { seed, foundBy = '**not found**' }: Hunt): Row {
+function rowOf(name: string, { seed, foundBy = NOT_FOUND }: Hunt): Row {
   return [name, String(seed), foundBy];
 }

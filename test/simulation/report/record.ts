@@ -15,18 +15,29 @@ const COLUMNS: readonly Column[] = [
   { title: 'Hash' },
 ];
 
+export type Commit = { readonly name: string; readonly isChanged: boolean };
+
 /** Returns the current commit and whether the working tree has uncommitted changes. */
-export function commit(): { readonly name: string; readonly isChanged: boolean } {
-  const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8' }).trim();
+export function commit(): Commit {
+  const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8', stdio: 'pipe' }).trim();
   const changed = git('status', '--porcelain', '--', '.', `:!${PAGE}`);
   return { name: git('rev-parse', '--short', 'HEAD'), isChanged: changed !== '' };
 }
 
-/** Appends the results of a range of seeds on this commit to docs/reference/proof.md. */
-export function record(report: Report, kind: 'simulations' | 'recoveries'): void {
+/** As `commit`, but undefined without Git or outside a checkout. */
+export function commitIfKnown(): Commit | undefined {
+  try {
+    return commit();
+  } catch {
+    return undefined;
+  }
+}
+
+/** Appends the results of a range of seeds on a commit to docs/reference/proof.md. */
+export function record(report: Report, commitName: string, kind: 'simulations' | 'recoveries'): void {
   const { firstSeed, seeds, counted, countedHours, countedFaults, violations, hash } = report;
   const row = [
-    commit().name,
+    commitName,
     `${String(firstSeed)}..${String(firstSeed + seeds - 1)}`,
     counted.toLocaleString('en'),
     countedHours.toFixed(0),

@@ -118,6 +118,7 @@ export function reportText(report: Report, cpuSeconds: number): string {
     ...Object.entries(report.branches).map(
       ([branch, count]) => `${String(count).padStart(BRANCH_WIDTH)}  ${branch}`,
     ),
+    ...violations.map(({ seed }) => `seed ${String(seed)} has failed`),
     `hash ${hash}`,
   ].join('\n');
 }
