@@ -26,7 +26,9 @@ const RUN_SECONDS = RUN_MS / 1_000;
 /** Parses the arguments of `npm run simulate --`. Ends the process if they are invalid. */
 export function readFlags(commit: Commit | undefined): Flags {
   const command: Command = commandLine().parse();
-  const { seed, commitSeeds, ...flags } = command.opts<Flags & { seed?: number; commitSeeds?: number }>();
+  const { seed, commitSeeds, ...flags } = command.opts<
+    Flags & { seed?: number; commitSeeds?: number }
+  >();
   if (flags.record && commit?.isChanged !== false) {
     command.error('--record needs a Git checkout without changes; commit them first');
   }
@@ -56,7 +58,12 @@ function commandLine(): Command {
         .argParser(wholeNumber(1, 1_000_000))
         .conflicts(['seed', 'seeds']),
     )
-    .option('--shrink-seconds <n>', 'CPU time for finding a smaller run after each violation; 0 skips that', wholeNumber(0, 86_400), 60)
+    .option(
+      '--shrink-seconds <n>',
+      'CPU time for finding a smaller run after each violation; 0 skips that',
+      wholeNumber(0, 86_400),
+      60,
+    )
     .option(
       '--cpu-minutes <n>',
       'continue after the last seed until this much CPU time is used',

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { SingleBar } from 'cli-progress';
-import { BRANCHES, ReachedBranches, type CoreStep } from './report/branches.ts';
+import { ReachedBranches, type CoreStep } from './report/branches.ts';
 import { coreTraceLine } from './report/core-trace.ts';
 import { flagsText, readFlags, type Replay } from './flags.ts';
 import { cpuSeconds } from './cpu-time.ts';
@@ -65,7 +65,9 @@ async function explain(options: SimulationOptions, result: SimulationResult): Pr
   console.error(`replay with: ${commandOf(replay)}`);
   const { trace, coreTrace, shrinkSeconds: cpuSecondsMax } = flags;
   if (trace || coreTrace || cpuSecondsMax === 0 || result.foundBy === undefined) return;
-  console.error(`searching for a smaller run for about ${cpuSecondsMax} s of CPU time (--shrink-seconds)`);
+  console.error(
+    `searching for a smaller run for about ${cpuSecondsMax} s of CPU time (--shrink-seconds)`,
+  );
   const size = await shrink(options, { foundBy: result.foundBy, cpuSecondsMax, onRun: printTrial });
   console.error(`smallest run found: ${commandOf({ ...replay, ...size })}`);
 }
@@ -108,7 +110,7 @@ async function runAll(tally: Tally): Promise<void> {
 
 function missingOf({ counted, branches }: Report): readonly string[] {
   const isThorough = counted >= THOROUGH && !flags.recovery;
-  return isThorough ? BRANCHES.filter((branch) => branches[branch] === 0) : [];
+  return isThorough ? Object.keys(branches).filter((branch) => branches[branch] === 0) : [];
 }
 
 async function main(): Promise<void> {

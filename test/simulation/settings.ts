@@ -80,6 +80,8 @@ export type Settings = {
   readonly otherTimeouts: boolean;
   /** The share of calls that use names, adds, expiry, transactions or list. */
   readonly namedShare: number;
+  /** The chance that a client sends procedures instead of a call. */
+  readonly procedureShare: number;
   /** The share of the run after which servers begin to be upgraded. */
   readonly upgradeAfter: number | undefined;
   /** The share of the calls in `namedShare` that use the rows that only members may send. */
@@ -203,6 +205,7 @@ export function drawSteadySettings(seed: number): Settings {
     ...drawRedisSettings(new SimulationRandom(seed, 'redis')),
     ...drawBudgetSettings(new SimulationRandom(seed, 'budgets')),
     ...drawTextSettings(new SimulationRandom(seed, 'texts')),
+    ...drawProcedureSettings(new SimulationRandom(seed, 'procedures')),
   };
 }
 
@@ -230,6 +233,10 @@ function drawBudgetSettings(random: SimulationRandom) {
 
 function drawTextSettings(random: SimulationRandom) {
   return { textShare: random.pick([0, 0, 0.2, 0.4]) ?? 0 };
+}
+
+function drawProcedureSettings(random: SimulationRandom) {
+  return { procedureShare: random.pick([0, 0.05, 0.05, 0.1, 0.1, 0.1, 0.2, 0.4]) ?? 0 };
 }
 
 function drawRedisSettings(random: SimulationRandom) {

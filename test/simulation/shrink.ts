@@ -26,7 +26,9 @@ type Goal = {
 export async function shrink(failing: SimulationOptions, goal: Goal): Promise<Size> {
   const settings: Settings = { ...drawSettings(failing.seed), ...failing.settings };
   const forMs = failing.forMs ?? RUN_MS;
-  const faults = planFaults(settings, forMs).map(({ number }) => number).filter((number) => failing.faults?.has(number) !== false);
+  const faults = planFaults(settings, forMs)
+    .map(({ number }) => number)
+    .filter((number) => failing.faults?.has(number) !== false);
   const search = new Search(failing, goal);
   let size: Size = { forMs, clients: settings.clients, faults };
   size = await search.withLessTime(size);

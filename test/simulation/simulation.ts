@@ -25,6 +25,7 @@ import { Lineages } from './observers/lineages.ts';
 import { Verifier } from './checkers/verifier.ts';
 import { SimulatedNetwork, type NetworkQuality } from './runtime/network.ts';
 import type { ProcessGate } from './runtime/process-gate.ts';
+import type { ProcedureEvent } from './procedures/events.ts';
 import { SimulationRandom } from './random.ts';
 import { RecoveryScenario } from './recovery/scenario.ts';
 import { Scheduler } from './runtime/scheduler.ts';
@@ -59,6 +60,8 @@ export type SimulationResult = {
   /** 1 if the run ended with a majority that had lost writes, otherwise 0. */
   readonly staleMajorities: number;
   readonly faultsByKind: Readonly<Partial<Record<FaultKind, number>>>;
+  /** One element for each occurrence. */
+  readonly procedureEvents: readonly ProcedureEvent[];
   /** Whether the run had enough faults and activity to be meaningful. */
   readonly counted: boolean;
   readonly lines: readonly string[];
@@ -100,6 +103,7 @@ const BLACK_BOX_EVERY = 5;
 const BLACK_BOX_LIMITS: Partial<Settings> = {
   modifierShare: 0,
   textShare: 0,
+  procedureShare: 0,
   overlapShare: 0,
   barriers: false,
   deleteChance: 0,
@@ -109,6 +113,7 @@ const RETRIES = ['none', 'session', 'requestId'] as const;
 const PROBE = {
   thinkMs: 125,
   namedShare: 0,
+  procedureShare: 0,
   retries: 'none',
   anyMember: false,
   keyspace: DEFAULT_KEYSPACE,
@@ -117,8 +122,12 @@ const PROBE = {
 
 /** Runs one seed to completion. Returns a violation in the result instead of rejecting. */
 export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
-  const simulation = new Simulation(options);
-  return simulation.run();
+  const restore = options.bug?.install?.();
+  try {
+    return await new Simulation(options).run();
+  } finally {
+    restore?.();
+  }
 }
 
 class Simulation {
@@ -334,6 +343,7 @@ class Simulation {
         hugeValues,
         namedShare: this.#settings.namedShare,
         modifierShare: this.#settings.modifierShare,
+        procedureShare: this.#settings.procedureShare,
         textShare: this.#settings.textShare,
         budgetShare: this.#settings.budgetShare,
         overlapShare: this.#settings.overlapShare,
@@ -657,6 +667,7 @@ class Simulation {
       toleranceChecks: this.#toleranceChecks,
       staleMajorities: this.#staleMajorities,
       faultsByKind: Object.fromEntries(this.#faults),
+      procedureEvents: observers.flatMap(({ counters }) => counters.procedureEvents),
       violation: failure?.message,
       foundBy: failure && checkerOf(failure),
       lines: [...this.#trace.lines(), ...(failure === undefined ? [] : [failure.stack ?? ''])],

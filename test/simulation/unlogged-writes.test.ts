@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { RowOperation } from '../../common/counters/operation.ts';
-import { UnloggedWrites } from './checkers/unlogged-writes.ts';
+import { isUnloggedWrite } from './checkers/unlogged-writes.ts';
 import { KeysModel } from './model/keys-model.ts';
 
 const THROTTLE: RowOperation = {
@@ -17,11 +17,10 @@ const REJECTED: RowOperation = { type: 'add', key: 'k', delta: 2n, max: 1n };
 function isExplained(operations: readonly RowOperation[], aheadMs: number): boolean {
   const keys = new KeysModel();
   keys.execute({ operations: [THROTTLE, THROTTLE], transaction: false });
-  const checker = new UnloggedWrites();
-  checker.committed(1, keys);
+  const committed = keys.copy();
   keys.stamp(aheadMs);
   const write = { operations, transaction: true };
-  return checker.explains(write, keys.execute(write).results, { calledAfter: 1, returnedAt: 1 });
+  return isUnloggedWrite(write, keys.execute(write).results, [committed]);
 }
 
 it('accepts a failed transaction whose bucket has refilled since the last stamp', () => {

@@ -5,11 +5,14 @@ import {
   isUnique,
   type Write,
 } from '../clients/write-identity.ts';
-import { ServiceModel, type Execution } from '../model/service-model.ts';
+import { ServiceModel, type EvaluatedBatch, type Execution } from '../model/service-model.ts';
+import { eventsOfOutput, eventsOfRound, type ProcedureEvent } from '../procedures/events.ts';
+import { markerOf, type Output, type Procedure } from '../procedures/procedure.ts';
 import { AtMostOnce } from './at-most-once.ts';
 import { BarredWrites } from './barred-writes.ts';
 import { GroupTime, type RealTime } from './group-time.ts';
 import { KeyspaceHistory } from './keyspace-history.ts';
+import type { Span } from './recent-states.ts';
 import { check } from './violation.ts';
 
 /** What is known about the unique writes, by identity. All lineages of a group share it. */
@@ -25,6 +28,7 @@ type Attempts = {
  * responses are checked against the history of their keyspace.
  */
 export class CounterHistory {
+  readonly procedureEvents: ProcedureEvent[] = [];
   readonly #model = new ServiceModel();
   readonly #atMostOnce = new AtMostOnce();
   readonly #barred = new BarredWrites();
@@ -55,10 +59,17 @@ export class CounterHistory {
 
   /** Applies the data of the next committed entry. */
   committed(index: number, data: Uint8Array): void {
-    const { stampMs, isTick, executions } = this.#model.apply(index, data);
+    const { stampMs, isTick, executions, round } = this.#model.apply(index, data);
     if (isTick) this.#ticks.add(index);
     if (stampMs !== undefined) this.#time.stamped(index, stampMs);
-    for (const execution of executions.flatMap(splitMerged)) this.#executed(execution);
+    for (const execution of executions.flatMap(splitMerged)) {
+      this.of(execution.keyspace).executed(execution);
+      this.#executed(execution);
+    }
+    if (round !== undefined) {
+      for (const batch of round.executed) this.#evaluated(index, batch);
+      this.procedureEvents.push(...eventsOfRound(round));
+    }
     for (const [name, { keys }] of this.#model.keyspaces) this.of(name).committed(index, keys);
   }
 
@@ -83,10 +94,30 @@ export class CounterHistory {
     this.#barred.barred(identityOf(write));
   }
 
+  /** Checks a response. A procedure that has returned without the log must never be executed in it. */
+  procedureCompleted(keyspace: string, output: Output, span: Span): void {
+    const path = this.of(keyspace).procedures.completed(output, span, this.#model.timeMs);
+    if (path === 'unlogged') this.writeRejected(markerOf(output.procedure));
+    this.procedureEvents.push(...eventsOfOutput(output, path));
+  }
+
+  procedureDeferred(procedure: Procedure): void {
+    this.writeRejected(markerOf(procedure));
+    this.procedureEvents.push('a procedure is deferred');
+  }
+
+  #evaluated(index: number, batch: EvaluatedBatch): void {
+    const { keyspace, outputs } = batch;
+    for (const { procedure, timeMs } of outputs) {
+      const write = markerOf(procedure);
+      this.#executed({ keyspace, index, timeMs, write, results: [], repeatableAtMs: Infinity });
+    }
+    this.of(keyspace).procedures.executed(index, batch);
+  }
+
   #executed(execution: Execution): void {
     const { write, index } = execution;
     const identity = identityOf(write);
-    this.of(execution.keyspace).executed(execution);
     if (!isUnique(write)) return;
     const { calledAtMs, rejected, executed } = this.#attempts;
     check(

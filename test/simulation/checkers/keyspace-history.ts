@@ -6,13 +6,13 @@ import type { KeysModel } from '../model/keys-model.ts';
 import { databaseAt, keyAt, placeIn, USED_DATABASES, type Place } from '../model/place.ts';
 import type { Stored } from '../model/row-transition.ts';
 import type { Execution } from '../model/service-model.ts';
+import { ProcedureHistory } from '../procedures/history.ts';
+import type { Content } from '../procedures/procedure.ts';
 import { CANARY } from './canary.ts';
 import { LiveReservations, type Listed } from './live-reservations.ts';
-import { UnloggedWrites, isSameResult } from './unlogged-writes.ts';
+import { RecentStates, type Span } from './recent-states.ts';
+import { isSameResult, isUnloggedWrite } from './unlogged-writes.ts';
 import { check } from './violation.ts';
-
-/** The commit indexes at the start and at the end of a call. */
-export type Span = { readonly calledAfter: number; readonly returnedAt: number };
 
 type CompletedWrite = Write & { readonly requestId?: string | undefined };
 
@@ -23,9 +23,6 @@ type Version = {
   readonly state: Stored | undefined;
 };
 
-/** The result of a get, with the text that it has found. */
-export type Content = Result & { readonly text: string | undefined };
-
 const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
 
 /**
@@ -35,7 +32,8 @@ const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
  */
 export class KeyspaceHistory {
   readonly #reservations = new LiveReservations();
-  readonly #unlogged = new UnloggedWrites();
+  readonly #states = new RecentStates();
+  readonly procedures = new ProcedureHistory(this.#states);
   /** For each database, the number of keys from each log index on at which it changed. */
   readonly #sizes = new Map<number, { readonly from: number; readonly size: number }[]>(
     USED_DATABASES.map((database) => [database, [{ from: 0, size: 0 }]]),
@@ -48,7 +46,7 @@ export class KeyspaceHistory {
   committed(index: number, keys: KeysModel): void {
     const { timeMs, reservations } = keys;
     this.#reservations.committed(index, reservations);
-    this.#unlogged.committed(index, keys);
+    this.#states.add(index, keys);
     for (const [database, sizes] of this.#sizes) {
       const size = keys.sizeOf(database);
       if (size !== sizes.at(-1)?.size) sizes.push({ from: index, size });
@@ -73,7 +71,8 @@ export class KeyspaceHistory {
     // The execution of a write that is not unique may be that of another client.
     const mayBeUnlogged =
       write.requestId === undefined && (unacknowledged.length === 0 || !isUnique(write));
-    if (mayBeUnlogged && this.#unlogged.explains(write, results, span)) return 'unlogged';
+    if (mayBeUnlogged && isUnloggedWrite(write, results, this.#states.during(span)))
+      return 'unlogged';
     // Match the earliest execution, which leaves the most candidates for later responses.
     const at = unacknowledged.findIndex(
       ({ index, results: expected }) =>

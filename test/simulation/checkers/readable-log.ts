@@ -16,7 +16,7 @@ export function checkReadable(peer: PeerId, supported: number, effects: readonly
       'readable log',
       () => `${peer} is not upgraded, but got the sweep of one keyspace at ${entry.id.index}`,
     );
-    if (command?.type !== 'writes') continue;
+    if (command?.type !== 'writes' && command?.type !== 'evaluated') continue;
     check(
       command.batches.every(({ rows }) => NEXT_RELEASE.ofRows(rows) <= supported),
       'readable log',

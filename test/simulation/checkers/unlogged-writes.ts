@@ -2,36 +2,17 @@ import { NOT_APPLIED, type Result } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { Write } from '../clients/write-identity.ts';
-import { KeysModel } from '../model/keys-model.ts';
+import type { KeysModel } from '../model/keys-model.ts';
 
-/** Far more entries than a keyspace commits during one call. */
-const STATES_MAX = 4_096;
-
-/** Explains the responses to writes that have no log entry, by the recent states of one keyspace. */
-export class UnloggedWrites {
-  /** The keys from each log index on, oldest first. */
-  readonly #states: { readonly from: number; readonly keys: KeysModel }[] = [];
-
-  committed(index: number, keys: KeysModel): void {
-    this.#states.push({ from: index, keys: keys.copy() });
-    if (this.#states.length > 2 * STATES_MAX) this.#states.splice(0, STATES_MAX);
-  }
-
-  /** Whether the write changes nothing and has these results in a state between two commit indexes. */
-  explains(
-    write: Write,
-    results: readonly Result[],
-    span: { readonly calledAfter: number; readonly returnedAt: number },
-  ): boolean {
-    // As in the log, a name that is a decimal number becomes an ID.
-    const logged = { ...write, operations: decodeRows(encodeRows(write.operations)) };
-    for (let at = this.#states.length - 1; at >= -1; at--) {
-      const { from, keys } = this.#states[at] ?? { from: 0, keys: new KeysModel() };
-      if (from <= span.returnedAt && hasResults(keys, logged, results)) return true;
-      if (from <= span.calledAfter) break;
-    }
-    return false;
-  }
+/** Whether a write changes nothing and has these results in one of the states, so that it needs no entry. */
+export function isUnloggedWrite(
+  write: Write,
+  results: readonly Result[],
+  states: readonly KeysModel[],
+): boolean {
+  // As in the log, a name that is a decimal number becomes an ID.
+  const logged = { ...write, operations: decodeRows(encodeRows(write.operations)) };
+  return states.some((keys) => hasResults(keys, logged, results));
 }
 
 /**

@@ -2,13 +2,20 @@ import type { CounterPage } from '../../../common/counters/service.ts';
 import { ClientLineage } from '../checkers/client-lineage.ts';
 import { type ClientRecord, type Seen } from './client-record.ts';
 import type { ClientProfile } from './client-workload.ts';
-import type { CounterOperation, CounterRequest, ListRequest } from './counter-service.ts';
+import type {
+  CounterOperation,
+  CounterRequest,
+  ListRequest,
+  ProcedureResult,
+} from './counter-service.ts';
 import { databaseAt, placeOf } from '../model/place.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Trace } from '../runtime/trace.ts';
-import type { Span } from '../checkers/keyspace-history.ts';
+import type { Span } from '../checkers/recent-states.ts';
+import { check } from '../checkers/violation.ts';
+import { markerOf, type Procedure } from '../procedures/procedure.ts';
 import { describe } from './write-identity.ts';
 
 export type RecorderDependencies = {
@@ -43,6 +50,8 @@ export class ClientRecorder {
     const { scheduler, lineages } = this.#deps;
     const calledAtMs = scheduler.now();
     if (request.type === 'write') lineages.first.counters.writeCalled(request, calledAtMs);
+    if (request.type === 'procedure')
+      lineages.first.counters.writeCalled(markerOf(request.procedure), calledAtMs);
     return { calledAtMs, committed: lineages.committedIndexes() };
   }
 
@@ -75,6 +84,34 @@ export class ClientRecorder {
           history.countCompleted(databaseAt(place), outcome.results[at], span);
         else history.readCompleted(place, outcome.results[at], span);
       }
+    });
+  }
+
+  /** As `ended`, for a procedure. */
+  procedureEnded(
+    { procedure, committed }: OperationStart & { readonly procedure: Procedure },
+    outcome: Seen | ProcedureResult,
+    observer: GroupObserver,
+  ): void {
+    const { lineages, trace } = this.#deps;
+    const text = (): string => `${describe(procedure)}: ${describe(outcome)}`;
+    trace.event(`client ${this.#client}`, text);
+    lineages.verifier.verify(() => {
+      const { counters } = observer;
+      if (outcome.type === 'rejected') counters.writeRejected(markerOf(procedure));
+      if (outcome.type !== 'output') return;
+      this.#lineage.accepted(observer);
+      const { output } = outcome;
+      if (output === undefined) {
+        counters.procedureDeferred(procedure);
+        return;
+      }
+      check(
+        output.procedure.id === procedure.id,
+        'linearizability',
+        () => `another's output for ${text()}`,
+      );
+      counters.procedureCompleted(this.#keyspace, output, spanOf({ committed }, observer));
     });
   }
 

@@ -19,8 +19,15 @@ import {
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import { CANARY } from '../checkers/canary.ts';
 import { inDatabase, USED_DATABASES } from '../model/place.ts';
+import type { Output } from '../procedures/procedure.ts';
+import { ProcedureWorkload } from '../procedures/workload.ts';
 import { BudgetWorkload } from './budget-workload.ts';
-import type { CounterOperation, CounterResult, ListRequest } from './counter-service.ts';
+import type {
+  CounterOperation,
+  CounterRequest,
+  CounterResult,
+  ListRequest,
+} from './counter-service.ts';
 import type { SimulationRandom } from '../random.ts';
 import { drawTextRows } from './text-workload.ts';
 import { uniqueValue } from './write-identity.ts';
@@ -49,6 +56,8 @@ export type ClientProfile = {
   readonly budgetShare: number;
   /** The share of those that use keys or IDs that other operations also change. */
   readonly overlapShare: number;
+  /** The chance that it sends procedures instead of a call. */
+  readonly procedureShare: number;
   /** What makes it safe for the client to retry a write with an unknown outcome. */
   readonly retries: 'none' | 'session' | 'requestId';
   /** Whether the client sends each call to a random member instead of the leader. */
@@ -81,6 +90,7 @@ export class ClientWorkload {
   readonly #profile: ClientProfile;
   readonly #random: SimulationRandom;
   readonly #budgets: BudgetWorkload;
+  readonly #procedures: ProcedureWorkload;
   #sequence = 0;
   #isFirstCall = true;
   /** That of the named calls. */
@@ -91,6 +101,7 @@ export class ClientWorkload {
   constructor(profile: ClientProfile, random: SimulationRandom) {
     this.#profile = profile;
     this.#random = random;
+    this.#procedures = new ProcedureWorkload(profile.number, random, () => this.#anyKey());
     this.#budgets = new BudgetWorkload({
       client: profile.number,
       random,
@@ -98,6 +109,19 @@ export class ClientWorkload {
       lastSeen: (key) => this.#lastSeen(key),
       overlapShare: profile.overlapShare,
     });
+  }
+
+  /** As `draw`, for procedures that are sent at once. Returns none if the next call is another one. */
+  drawProcedures(): (() => CounterRequest)[] {
+    const plans = this.#procedures.draw(this.#profile.procedureShare, this.#database);
+    return plans.map((plan) => () => ({
+      type: 'procedure',
+      procedure: { id: `${this.#unique()}`, ...plan },
+    }));
+  }
+
+  learnOutput(output: Output): void {
+    this.#procedures.learn(output);
   }
 
   /** Returns the first request of a scan, if the next call is to be one. */
@@ -227,7 +251,7 @@ export class ClientWorkload {
     ]);
   }
 
-  #anyKey(): Key {
+  #anyKey(): string {
     return this.#pick(this.#random.chance(0.5) ? STOCK : WINDOWS);
   }
 

@@ -10,6 +10,7 @@ import type { RowOperation } from '../../../common/counters/operation.ts';
 import type { CounterPage } from '../../../common/counters/service.ts';
 import type { Write } from './write-identity.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
+import type { Output, Procedure } from '../procedures/procedure.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 
@@ -17,6 +18,7 @@ import type { Scheduler } from '../runtime/scheduler.ts';
 export type CounterRequest =
   | CounterOperation
   | ListRequest
+  | { readonly type: 'procedure'; readonly procedure: Procedure }
   | { readonly type: 'registerSession' }
   | { readonly type: 'deleteKeyspace' }
   | { readonly type: 'closeSession'; readonly sessionId: number };
@@ -43,9 +45,13 @@ export type ListRequest = {
 
 export type CounterResult = { readonly type: 'results'; readonly results: readonly Result[] };
 
+/** A deferred procedure has no output. */
+export type ProcedureResult = { readonly type: 'output'; readonly output: Output | undefined };
+
 /** A server's response. */
 export type CounterResponse =
   | CounterResult
+  | ProcedureResult
   | { readonly type: 'registered'; readonly sessionId: number }
   | { readonly type: 'closed' }
   | { readonly type: 'page'; readonly page: CounterPage }

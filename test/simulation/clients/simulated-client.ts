@@ -28,6 +28,7 @@ import type {
   CounterRequest,
   CounterResponse,
   ListRequest,
+  ProcedureResult,
 } from './counter-service.ts';
 import { isUnique } from './write-identity.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
@@ -68,7 +69,7 @@ const CONNECTION_LOST = failureOfCall(
 );
 
 /**
- * A client that runs one operation at a time. It uses the real client library for routing, lineage
+ * A client that runs one operation, or a few procedures, at a time. It uses the real client library for routing, lineage
  * checks, commit positions and retry decisions.
  */
 export class SimulatedClient {
@@ -185,9 +186,15 @@ export class SimulatedClient {
       const request: CounterRequest = { type: 'deleteKeyspace' };
       await this.#attempt(request, firstAttempt(request));
     } else {
-      const scan = this.#workload.drawScan();
-      await (scan === undefined ? this.#call(this.#workload.draw()) : this.#scan(scan));
+      await this.#callWorkload();
     }
+  }
+
+  #callWorkload(): Promise<unknown> {
+    const procedures = this.#workload.drawProcedures();
+    if (procedures.length > 0) return Promise.all(procedures.map((build) => this.#call(build)));
+    const scan = this.#workload.drawScan();
+    return scan === undefined ? this.#call(this.#workload.draw()) : this.#scan(scan);
   }
 
   /** Reads all pages, each from a random member. Gives up at a failure or a change of lineage. */
@@ -290,8 +297,16 @@ export class SimulatedClient {
     return writeId === undefined || this.#session.holds(writeId);
   }
 
-  #end(pending: PendingRequest, outcome: Seen, observer: GroupObserver): void {
+  #end(pending: PendingRequest, outcome: Seen | ProcedureResult, observer: GroupObserver): void {
     const { request } = pending;
+    if (request.type === 'procedure')
+      this.#recorder.procedureEnded({ ...pending, ...request }, outcome, observer);
+    if (outcome.type === 'output') {
+      if (outcome.output === undefined) return;
+      this.#completed++;
+      this.#workload.learnOutput(outcome.output);
+      return;
+    }
     if (request.type !== 'write' && request.type !== 'read') return;
     this.#recorder.ended({ ...pending, request }, outcome, observer);
     if (outcome.type !== 'results') return;
@@ -334,17 +349,21 @@ function firstAttempt(request: CounterRequest): FailedAttempt {
   const isWrite = request.type === 'write';
   const hasRequestId = isWrite && request.requestId !== undefined;
   const isNumbered = isWrite && request.writeId !== undefined;
-  const isRepeatable = !isWrite || hasRequestId || isNumbered;
+  const isRepeatable = !mayWrite(request) || hasRequestId || isNumbered;
   return { isRepeatable, isNumbered, hasRequestId, mayBeApplied: false, isPatient: true };
 }
 
-function mayHaveHappened({ type }: CounterRequest, { failure }: Failed): boolean {
-  return type === 'write' && failure.outcome === 'unknown';
+function mayWrite({ type }: CounterRequest): boolean {
+  return type === 'write' || type === 'procedure';
+}
+
+function mayHaveHappened(request: CounterRequest, { failure }: Failed): boolean {
+  return mayWrite(request) && failure.outcome === 'unknown';
 }
 
 /** Returns the outcome that the caller of an operation observes. */
-function seen(ended: Ended, maybeDone: boolean): Seen {
-  if (ended.type === 'results') return ended;
+function seen(ended: Ended, maybeDone: boolean): Seen | ProcedureResult {
+  if (ended.type === 'results' || ended.type === 'output') return ended;
   return { type: maybeDone ? 'unknown' : 'rejected' };
 }
 

@@ -18,7 +18,7 @@ import {
   type Result,
 } from '../../../common/counters/results.ts';
 import { LINKED } from '../../../common/counters/rows.ts';
-import type { Write } from '../clients/write-identity.ts';
+import { describe, type Write } from '../clients/write-identity.ts';
 import { atFasterRate, debtOf, isBucket, taken, type Bucket } from './bucket.ts';
 import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';
 import {
@@ -54,6 +54,9 @@ export type Reservation = {
 /** The status of a `reserve`, and the position of the key that caused it. */
 type Outcome = { readonly status: number; readonly position?: number };
 
+/** A list of all writes, newest first, which the copies of a model share. */
+type Writes = { readonly place: Place; readonly earlier: Writes } | undefined;
+
 const STATUSES = {
   notApplied: NOT_APPLIED,
   overflow: OVERFLOW,
@@ -74,6 +77,7 @@ export class KeysModel {
   /** Includes expired keys, which use memory until they are swept. */
   #stored = new Map<Place, HeldCounter>();
   #reservations: ReadonlyMap<Place, Reservation> = new Map();
+  #writes: Writes;
   /** The states that `takeChanges` has reported. */
   readonly #reported = new Map<Place, Stored | undefined>();
 
@@ -91,11 +95,26 @@ export class KeysModel {
     return this.#reservations;
   }
 
+  textOf(place: Place): string | undefined {
+    return this.#live(place)?.text;
+  }
+
+  /** Returns a text that changes with a key's content, and with each operation that writes the key. */
+  versionOf(place: Place): string {
+    let writes = 0;
+    for (let write = this.#writes; write !== undefined; write = write.earlier) {
+      if (write.place === place) writes++;
+    }
+    const { value, text, expiresAt } = this.#live(place) ?? {};
+    return describe({ writes, value, text, expiresAt });
+  }
+
   /** Returns a model with the same keys, reservations and time, and without a budget. */
   copy(): KeysModel {
     const copy = new KeysModel();
     copy.#timeMs = this.#timeMs;
     copy.#stored = new Map(this.#stored);
+    copy.#writes = this.#writes;
     copy.#reservations = this.#reservations;
     copy.#settlements = this.#settlements;
     copy.hasSecondFormat = this.hasSecondFormat;
@@ -144,6 +163,7 @@ export class KeysModel {
         return { results: undone, hasChanged: false };
       }
       results.push(...own);
+      if (found !== this.#live(place)) this.#writes = { place, earlier: this.#writes };
       hasChanged ||= found !== this.#live(place) || reservations !== this.#reservations;
     }
     return { results, hasChanged };
@@ -187,8 +207,9 @@ export class KeysModel {
   /** Returns a function that restores the present state. */
   #save(): () => void {
     const [stored, reservations] = [new Map(this.#stored), this.#reservations];
-    const settlements = this.#settlements;
+    const [settlements, writes] = [this.#settlements, this.#writes];
     return () => {
+      this.#writes = writes;
       this.#settlements = settlements;
       this.#stored = stored;
       this.#reservations = reservations;

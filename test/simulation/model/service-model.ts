@@ -1,11 +1,19 @@
+import type { RowOperation } from '../../../common/counters/operation.ts';
 import { MEMORY_FULL, type Result } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
-import { decodeCommand, type Command } from '../../../server/atomic/state/command.ts';
+import {
+  decodeCommand,
+  type Command,
+  type EvaluatedWrites,
+} from '../../../server/atomic/state/command.ts';
 import type { Sweep } from '../../../server/atomic/state/keyspaces.ts';
 import type { Settings } from '../../../server/atomic/state/settings.ts';
 import type { LoggedBatch } from '../../../server/atomic/state/fingerprint.ts';
 import { check } from '../checkers/violation.ts';
 import { identityOf, type Write } from '../clients/write-identity.ts';
+import { decodeOutputs } from '../procedures/encoding.ts';
+import type { Output } from '../procedures/procedure.ts';
+import type { KeysModel } from './keys-model.ts';
 import { KeyspaceModel } from './keyspace-model.ts';
 import { requestBytes } from './logical-size.ts';
 import {
@@ -26,10 +34,26 @@ export type Execution = {
   readonly repeatableAtMs: number;
 };
 
+/** A batch of procedures whose logged `operations` have changed the keys from `before` to `after`. */
+export type EvaluatedBatch = {
+  readonly keyspace: string;
+  readonly outputs: readonly Output[];
+  readonly operations: readonly RowOperation[];
+  readonly before: KeysModel;
+  readonly after: KeysModel;
+};
+
+/** The leading batches of an entry of procedures that were executed, and whether those are all. */
+export type AppliedRound = {
+  readonly executed: readonly EvaluatedBatch[];
+  readonly isComplete: boolean;
+};
+
 export type Applied = {
   readonly stampMs: number | undefined;
   readonly isTick: boolean;
   readonly executions: readonly Execution[];
+  readonly round?: AppliedRound;
 };
 
 const POSITIONS = 2 ** 32;
@@ -43,6 +67,10 @@ export class ServiceModel {
   #settings: Settings | undefined;
   #hasSecondFormat = false;
 
+  get timeMs(): number {
+    return this.#timeMs;
+  }
+
   /** Applies the data of an entry. Must be called in log order. */
   apply(index: number, data: Uint8Array): Applied {
     const command = decodeCommand(data);
@@ -51,15 +79,16 @@ export class ServiceModel {
       this.#timeMs = Math.max(this.#timeMs, stampMs);
       for (const { keys } of this.keyspaces.values()) keys.stamp(stampMs);
     }
+    if (command.type === 'evaluated') {
+      return { stampMs, isTick: false, executions: [], round: this.#runRound(command.batches) };
+    }
     return { stampMs, isTick: command.type === 'tick', executions: this.#run(index, command) };
   }
 
-  #run(index: number, command: Command): readonly Execution[] {
+  #run(index: number, command: Exclude<Command, { type: 'evaluated' }>): readonly Execution[] {
     switch (command.type) {
       case 'writes':
         return command.batches.flatMap((batch) => this.#runBatch(index, batch) ?? []);
-      case 'evaluated':
-        throw new Error('the simulator sends no procedures');
       case 'tick':
         for (const sweep of command.sweeps) this.#sweep(sweep);
         break;
@@ -108,6 +137,44 @@ export class ServiceModel {
     keyspace.sessions.record(writeId, rows.count);
     this.#limitSessions(keyspace);
     return executed && { ...executed, keyspace: keyspace.name, index, write, timeMs: this.#timeMs };
+  }
+
+  /** Stops at the first batch that is not executed, because the later ones may have read its writes. */
+  #runRound(batches: readonly EvaluatedWrites[]): AppliedRound {
+    const executed: EvaluatedBatch[] = [];
+    for (const batch of batches) {
+      const evaluated = this.#runEvaluated(batch);
+      if (evaluated === undefined) return { executed, isComplete: false };
+      executed.push(evaluated);
+    }
+    return { executed, isComplete: true };
+  }
+
+  #runEvaluated({
+    keyspace: name,
+    writeId,
+    rows,
+    outputs,
+  }: EvaluatedWrites): EvaluatedBatch | undefined {
+    const keyspace = this.#open(name);
+    const { keys, sessions } = keyspace;
+    // The copies of a batch can have different writes, so they all get one identity.
+    if (!sessions.admits(writeId, 'procedures')) return undefined;
+    const before = keys.copy();
+    const operations = decodeRows(rows);
+    // Simulated procedures write unconditionally, so only the memory budget can undo this.
+    const executed = this.#execute(keyspace, { operations, transaction: true }, undefined);
+    if (executed?.results.some(({ status }) => status === MEMORY_FULL) === true) {
+      sessions.cancel(writeId);
+      return undefined;
+    }
+    return {
+      keyspace: name,
+      outputs: decodeOutputs(outputs),
+      operations,
+      before,
+      after: keys.copy(),
+    };
   }
 
   #execute(

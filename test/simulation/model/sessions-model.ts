@@ -67,6 +67,11 @@ export class SessionsModel {
     return earlier === undefined;
   }
 
+  /** Forgets an admitted batch that was undone, so that its next copy is executed. */
+  cancel({ sessionId, sequence }: WriteId): void {
+    this.#sessions.get(sessionId)?.executed.delete(sequence);
+  }
+
   /** Stores the results of an admitted batch, which take memory only after its execution. */
   record(id: WriteId | undefined, operations: number): void {
     const batch = id && this.#sessions.get(id.sessionId)?.executed.get(id.sequence);

@@ -11,6 +11,7 @@ import { LINEAGES } from './lineages.ts';
 import { LEADERSHIP } from './leadership.ts';
 import { MEMBERSHIPS } from './memberships.ts';
 import type { Mutant } from './mutant.ts';
+import { PROCEDURES } from './procedures.ts';
 import { REJECTIONS } from './rejections.ts';
 import { READS } from './reads.ts';
 import { SNAPSHOTS } from './snapshots.ts';
@@ -32,6 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TEXTS,
   ...ISOLATION,
   ...REJECTIONS,
+  ...PROCEDURES,
   ...LINEAGES,
   ...HEALTH,
 ];

@@ -25,6 +25,8 @@ type LocalParts = {
 
 /** A bug injected by replacing a dependency. Omitted fields use the real implementation. */
 export type Bug = {
+  /** Changes a class for the whole run, and returns a function that restores it. */
+  readonly install?: () => () => void;
   /** Replaces the format versions by which the leader checks operations. */
   readonly formats?: Formats;
   readonly step?: typeof step;
@@ -78,21 +80,32 @@ export function tamperedTransport(
 /** Returns the fault tolerance that a leader with this status reports. */
 export type ReportedTolerance = (status: NodeStatus) => number | undefined;
 
+/** Replaces members of a class, and returns a function that restores them. */
+export function patch<T extends object>(
+  prototype: T,
+  members: Partial<T> & ThisType<T>,
+): () => void {
+  const real = Object.getOwnPropertyDescriptors(prototype);
+  Object.defineProperties(prototype, Object.getOwnPropertyDescriptors(members));
+  return () => {
+    Object.defineProperties(prototype, real);
+  };
+}
+
 /** Replaces methods of a class while a member applies entries, which is synchronous here. */
 export function withMethods<T extends object>(
   prototype: T,
   methods: Partial<T> & ThisType<T>,
 ): Bug {
-  const real = Object.getOwnPropertyDescriptors(prototype);
   return {
     machine: (machine) =>
       replaced(machine, {
         onApply: (iterator) => {
-          Object.assign(prototype, methods);
+          const restore = patch(prototype, methods);
           try {
             return machine.onApply(iterator);
           } finally {
-            Object.defineProperties(prototype, real);
+            restore();
           }
         },
       }),

@@ -21,7 +21,11 @@ const RUN_MS = 30_000;
 const baselines: { readonly settings: Settings; readonly violation: string | undefined }[] = [];
 
 function runOf({ settings }: Mutant, seed: number) {
-  return { seed, forMs: RUN_MS, settings: { ...drawSettings(seed), ...MUTANT_SETTINGS, ...settings } };
+  return {
+    seed,
+    forMs: RUN_MS,
+    settings: { ...drawSettings(seed), ...MUTANT_SETTINGS, ...settings },
+  };
 }
 
 /** Runs a mutant's settings without its bug, unless an equal run has already happened. */
@@ -51,11 +55,7 @@ function* seedsAfter(first: number): Generator<number, never> {
  * Runs `firstSeed` and then consecutive seeds from 1, until one detects the mutant or the CPU time
  * limit is reached.
  */
-export async function hunt(
-  mutant: Mutant,
-  cpuSecondsMax: number,
-  firstSeed = 1,
-): Promise<Hunt> {
+export async function hunt(mutant: Mutant, cpuSecondsMax: number, firstSeed = 1): Promise<Hunt> {
   const startedAt = cpuSeconds();
   const seeds = seedsAfter(firstSeed);
   let seed = 0;

@@ -41,7 +41,10 @@ function commandLine(): Command {
 }
 
 /** Returns whether every mutant is detected by its recorded seed, on which `--unmodified` relies. */
-async function huntAll(mutants: readonly Mutant[], { cpuMinutes, explain }: Flags): Promise<boolean> {
+async function huntAll(
+  mutants: readonly Mutant[],
+  { cpuMinutes, explain }: Flags,
+): Promise<boolean> {
   const seeds = recordedSeeds();
   let found = 0;
   let stale = 0;
@@ -75,7 +78,9 @@ async function checkUnmodified(mutants: readonly Mutant[]): Promise<boolean> {
     const seed = seeds.get(name);
     if (seed === undefined) {
       failures++;
-      console.log(`a mutant has no recorded seed; find one with: npm run mutants -- --only "${name}"`);
+      console.log(
+        `a mutant has no recorded seed; find one with: npm run mutants -- --only "${name}"`,
+      );
       continue;
     }
     const { violation, isRepeated } = await runUnmodified(mutant, seed);

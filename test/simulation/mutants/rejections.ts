@@ -8,7 +8,7 @@ import type { Mutant } from './mutant.ts';
 const CONDITIONS: Partial<Settings> = { servers: 3, namedShare: 0.5 };
 
 /** A leader with a long election timeout keeps its role and its clients after it was deposed. */
-const UNNOTICED_DEPOSITIONS: Partial<Settings> = {
+export const UNNOTICED_DEPOSITIONS: Partial<Settings> = {
   ...CONDITIONS,
   clients: 30,
   thinkMs: 500,

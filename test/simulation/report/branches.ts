@@ -18,7 +18,7 @@ export type StepListener = (step: CoreStep) => void;
  * Rarely taken branches of the core, where classic Raft bugs occur. The report counts them to show
  * that the simulation covers each one.
  */
-export const BRANCHES = [
+const BRANCHES = [
   'a follower truncates its log',
   'a follower truncates a configuration entry',
   'a follower rejects entries after a gap',

@@ -19,7 +19,8 @@ export type Commit = { readonly name: string; readonly isChanged: boolean };
 
 /** Returns the current commit and whether the working tree has uncommitted changes. */
 export function commit(): Commit {
-  const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8', stdio: 'pipe' }).trim();
+  const git = (...args: string[]): string =>
+    execFileSync('git', args, { encoding: 'utf8', stdio: 'pipe' }).trim();
   const changed = git('status', '--porcelain', '--', '.', `:!${PAGE}`);
   return { name: git('rev-parse', '--short', 'HEAD'), isChanged: changed !== '' };
 }
@@ -34,7 +35,11 @@ export function commitIfKnown(): Commit | undefined {
 }
 
 /** Appends the results of a range of seeds on a commit to docs/reference/proof.md. */
-export function record(report: Report, commitName: string, kind: 'simulations' | 'recoveries'): void {
+export function record(
+  report: Report,
+  commitName: string,
+  kind: 'simulations' | 'recoveries',
+): void {
   const { firstSeed, seeds, counted, countedHours, countedFaults, violations, hash } = report;
   const row = [
     commitName,

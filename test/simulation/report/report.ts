@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { PROCEDURE_EVENTS } from '../procedures/events.ts';
 import type { SimulationResult } from '../simulation.ts';
 
 const BRANCH_WIDTH = 10;
@@ -32,7 +33,8 @@ export type Report = {
   readonly toleranceChecks: number;
   /** The number of runs that ended with a majority that had lost writes. */
   readonly staleMajorities: number;
-  /** How often each rare branch of the core was taken. */
+  readonly runsWithProcedures: number;
+  /** How often each rare branch of the core was taken, and each event of procedures occurred. */
   readonly branches: Readonly<Record<string, number>>;
   /** Hash of all traces in order. The same seeds and code give the same hash. */
   readonly hash: string;
@@ -51,6 +53,8 @@ export class Tally {
     toleranceChecks: 0,
     staleMajorities: 0,
   };
+  readonly #procedureEvents = new Map(PROCEDURE_EVENTS.map((event) => [event, 0]));
+  #runsWithProcedures = 0;
   #firstSeed = 0;
   #seeds = 0;
   #counted = 0;
@@ -68,6 +72,10 @@ export class Tally {
     }
     if (violation !== undefined) this.#violations.push({ seed, violation });
     this.#hash.update(`${String(seed)} ${traceHash}\n`);
+    if (result.procedureEvents.length > 0) this.#runsWithProcedures++;
+    for (const event of result.procedureEvents) {
+      this.#procedureEvents.set(event, (this.#procedureEvents.get(event) ?? 0) + 1);
+    }
     for (const name of SUMMED) this.#sums[name] += result[name];
     for (const [kind, count] of Object.entries(result.faultsByKind)) {
       this.#faultsByKind[kind] = (this.#faultsByKind[kind] ?? 0) + count;
@@ -82,7 +90,8 @@ export class Tally {
   report(branches: Report['branches']): Report {
     return {
       firstSeed: this.#firstSeed,
-      branches,
+      branches: { ...branches, ...Object.fromEntries(this.#procedureEvents) },
+      runsWithProcedures: this.#runsWithProcedures,
       seeds: this.#seeds,
       counted: this.#counted,
       violations: this.#violations,
@@ -115,6 +124,7 @@ export function reportText(report: Report, cpuSeconds: number): string {
     `${String(completed)} operations completed, ${String(report.leaderChanges)} leader changes, ${String(report.memberChanges)} membership changes`,
     `${String(report.toleranceChecks)} runs stopped as many members as the reported fault tolerance`,
     `${String(report.staleMajorities)} runs ended with a stale majority`,
+    `${String(report.runsWithProcedures)} runs had procedures`,
     ...Object.entries(report.branches).map(
       ([branch, count]) => `${String(count).padStart(BRANCH_WIDTH)}  ${branch}`,
     ),

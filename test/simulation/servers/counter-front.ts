@@ -31,6 +31,8 @@ import type {
 } from '../clients/counter-service.ts';
 import { SEPARATOR, isUnique, type Write } from '../clients/write-identity.ts';
 import { replaced, type Bug } from '../mutants/bug.ts';
+import { decodeOutput, encode } from '../procedures/encoding.ts';
+import { SimulatedEvaluator } from '../procedures/evaluator.ts';
 import type { Settings } from '../settings.ts';
 import { Barriers } from './barriers.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';
@@ -51,6 +53,8 @@ export type FrontParts = {
   readonly problems: Problems;
   readonly settings: Settings;
   readonly keyspaceLimits: Settings['keyspaceLimits'];
+  /** Differs for each start of each server. */
+  readonly processName: string;
   readonly hashSeed: Uint8Array;
   readonly drawSessionId: () => number;
   readonly onBarred: (write: Write) => void;
@@ -83,6 +87,7 @@ export class CounterFront {
     problems,
     settings,
     keyspaceLimits,
+    processName,
     hashSeed,
     drawSessionId,
     onBarred,
@@ -90,11 +95,16 @@ export class CounterFront {
     bug,
   }: FrontParts) {
     const { memoryBudgetBytes, requestWindowMs, requestBytesMax, sessionsMax } = settings;
+    const evaluator = new SimulatedEvaluator(
+      processName,
+      (rows) => NEXT_RELEASE.ofRows(rows) <= node.formatStatus().version,
+    );
     this.core = new AtomicServiceCore({
       node,
       stateMachine: machine,
       clock,
       hashSeed,
+      evaluator: evaluator.evaluate,
       formats: bug.formats ?? NEXT_RELEASE,
       problems,
       drawSessionId,
@@ -246,6 +256,12 @@ export class CounterFront {
         service.read({ ...callOf(resultsOf), rows, consistency: request.consistency });
         return;
       }
+      case 'procedure':
+        this.#router.senderOf(keyspace).evaluate({
+          ...callOf((bytes: Uint8Array) => ({ type: 'output', output: decodeOutput(bytes) })),
+          procedure: encode(request.procedure),
+        });
+        return;
       case 'list':
         service.list({
           ...request,

@@ -32,7 +32,7 @@ import { replaced, tamperedTransport, type Bug } from '../mutants/bug.ts';
 import { checkBounded } from '../checkers/bounded-resources.ts';
 import { CANARY, checkCanary } from '../checkers/canary.ts';
 import { checkOpen } from '../checkers/closed-disk.ts';
-import type { Content } from '../checkers/keyspace-history.ts';
+import type { Content } from '../procedures/procedure.ts';
 import { checkNoLeaks } from '../checkers/no-leaks.ts';
 import { checkReadable } from '../checkers/readable-log.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';
@@ -140,7 +140,7 @@ export class CounterNode {
       // A call that was accepted before a reset was prepared may still get the leader's result.
       const isPreparedSince = !wasPrepared && identity().prepared !== undefined;
       const isRelayed = isPreparedSince && front.forwardedCalls() > forwarded;
-      if (body.type === 'results' && !isRelayed) {
+      if ((body.type === 'results' || body.type === 'output') && !isRelayed) {
         verifier.tryVerify(() => {
           checkOpen(identity(), 'responds to a client');
         });
@@ -214,6 +214,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     node,
     machine,
     problems,
+    processName: `${server.number}.${server.starts}`,
     keyspaceLimits: limitsOf(settings, server.number + server.starts),
     clock: clock.withTurnsOf(settings.turnMs),
     onBarred: (write) => {

@@ -1,0 +1,78 @@
+import { encodingOf } from '../../../common/counters/procedures.ts';
+import { MEMORY_FULL, resultAt } from '../../../common/counters/results.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
+import type { Rows } from '../../../common/counters/rows.ts';
+import type { Draft } from '../../../server/atomic/service/draft.ts';
+import type { Evaluated, Evaluator } from '../../../server/atomic/service/evaluations.ts';
+import { inDatabase } from '../model/place.ts';
+import { decodeProcedure, encode } from './encoding.ts';
+import { runProcedure, type Output, type Procedure } from './procedure.ts';
+
+/** Fewer than the clients watch, so that some versions are evicted. */
+const WATCHED_KEYS_MAX = 6;
+/** Scaled down like the log's segments. */
+const PADDING = '.'.repeat(500);
+
+/** Takes the place of the Redis port's evaluator in one server process. */
+export class SimulatedEvaluator {
+  readonly #processName: string;
+  readonly #isSupported: (rows: Rows) => boolean;
+  /** The real versions have a random part, which would make the runs of one seed differ. */
+  readonly #aliases = new Map<string, string>();
+
+  /** @param isSupported - whether the group's format version allows the rows. */
+  constructor(processName: string, isSupported: (rows: Rows) => boolean) {
+    this.#processName = processName;
+    this.#isSupported = isSupported;
+  }
+
+  readonly evaluate: Evaluator = (payloads, draft) => {
+    const evaluated: Evaluated[] = [];
+    for (const payload of payloads) {
+      const procedure = decodeProcedure(encodingOf(payload));
+      const output = { procedure, timeMs: draft.timeMs, ...this.#run(procedure, draft) };
+      const isLarge = procedure.trait === 'large';
+      evaluated.push({
+        output: encode(isLarge ? { ...output, padding: PADDING } : output),
+        abridged: isLarge ? encode(output) : undefined,
+        mark: draft.mark,
+      });
+      // Simulated time stands still within a round, so its limit is never reached.
+      if (procedure.trait === 'slow') break;
+    }
+    return evaluated;
+  };
+
+  #run(procedure: Procedure, draft: Draft): Pick<Output, 'status' | 'observations' | 'version'> {
+    const { program, database, watched, trait } = procedure;
+    if (
+      watched !== undefined &&
+      this.#versionOf(draft, database, watched.key) !== watched.version
+    ) {
+      return { status: 'changed', observations: [] };
+    }
+    const { mark } = draft;
+    let isAborted = trait === 'failing';
+    const observations = runProcedure(procedure, (row) => {
+      const rows = encodeRows([row]);
+      const columns = draft.execute(rows);
+      const result = resultAt(columns, 0);
+      isAborted ||= result.status === MEMORY_FULL || !this.#isSupported(rows);
+      return { ...result, text: row.type === 'get' ? columns.texts?.[0] : undefined };
+    });
+    if (isAborted) {
+      draft.rollBack(mark);
+      return { status: 'aborted', observations: [] };
+    }
+    if (program.type !== 'watch') return { status: 'done', observations };
+    return { status: 'done', observations, version: this.#versionOf(draft, database, program.key) };
+  }
+
+  #versionOf(draft: Draft, database: number, key: string): string {
+    const get = encodeRows([inDatabase(database, { type: 'get', key } as const)]);
+    const version = draft.versionOf(get, WATCHED_KEYS_MAX);
+    const alias = this.#aliases.get(version) ?? `${this.#processName}.${this.#aliases.size}`;
+    this.#aliases.set(version, alias);
+    return alias;
+  }
+}
