@@ -10,7 +10,7 @@ import {
   type ReservationInfo,
 } from '../common/counters/reservations.ts';
 import { DONE, resultAt, type Result, type ResultColumns } from '../common/counters/results.ts';
-import { FIRST_FORMAT } from '../common/counters/format.ts';
+import { OLDEST_FORMAT } from '../common/counters/format.ts';
 import { formatOfRows } from '../common/counters/row-reader.ts';
 import { encodeRows } from '../common/counters/row-writer.ts';
 import { operationOf, typeName, type Draft } from '../common/counters/validation.ts';
@@ -126,7 +126,7 @@ export class AtomicClient implements AsyncDisposable {
   readonly #onClose = new Set<() => void>();
   readonly #allowances: Allowances;
   /** Whether the group has accepted a refund or debt, which it rejects during an upgrade from 0.2.0. */
-  #hasSecondFormat = false;
+  #hasRefundsAndDebt = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: ConnectOptions) {
@@ -565,9 +565,9 @@ export class AtomicClient implements AsyncDisposable {
       const dispatcher = path === 'member' ? this.#members : this.#dispatcher;
       const rows = encodeRows(operations);
       const isAlone =
-        !this.#hasSecondFormat &&
+        !this.#hasRefundsAndDebt &&
         operations[0]?.type === 'throttle' &&
-        formatOfRows(rows) > FIRST_FORMAT;
+        formatOfRows(rows) > OLDEST_FORMAT;
       const call = dispatcher.sender.enqueue({
         path,
         rows,
@@ -577,7 +577,7 @@ export class AtomicClient implements AsyncDisposable {
         deadline: this.#admit(dispatcher, options),
         succeeded: (results, _position, at) => {
           unwatch?.();
-          this.#hasSecondFormat ||= isAlone;
+          this.#hasRefundsAndDebt ||= isAlone;
           const error = errorOfResults(request, results, at);
           if (error === undefined) resolve(convert(results, at, request));
           else reject(error);

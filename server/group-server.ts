@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { FIRST_FORMAT } from '../common/counters/format.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../common/counters/format.ts';
 import { ActivityLog } from './observability/activity-log.ts';
 import { APPLY_TURN_MS } from './atomic/apply-turns.ts';
 import { ClockSkews } from './atomic/clock-skews.ts';
@@ -12,7 +12,6 @@ import type { Ping } from './atomic/forwarding/leader-probe.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
 import { connectToLeader } from './ports/grpc/counters/leader-connection.ts';
 import type { Proposal } from './atomic/proposal.ts';
-import { NEWEST_FORMAT } from './atomic/service/format-check.ts';
 import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
 import type { KeyspaceLimits, MemberSettings } from './atomic/state/settings.ts';
 import { AtomicServiceCore } from './atomic/service/service-core.ts';
@@ -156,7 +155,7 @@ export async function startGroup(
       initialVoters: options.conf,
       initialState: options.initialState,
       copySnapshot: throttled(fetchSnapshot, options.snapshotFetchMibPerSecond * MIB),
-      formatVersionMin: FIRST_FORMAT,
+      formatVersionMin: OLDEST_FORMAT,
       formatVersionMax: NEWEST_FORMAT,
       electionTimeoutMs: options.electionTimeoutMs,
       catchUpTimeoutMs: options.catchUpTimeoutMs,

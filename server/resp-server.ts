@@ -80,7 +80,7 @@ function serverFacts(
     version,
     wallTimeMs: Date.now,
     quorumSize: () => Math.floor(node.status().configuration.configuration.voters.size / 2) + 1,
-    hasSecondFormat: () => stateMachine.state.hasSecondFormat,
+    format: () => stateMachine.state.format,
     usage: () => {
       const view = stateMachine.state.keyspaces.view(keyspace);
       const { sizes: keys, expiringSizes: expiringKeys } = view.counters.table.digest;

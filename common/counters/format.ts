@@ -1,9 +1,41 @@
-/** The first format version of the counters' data. Development builds used 1 to 4. */
-export const FIRST_FORMAT = 5;
+// The versions of the counters' data format. A group starts a version once every member supports it;
+// see docs/guides/upgrades.md. Development builds used the versions 1 to 4.
 
-/**
- * The format version that follows that of release 0.2.0. It sweeps each keyspace separately, omits
- * the large outputs of procedures, and has sequences, texts, databases, refunds and debt. It remembers
- * settlements, and the rate of each bucket.
- */
-export const SECOND_FORMAT = 6;
+/** The first format version that has each feature. That of a released feature must never change. */
+export const FORMAT_OF = {
+  // Release 0.2.0.
+  /** Counters, TTLs, transactions, reservations and rates. */
+  counters: 5,
+
+  // Release 0.3.0.
+  texts: 6,
+  databases: 6,
+  /** Rules, raises, and the entry that opens a lineage. */
+  sequences: 6,
+  refundsAndDebt: 6,
+  /** A bucket stores its rate, so that its used tokens stay used when the rate changes. */
+  storedRates: 6,
+  /** A repeated settlement succeeds within the request window. */
+  rememberedSettlements: 6,
+  /** A tick sweeps a separate range of each keyspace. */
+  separateSweeps: 6,
+  /** The log omits the large outputs of procedures. */
+  abridgedOutputs: 6,
+
+  // Not released. This version may change until it is.
+  /** The entry that opens a lineage, and the state, name the format version. */
+  recordedFormat: 7,
+  /** RENAME moves a bucket with its rate. */
+  movedRates: 7,
+} as const;
+
+export type Feature = keyof typeof FORMAT_OF;
+
+/** The oldest and the newest format version that this build reads and writes. */
+export const OLDEST_FORMAT = Math.min(...Object.values(FORMAT_OF));
+export const NEWEST_FORMAT = Math.max(...Object.values(FORMAT_OF));
+
+/** Whether a format version has a feature. */
+export function supports(format: number, feature: Feature): boolean {
+  return format >= FORMAT_OF[feature];
+}

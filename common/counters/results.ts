@@ -27,7 +27,7 @@ export const HOLDS_TEXT = 17;
 export const NOT_A_COUNTER = 18;
 
 /** Whether version 0.2.0 knows a status. */
-export function isInFirstFormat(status: number): boolean {
+export function isInOldestFormat(status: number): boolean {
   return status < RANGE_EXHAUSTED;
 }
 

@@ -1,5 +1,5 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { FIRST_FORMAT, SECOND_FORMAT } from './format.ts';
+import { FORMAT_OF, OLDEST_FORMAT } from './format.ts';
 import {
   ASCII_MAX,
   canonicalKey,
@@ -231,10 +231,10 @@ function checkRow(row: RowReader, source: RowSource): void {
 
 /** Returns the first format version that has everything in valid rows. */
 export function formatOfRows({ bytes }: Rows): number {
-  let format = FIRST_FORMAT;
+  let format = OLDEST_FORMAT;
   for (const row = new RowReader(bytes); row.next();) {
     format = Math.max(format, OPERATIONS[row.layout.type].since);
-    if (row.database > 0) format = Math.max(format, SECOND_FORMAT);
+    if (row.database > 0) format = Math.max(format, FORMAT_OF.databases);
     for (const field of row.layout.fields) {
       if (!row.hasField(field)) continue;
       const isNegative = field.negativeSince > field.since && (row.int64(field) ?? 0n) < 0n;

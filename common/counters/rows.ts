@@ -33,7 +33,7 @@ export const ABSOLUTE = 1 << 9;
 /** Each keyspace has this many separate sets of keys and reservations. gRPC uses the first. */
 export const DATABASES = 16;
 export const DATABASE_SHIFT = 10;
-/** These flags hold the number of the row's database. They are member-only, and need `SECOND_FORMAT`. */
+/** These flags hold the number of the row's database. They are member-only, and need the feature `databases`. */
 export const DATABASE_FLAGS = (DATABASES - 1) << DATABASE_SHIFT;
 
 /** Offsets within a row's header. */

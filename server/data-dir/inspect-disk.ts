@@ -1,12 +1,12 @@
 import type { Dirent } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
 import { withoutFileSystemEntries } from '../../common/backup/empty-directory.ts';
 import { RESTORE_REQUEST_FILE } from '../../common/backup/manifest.ts';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { systemErrorCode } from '../../common/model/error.ts';
 import { RaftError, type NodeStatus } from '../raft/index.ts';
-import { NEWEST_FORMAT } from '../atomic/service/format-check.ts';
 import { validateSnapshotFiles } from '../atomic/snapshot/files.ts';
 import { inspectedDisk } from '../raft/node/inspected-disk.ts';
 import { lockHolder } from '../raft/storage/fs/directory-lock.ts';

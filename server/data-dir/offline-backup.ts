@@ -1,7 +1,7 @@
 import { basename, resolve } from 'node:path';
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
 import type { BackupSource } from '../../common/backup/manifest.ts';
 import { messageOf } from '../../common/model/error.ts';
-import { NEWEST_FORMAT } from '../atomic/service/format-check.ts';
 import { stateFileOf } from '../atomic/snapshot/files.ts';
 import type { AtomicState } from '../atomic/state/atomic-state.ts';
 import { AtomicStateMachine } from '../atomic/state-machine.ts';

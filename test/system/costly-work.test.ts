@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { SECOND_FORMAT } from '../../common/counters/format.ts';
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
 import type { RowOperation } from '../../common/counters/operation.ts';
 import { encodeRows } from '../../common/counters/row-writer.ts';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
@@ -53,7 +53,7 @@ beforeAll(async () => {
   writeFileSync(secretFile, randomUUID());
   await cluster.start();
   await cluster.until('the group has the second format', async () => {
-    return (await cluster.metric(await cluster.leader(), 'raft_format_version')) >= SECOND_FORMAT;
+    return (await cluster.metric(await cluster.leader(), 'raft_format_version')) >= NEWEST_FORMAT;
   });
 });
 

@@ -14,8 +14,7 @@ import {
   UNKNOWN_FLAG,
 } from '../../operator/observation/pods/pod-causes.ts';
 import { jobResultSchema } from '../../common/backup/job-result.ts';
-import { FIRST_FORMAT } from '../../common/counters/format.ts';
-import { NEWEST_FORMAT } from '../../server/atomic/service/format-check.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../common/counters/format.ts';
 import { SmallDisk } from '../support/disk/small-disk.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 import { oldAndNewBuilds } from '../support/releases/builds.ts';
@@ -74,7 +73,7 @@ async function messageOf(program: string, args: readonly string[], file?: string
 }
 
 describe.each([
-  { version: '0.2.0', build: builds.old, format: FIRST_FORMAT },
+  { version: '0.2.0', build: builds.old, format: OLDEST_FORMAT },
   { version: 'this build', build: builds.new, format: NEWEST_FORMAT },
 ])('the operator recognizes from $version', ({ build, format }) => {
   const server = (dataPath: string, ...flags: readonly string[]): Promise<string> => {

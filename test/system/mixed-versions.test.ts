@@ -6,10 +6,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AtomicClient } from '../../client/index.ts';
-import { FIRST_FORMAT } from '../../common/counters/format.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../common/counters/format.ts';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceService as CLI } from '../../proto/gen/raft/v1/cli.ts';
-import { NEWEST_FORMAT } from '../../server/atomic/service/format-check.ts';
 import * as admin from '../support/mixed-versions/administration.ts';
 import { runClientCases } from '../support/mixed-versions/client-cases.ts';
 import {
@@ -188,7 +187,7 @@ describe('a group that is upgraded under load', () => {
   it('keeps its format until the last member is upgraded', async () => {
     await restart(0, 'new');
     await group.transferLeadership(2);
-    expect((await group.statusOf(2)).formatVersion).toBe(FIRST_FORMAT);
+    expect((await group.statusOf(2)).formatVersion).toBe(OLDEST_FORMAT);
     // Some of these expire during the last restart, and the others after it.
     for (const ttlMs of [500, 1_000, 2_000, 4_000, 8_000]) {
       await reserve('released', { ttlMs });

@@ -4,8 +4,8 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
 import { connect } from '../../client/index.ts';
-import { NEWEST_FORMAT } from '../../server/atomic/service/format-check.ts';
 import { programFile } from '../support/processes/programs.ts';
 import { UpgradingGroup } from '../support/processes/upgrading-group.ts';
 import { SequentialWriter } from '../support/client/sequential-writer.ts';

@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../format.ts';
+import { FORMAT_OF } from '../format.ts';
 import { DONE } from '../results.ts';
 import { ABSOLUTE, REPLACE_TTL } from '../rows.ts';
 import { INT64_MAX, INT64_MIN } from '../words.ts';
@@ -34,7 +34,7 @@ export const add = defineOperation({
   type: 'add',
   code: 4,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {
     /** May be negative. Default: 1. */
     delta: { kind: 'int64', default: 1n },

@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../format.ts';
+import { FORMAT_OF } from '../format.ts';
 import { DONE } from '../results.ts';
 import { ABSOLUTE, IF_EXISTS, REPLACE_TTL } from '../rows.ts';
 import { defineOperation } from './define.ts';
@@ -15,7 +15,7 @@ export const compareExchange = defineOperation({
   type: 'compareExchange',
   code: 3,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {
     /** An absent key equals 0. */
     expectedValue: { kind: 'int64', required: true },

@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../format.ts';
+import { FORMAT_OF } from '../format.ts';
 import { defineMemberOperation } from './define.ts';
 
 /** Reads the number of keys in its database, including expired ones that have not been swept. Ignores its key. */
@@ -6,6 +6,6 @@ export const count = defineMemberOperation({
   type: 'count',
   code: 7,
   access: 'read',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {},
 });

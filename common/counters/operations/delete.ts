@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../format.ts';
+import { FORMAT_OF } from '../format.ts';
 import { defineOperation } from './define.ts';
 import { exchange, type ChangeResult } from './exchange.ts';
 import { TEXT_FIELD } from './layout.ts';
@@ -7,7 +7,7 @@ export const deletion = defineOperation({
   type: 'delete',
   code: 5,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {
     /** Deletes the key only if it has this value. An absent key equals 0. */
     expectedValue: { kind: 'int64' },

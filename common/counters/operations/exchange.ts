@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../format.ts';
+import { FORMAT_OF } from '../format.ts';
 import { DONE } from '../results.ts';
 import { ABSOLUTE, IF_EXISTS, REPLACE_TTL } from '../rows.ts';
 import { defineOperation } from './define.ts';
@@ -19,7 +19,7 @@ export const exchange = defineOperation({
   type: 'exchange',
   code: 2,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {
     value: { kind: 'int64', required: true },
     /** Time to live in whole milliseconds, from 1 ms to 100 years. Default: the key's TTL stays. */

@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../format.ts';
+import { FORMAT_OF } from '../format.ts';
 import { ABSOLUTE, IF_EARLIER, IF_LATER, IF_NO_TTL, IF_TTL } from '../rows.ts';
 import { defineOperation } from './define.ts';
 import { get, type LookupResult } from './get.ts';
@@ -7,7 +7,7 @@ export const expire = defineOperation({
   type: 'expire',
   code: 6,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {
     /** Time to live in whole milliseconds, from 1 ms to 100 years. Undefined removes the TTL. */
     ttlMs: { kind: 'duration', positional: true },

@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../format.ts';
+import { FORMAT_OF } from '../format.ts';
 import { defineOperation } from './define.ts';
 
 /** The state of a key. */
@@ -14,7 +14,7 @@ export const get = defineOperation({
   type: 'get',
   code: 1,
   access: 'read',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {},
   result: ({ value, exists, ttlMs }): LookupResult => ({ value, exists, ttlMs }),
   change: (_, value) => [value, value],

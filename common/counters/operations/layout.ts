@@ -1,4 +1,4 @@
-import { FIRST_FORMAT, SECOND_FORMAT } from '../format.ts';
+import { FORMAT_OF, OLDEST_FORMAT } from '../format.ts';
 import { DATABASE_FLAGS, FIELDS_MAX, LINKED, NAME } from '../rows.ts';
 
 /** An argument of an operation, other than its key. */
@@ -27,7 +27,7 @@ export type FieldSpec = {
 };
 
 /** A text in place of the int64 that a row stores or expects, which is then ignored. */
-export const TEXT_FIELD = { kind: 'text', since: SECOND_FORMAT, memberOnly: true } as const;
+export const TEXT_FIELD = { kind: 'text', since: FORMAT_OF.texts, memberOnly: true } as const;
 
 export type FieldSpecs = Readonly<Record<string, FieldSpec>>;
 
@@ -39,7 +39,7 @@ export type LayoutSpec<Type extends string, Fields, Name = keyof Fields & string
   readonly code: number;
   /** A read changes nothing, so it needs no log entry. */
   readonly access: 'read' | 'write';
-  /** The first format version that has the operation. */
+  /** The first format version that has the operation, from `FORMAT_OF`. */
   readonly since: number;
   /** At most 8. Their order is part of the encoding. */
   readonly fields: Fields;
@@ -145,7 +145,7 @@ export function findField(fields: readonly Field[], name: string): Field | undef
 function fieldOf([name, spec]: [string, FieldSpec], index: number): Field {
   const isAlwaysSet = spec.required === true || spec.default !== undefined;
   const isPositional = isAlwaysSet || spec.positional === true;
-  const { kind, since = FIRST_FORMAT, negativeSince = since, default: defaultValue, min } = spec;
+  const { kind, since = OLDEST_FORMAT, negativeSince = since, default: defaultValue, min } = spec;
   return {
     name,
     kind,

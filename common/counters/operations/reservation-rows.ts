@@ -1,6 +1,6 @@
 // The rows of the calls on reservations; see ../reservations.ts. The key of `reserve`, `settle` and
 // `extend` is the reservation's ID. A row with `parts` and the rows that follow it are one operation.
-import { FIRST_FORMAT } from '../format.ts';
+import { FORMAT_OF } from '../format.ts';
 import { defineRow } from './define.ts';
 
 /** The most keys of one reservation. */
@@ -11,7 +11,7 @@ export const reserve = defineRow({
   type: 'reserve',
   code: 9,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {
     parts: { kind: 'int64', required: true, min: 1n },
     ttlMs: { kind: 'duration', required: true },
@@ -26,7 +26,7 @@ export const hold = defineRow({
   type: 'hold',
   code: 10,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {
     /** At least 1. */
     amount: { kind: 'int64', required: true, min: 1n },
@@ -43,7 +43,7 @@ export const settle = defineRow({
   type: 'settle',
   code: 11,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: { parts: { kind: 'int64', required: true, min: 1n } },
   parts: { type: 'settlement', countMax: HOLDS_MAX },
 });
@@ -53,7 +53,7 @@ export const settlement = defineRow({
   type: 'settlement',
   code: 12,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: { amount: { kind: 'int64', required: true, min: 0n } },
   isPart: true,
 });
@@ -62,6 +62,6 @@ export const extend = defineRow({
   type: 'extend',
   code: 13,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: { ttlMs: { kind: 'duration', required: true } },
 });

@@ -7,6 +7,7 @@ import { expire } from './expire.ts';
 import { get } from './get.ts';
 import type { Layout } from './layout.ts';
 import { extend, hold, reserve, settle, settlement } from './reservation-rows.ts';
+import { setRate } from './set-rate.ts';
 import { throttle } from './throttle.ts';
 
 /** Written out, because an inferred type would lose the fields' docstrings in the client package. */
@@ -40,6 +41,7 @@ export const OPERATIONS = {
   settle,
   settlement,
   extend,
+  setRate,
 };
 
 export type OperationType = keyof typeof CLIENT_OPERATIONS;

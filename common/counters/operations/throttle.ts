@@ -1,4 +1,4 @@
-import { FIRST_FORMAT, SECOND_FORMAT } from '../format.ts';
+import { FORMAT_OF } from '../format.ts';
 import { Rate } from '../rate.ts';
 import { DONE, NOT_APPLIED } from '../results.ts';
 import { defineOperation } from './define.ts';
@@ -34,18 +34,18 @@ export const throttle = defineOperation({
   type: 'throttle',
   code: 8,
   access: 'write',
-  since: FIRST_FORMAT,
+  since: FORMAT_OF.counters,
   fields: {
     /** The tokens that the bucket gains in each period. At least 1. */
     count: { kind: 'int64', required: true, min: 1n },
     /** In whole milliseconds, from 1 ms to 100 years. */
     periodMs: { kind: 'duration', required: true },
     /** The tokens to take. 0 only reads, and a negative cost refunds tokens, up to `burst`. Default: 1. */
-    cost: { kind: 'int64', default: 1n, negativeSince: SECOND_FORMAT },
+    cost: { kind: 'int64', default: 1n, negativeSince: FORMAT_OF.refundsAndDebt },
     /** The capacity of the bucket, which starts full. At least 1. Default: `count`. */
     burst: { kind: 'int64', min: 1n },
     /** Takes the cost even if the bucket holds less. Later calls wait until the debt is paid off. */
-    allowDebt: { kind: 'boolean', since: SECOND_FORMAT },
+    allowDebt: { kind: 'boolean', since: FORMAT_OF.refundsAndDebt },
   },
   check: (fields) =>
     new Rate(fields).fillsInTime

@@ -1,4 +1,4 @@
-import { SECOND_FORMAT } from '../../../common/counters/format.ts';
+import { supports } from '../../../common/counters/format.ts';
 import {
   DEFERRED,
   packedBytes,
@@ -190,10 +190,9 @@ export class Evaluations {
     const procedures: Payload[] = [];
     for (const { request } of candidates) procedures.push(...request.procedures);
     const evaluated = this.#deps.evaluator(procedures, draft, keyspace, limits);
-    // A member of the first format would not understand an abridged output.
     const mayAbridge =
       evaluated.some(({ abridged }) => abridged !== undefined) &&
-      this.#deps.node.formatStatus().version >= SECOND_FORMAT;
+      supports(this.#deps.node.formatStatus().version, 'abridgedOutputs');
     const batches: EvaluatedBatch[] = [];
     let at = 0;
     let from = 0;

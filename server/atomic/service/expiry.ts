@@ -1,4 +1,4 @@
-import { SECOND_FORMAT } from '../../../common/counters/format.ts';
+import { supports } from '../../../common/counters/format.ts';
 import type { Clock, Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
@@ -126,7 +126,7 @@ export class Expiry {
     const { node, stateMachine } = this.#deps;
     const known = term === this.#term ? this.#paces : undefined;
     this.#term = term;
-    this.#sweepsSeparately = node.formatStatus().version >= SECOND_FORMAT;
+    this.#sweepsSeparately = supports(node.formatStatus().version, 'separateSweeps');
     this.#paces = new Map();
     const names = stateMachine.state.keyspaces.all.map(({ name }) => name);
     for (const scope of this.#sweepsSeparately ? names : [undefined]) {

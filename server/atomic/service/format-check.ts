@@ -1,16 +1,9 @@
+import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import { notProposed, type Failure } from '../../../common/counters/failure.ts';
-import { SECOND_FORMAT } from '../../../common/counters/format.ts';
-import { OPERATIONS } from '../../../common/counters/operations/table.ts';
 import { formatOfRows } from '../../../common/counters/row-reader.ts';
 import type { Rows } from '../../../common/counters/rows.ts';
 import type { Term } from '../../raft/index.ts';
 import type { ServiceNode } from './service-node.ts';
-
-/** The newest format version that this build reads and writes. */
-export const NEWEST_FORMAT = Math.max(
-  SECOND_FORMAT,
-  ...Object.values(OPERATIONS).map(({ since }) => since),
-);
 
 /** The format versions of a build. */
 export type Formats = {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { SECOND_FORMAT } from '../../../common/counters/format.ts';
+import { NEWEST_FORMAT, supports } from '../../../common/counters/format.ts';
 import {
   covers,
   overlaps,
@@ -45,8 +45,8 @@ const FORMAT_WAIT_MS = 3_000;
 const FORMAT_POLL_MS = 25;
 
 /**
- * Commits the opening of each lineage before any write, and then keeps the replicated rules in line
- * with the members' flags. See docs/design/sequences.md.
+ * Commits the opening of each lineage before any write, and repeats it to start a newer format version.
+ * It then keeps the replicated rules in line with the members' flags. See docs/design/sequences.md.
  */
 export class SequenceSync {
   readonly #deps: Dependencies;
@@ -72,12 +72,16 @@ export class SequenceSync {
     const term = stateMachine.leaderTerm;
     if (this.#opening !== undefined || term === undefined || term === this.#readyTerm)
       return this.#opening;
+    if (this.#isOpen()) {
+      // Until then, Raft may raise the version during the term.
+      if (stateMachine.state.format === NEWEST_FORMAT) this.#readyTerm = term;
+      return undefined;
+    }
     // A new group must not reject a text only because it has not raised its format yet.
     const isNew = stateMachine.state.settings === undefined;
     const mayOpen =
       term !== this.#upgradingTerm && (isNew || rules.length > 0 || this.#hasFormat());
-    if (this.#isOpen()) this.#readyTerm = term;
-    else if (mayOpen || this.#prepared() !== undefined) {
+    if (mayOpen || this.#prepared() !== undefined) {
       this.#opening = this.#open(term)
         .catch(throwAsNotProposed)
         .finally(() => (this.#opening = undefined));
@@ -207,8 +211,10 @@ export class SequenceSync {
     await configuring();
     const { ends = [], raises } = this.#prepared() ?? {};
     const all = [...rules, ...stateMachine.state.sequences.rules];
+    const format = this.#format();
     const data = encodeSequenceChange({
       type: 'open',
+      format: supports(format, 'recordedFormat') ? format : undefined,
       lineage: node.origin().lineage,
       token: drawToken(),
       rules: [...rules],
@@ -218,15 +224,21 @@ export class SequenceSync {
     await node.apply({ data, expectedTerm: term });
   }
 
+  /** Whether the state has this member's lineage, and the group's format version. */
   #isOpen(): boolean {
     const { node, stateMachine } = this.#deps;
-    return stateMachine.state.sequences.lineage === node.origin().lineage;
+    const { sequences, format } = stateMachine.state;
+    return sequences.lineage === node.origin().lineage && format === this.#format();
   }
 
   /** Every member has loaded a state that was opened before, whatever a new configuration says. */
-  #hasFormat(): boolean {
+  #format(): number {
     const { node, stateMachine } = this.#deps;
-    return stateMachine.state.hasSecondFormat || node.formatStatus().version >= SECOND_FORMAT;
+    return Math.max(stateMachine.state.format, node.formatStatus().version);
+  }
+
+  #hasFormat(): boolean {
+    return supports(this.#format(), 'sequences');
   }
 
   #prepared(): Preparation | undefined {

@@ -52,9 +52,9 @@ export class AtomicState {
     return this.keyspaces.all.some(({ hasReleasesPending }) => hasReleasesPending);
   }
 
-  /** Whether entries may use `SECOND_FORMAT`. The first that does opens a lineage. */
-  get hasSecondFormat(): boolean {
-    return this.sequences.lineage !== undefined;
+  /** The format version by which entries are applied. The entry that opens a lineage raises it. */
+  get format(): number {
+    return this.sequences.format;
   }
 
   /** Returns the totals of all keyspaces. */

@@ -46,7 +46,7 @@ const REGISTER_SESSION = 53;
 const CLOSE_SESSION = 54;
 const EVALUATED = 55;
 const DELETE_KEYSPACE = 56;
-/** Since `SECOND_FORMAT`. */
+/** These need the features `separateSweeps` and `sequences`. */
 const KEYSPACE_TICK = 57;
 const SEQUENCES = 58;
 
@@ -169,7 +169,7 @@ export function encodeTick(stampMs: number, sweep: PositionRange): Uint8Array {
   return writer.byte(TICK).number(stampMs).number(sweep.from).number(sweep.to).data;
 }
 
-/** As `encodeTick`, with a range for each of at most `KEYSPACES_MAX` keyspaces. Needs `SECOND_FORMAT`. */
+/** As `encodeTick`, with a range for each of at most `KEYSPACES_MAX` keyspaces. Needs `separateSweeps`. */
 export function encodeKeyspaceTick(
   stampMs: number,
   sweeps: readonly (PositionRange & { readonly keyspace: string })[],
@@ -198,7 +198,7 @@ export function encodeDeleteKeyspace(keyspace: string): Uint8Array {
 }
 
 /**
- * Encodes a change of the sequences. Needs `SECOND_FORMAT`.
+ * Encodes a change of the sequences. Needs the feature `sequences`.
  *
  * @throws EntryError if the change is not valid, because every member would stop at it.
  */

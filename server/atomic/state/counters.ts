@@ -1,48 +1,36 @@
-import { INT64_MAX, INT64_MIN, type Key } from '../../../common/counters/operation.ts';
-import { saturatedSum } from '../../../common/counters/operations/add.ts';
-import type { Field } from '../../../common/counters/operations/layout.ts';
-import { OPERATIONS, type OperationType } from '../../../common/counters/operations/table.ts';
-import { NANOS_PER_MS, Rate } from '../../../common/counters/rate.ts';
+import type { Key } from '../../../common/counters/operation.ts';
+import type { OperationType } from '../../../common/counters/operations/table.ts';
+import type { Ticks } from '../../../common/counters/rate.ts';
 import {
   CANCELLED,
   DONE,
   HOLDS_TEXT,
   isRejection,
-  MEMORY_FULL,
-  MISMATCH,
   NOT_A_COUNTER,
-  NOT_APPLIED,
-  NOT_FOR_SEQUENCE,
-  OVERFLOW,
   resultAt,
   type ResultColumns,
 } from '../../../common/counters/results.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
-import {
-  DATABASE_SHIFT,
-  IF_EARLIER,
-  IF_EXISTS,
-  IF_LATER,
-  IF_NO_TTL,
-  IF_TTL,
-  LINKED,
-  REPLACE_TTL,
-  type Rows,
-} from '../../../common/counters/rows.ts';
-import { readInt64, readWord } from '../../../common/counters/words.ts';
+import { DATABASE_SHIFT, LINKED, type Rows } from '../../../common/counters/rows.ts';
 import { fail } from '../../raft/index.ts';
 import type { Environment } from './environment.ts';
-import { CounterCursor, PAST, type Tables } from './values/cursor.ts';
+import { CounterCursor, type Tables } from './values/cursor.ts';
 import type { KeyTable, RecordTable } from './table/key-table.ts';
 import type { KeyVersions } from './table/key-versions.ts';
 import { NEVER, isExpired, setRowKey } from './table/record.ts';
 import { Reservations, reportPlain } from './reservations/reservations.ts';
 import { Results } from './results.ts';
-import { sequenceOf, type Sequence } from './sequences/sequence.ts';
+import { sequenceOf } from './sequences/sequence.ts';
 import { Settlements } from './reservations/settlements.ts';
 import type { Steps } from './steps.ts';
 import { UndoLog } from './table/undo-log.ts';
+import { writeSequence } from './sequences/sequence-writes.ts';
+import { compareExchange, exchange, expire, remove } from './values/any-kind.ts';
+import { rateOf, reportDebt, setRate, throttle } from './values/bucket.ts';
+import { add } from './values/counter.ts';
+import type { Kind } from './values/kind.ts';
+import { acceptsText } from './values/text.ts';
 
 export type ReadResult = {
   readonly results: ResultColumns;
@@ -54,12 +42,14 @@ export type ReadResult = {
   readonly hasHolds: boolean;
 };
 
-const ADD = OPERATIONS.add.layout.field;
-const EXCHANGE = OPERATIONS.exchange.layout.field;
-const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
-const DELETE = OPERATIONS.delete.layout.field;
-const EXPIRE = OPERATIONS.expire.layout.field;
-const THROTTLE = OPERATIONS.throttle.layout.field;
+/** What the results of operations do not tell about a key. */
+export type KeyDescription = {
+  readonly kind: Kind;
+  /** What the key counts towards the memory budget, without the records of its reservations. */
+  readonly bytes: number;
+  /** The rate that `throttle` has stored, if any. */
+  readonly ticks: Ticks | undefined;
+};
 
 /** The rows whose key is not that of a counter. */
 const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
@@ -76,7 +66,7 @@ const STEP_ROWS = 128;
 /** When a unit of rows is undone. */
 type Atomicity = 'atAnyFailure' | 'atRejection' | 'atRejectionOrText';
 
-/** Defines the operations on counters. Executing a plain one outside a transaction allocates nothing. */
+/** Executes rows on the keys of a keyspace. A plain operation outside a transaction allocates nothing. */
 export class Counters<Table extends RecordTable = KeyTable> {
   readonly table: Table;
   readonly reservationTable: Table;
@@ -255,6 +245,13 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return holds > 0 ? generation : undefined;
   }
 
+  /** Returns undefined if the key is absent. */
+  describe(key: Key, database: number): KeyDescription | undefined {
+    const current = this.#find(key, database);
+    if (!current.exists) return undefined;
+    return { kind: current.kind, bytes: current.bytes, ticks: current.ticks };
+  }
+
   #find(key: Key, database: number): CounterCursor {
     const modifiers = database << DATABASE_SHIFT;
     const row = new RowReader(encodeRows([{ type: 'get', key, modifiers }]).bytes);
@@ -290,180 +287,34 @@ export class Counters<Table extends RecordTable = KeyTable> {
     const { sequences } = this.#environment;
     const sequence = row.layout.isRead ? undefined : sequenceOf(sequences, this.#current.record);
     let status = type === 'get' ? HOLDS_TEXT : NOT_A_COUNTER;
-    if (sequence !== undefined) status = this.#applyTo(sequence, row);
-    else if (!this.#current.isText || acceptsText(row)) status = this.#apply(type, row);
+    if (sequence !== undefined) status = writeSequence(this.#current, sequence, row);
+    else if (accepts(this.#current.kind, row)) status = this.#apply(type, row);
     this.#current.report(results, at, status);
     return status;
   }
 
-  #apply(type: OperationType | 'count', row: RowReader): number {
+  #apply(type: OperationType | 'count' | 'setRate', row: RowReader): number {
+    const current = this.#current;
     switch (type) {
       case 'get':
         return DONE;
       case 'add':
-        return this.#add(row);
+        return add(current, row);
       case 'exchange':
-        if (row.hasField(EXCHANGE.ifAbsent) && this.#current.exists) return NOT_APPLIED;
-        return this.#exchange(row, EXCHANGE.value, EXCHANGE.text);
+        return exchange(current, row);
       case 'compareExchange':
-        if (!this.#matches(row, COMPARE_EXCHANGE)) return NOT_APPLIED;
-        return this.#exchange(row, COMPARE_EXCHANGE.newValue, COMPARE_EXCHANGE.newText);
+        return compareExchange(current, row);
       case 'delete':
-        return this.#delete(row);
+        return remove(current, row);
       case 'expire':
-        return this.#expire(row);
+        return expire(current, row);
       case 'throttle':
-        return this.#throttle(row);
+        return throttle(current, row);
+      case 'setRate':
+        return setRate(current, row);
       case 'count':
         return this.#count(row);
     }
-  }
-
-  /** Executes a write to a sequence, which accepts only those that cannot make it repeat a number. */
-  #applyTo(sequence: Sequence, row: RowReader): number {
-    const { type } = row.layout;
-    // A key with a TTL is a bucket from before the rule, which will expire.
-    if (row.ttlMs !== undefined || this.#current.expiresAt !== NEVER) return NOT_FOR_SEQUENCE;
-    if (this.#current.isText) return NOT_FOR_SEQUENCE;
-    if (type === 'add' && !row.hasField(ADD.saturate)) return this.#issue(sequence, row);
-    if (type !== 'exchange' || row.hasField(EXCHANGE.text)) return NOT_FOR_SEQUENCE;
-    const next = readInt64(row.bytes, row.offsetOf(EXCHANGE.value));
-    let status = sequence.checkSet(this.#current.value, next);
-    if (status === DONE) status = this.#apply(type, row);
-    if (status === DONE) sequence.reach(next);
-    return status;
-  }
-
-  #issue(sequence: Sequence, row: RowReader): number {
-    const current = this.#current;
-    const { value } = current;
-    const delta = readInt64(row.bytes, row.offsetOf(ADD.delta));
-    let status = sequence.checkAdd(value, delta);
-    if (status !== DONE) return status;
-    const start = sequence.startOf(value);
-    if (start !== value) current.value = start;
-    status = this.#add(row);
-    if (status === DONE) sequence.reach(start + delta);
-    else current.value = value;
-    return status;
-  }
-
-  #add(row: RowReader): number {
-    if (row.hasField(ADD.saturate)) return this.#addSaturating(row);
-    const current = this.#current;
-    const deltaAt = row.offsetOf(ADD.delta);
-    const deltaHigh = readWord(row.bytes, deltaAt + 4);
-    const low = (current.low + readWord(row.bytes, deltaAt)) | 0;
-    const carry = low >>> 0 < current.low >>> 0 ? 1 : 0;
-    const high = (current.high + deltaHigh + carry) | 0;
-    // The sum overflows if its sign differs from the signs of both operands.
-    if (((current.high ^ high) & (deltaHigh ^ high)) < 0) return OVERFLOW;
-    if (row.hasField(ADD.min) && compareToField(low, high, row, ADD.min) < 0) return NOT_APPLIED;
-    if (row.hasField(ADD.max) && compareToField(low, high, row, ADD.max) > 0) return NOT_APPLIED;
-    if (!this.#storeSum(row, low, high)) return MEMORY_FULL;
-    current.low = low;
-    current.high = high;
-    return DONE;
-  }
-
-  #addSaturating(row: RowReader): number {
-    const { value } = this.#current;
-    const delta = readInt64(row.bytes, row.offsetOf(ADD.delta));
-    const sum = saturatedSum(value, { delta, min: row.int64(ADD.min), max: row.int64(ADD.max) });
-    if (sum - value < INT64_MIN || sum - value > INT64_MAX) return OVERFLOW;
-    const isStored = this.#storeSum(row, Number(BigInt.asIntN(32, sum)), Number(sum >> 32n));
-    return isStored ? DONE : MEMORY_FULL;
-  }
-
-  #storeSum(row: RowReader, low: number, high: number): boolean {
-    const current = this.#current;
-    const keepsTtl = current.expiresAt !== NEVER && !row.has(REPLACE_TTL);
-    const expiresAt = keepsTtl ? current.expiresAt : current.expiryFrom(row);
-    if (!current.store(low, high, expiresAt)) return false;
-    current.exists = true;
-    current.expiresAt = expiresAt;
-    return true;
-  }
-
-  #exchange(row: RowReader, value: Field, text: Field): number {
-    const current = this.#current;
-    if (row.has(IF_EXISTS) && !current.exists) return NOT_APPLIED;
-    const keepsTtl = row.ttlMs === undefined && !row.has(REPLACE_TTL);
-    const expiresAt = keepsTtl ? current.expiresAt : current.expiryFrom(row);
-    if (row.hasField(text))
-      return current.storeText(row.textBytes(text), expiresAt) ? DONE : MEMORY_FULL;
-    const at = row.offsetOf(value);
-    const low = readWord(row.bytes, at);
-    const high = readWord(row.bytes, at + 4);
-    // The new value does not contain the held amounts, so they must not be returned from it.
-    current.holds = 0;
-    return current.store(low, high, expiresAt) ? DONE : MEMORY_FULL;
-  }
-
-  #delete(row: RowReader): number {
-    if (row.fieldBits !== 0 && !this.#matches(row, DELETE)) return NOT_APPLIED;
-    this.#current.remove();
-    return DONE;
-  }
-
-  #expire(row: RowReader): number {
-    const current = this.#current;
-    if (!current.exists) return DONE;
-    const { timeMs } = this.#environment;
-    const remainingMs = current.expiresAt === NEVER ? Infinity : current.expiresAt - timeMs;
-    if (!allowsExpiry(row, remainingMs)) return NOT_APPLIED;
-    const expiresAt = current.expiryFrom(row);
-    // PERSIST of a key without a TTL is not a write for WATCH.
-    if (expiresAt === NEVER && current.expiresAt === NEVER) return DONE;
-    current.storeExpiry(expiresAt);
-    current.expiresAt = expiresAt;
-    return DONE;
-  }
-
-  /** The counter is the group time at which the bucket is full, in nanoseconds, and expires then. */
-  #throttle(row: RowReader): number {
-    const current = this.#current;
-    const cost = readInt64(row.bytes, row.offsetOf(THROTTLE.cost));
-    const rate = rateOf(row);
-    const isBucket = this.#isBucket();
-    const debtNs = this.#reportDebt(rate);
-    if (current.exists && !isBucket) return MISMATCH;
-    if (!rate.fillsInTime) return OVERFLOW;
-    if (cost === 0n) return DONE;
-    if (row.hasField(THROTTLE.allowDebt) || rate.covers(debtNs, cost)) {
-      return this.#storeDebt(rate, rate.take(debtNs, cost));
-    }
-    // Otherwise a caller whose rate was raised would have to wait for a token at the old one.
-    if (rate.isFasterThan(current.ticks ?? rate.ticks)) this.#storeDebt(rate, debtNs);
-    return NOT_APPLIED;
-  }
-
-  /** Replaces the debt that the current key reports, and stores it with its rate. */
-  #storeDebt(rate: Rate, nextDebtNs: bigint): number {
-    const current = this.#current;
-    const { timeMs } = this.#environment;
-    const debtNs = current.value;
-    const expiresAt = nextDebtNs === 0n ? PAST : timeMs + Rate.millisecondsOf(nextDebtNs);
-    current.value = BigInt(timeMs) * NANOS_PER_MS + nextDebtNs;
-    const isStored = current.storeBucket(rate.ticks, expiresAt);
-    current.value = isStored ? nextDebtNs : debtNs;
-    if (!isStored) return MEMORY_FULL;
-    current.exists = nextDebtNs > 0n;
-    current.expiresAt = expiresAt;
-    return DONE;
-  }
-
-  /** Whether the current key expires at the time that it holds, as `throttle` leaves it. */
-  #isBucket(): boolean {
-    const { holds, expiresAt, value } = this.#current;
-    return holds === 0 && expiresAt !== NEVER && expiresAt === Rate.millisecondsOf(value);
-  }
-
-  /** Reports the bucket's debt at a rate in place of the current key's value, and returns it. */
-  #reportDebt(rate: Rate): bigint {
-    const { value, ticks = rate.ticks } = this.#current;
-    const debtNs = value - BigInt(this.#environment.timeMs) * NANOS_PER_MS;
-    return (this.#current.value = debtNs > 0n ? rate.converted(debtNs, ticks) : 0n);
   }
 
   /** Reports the number of keys in place of the current key's value. */
@@ -477,12 +328,6 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return DONE;
   }
 
-  #matches(row: RowReader, { expectedValue, expectedText }: typeof DELETE): boolean {
-    const current = this.#current;
-    if (row.hasField(expectedText)) return current.hasText(row.textBytes(expectedText));
-    return compareToField(current.low, current.high, row, expectedValue) === 0;
-  }
-
   /** Reports the current state of the keys of all rows except those of the operation that failed. */
   #cancel(rows: Rows, results: Results, at: number, failed: { from: number; to: number }): void {
     for (let row = new RowReader(rows.bytes), index = 0; row.next(); index++) {
@@ -493,32 +338,28 @@ export class Counters<Table extends RecordTable = KeyTable> {
         continue;
       }
       this.#current.find(row);
-      if (type === 'throttle') this.#reportDebt(rateOf(row));
+      if (type === 'throttle') reportDebt(this.#current, rateOf(row));
       this.#current.report(results, at + index, CANCELLED);
     }
   }
 }
 
-function rateOf(row: RowReader): Rate {
-  return new Rate({
-    count: readInt64(row.bytes, row.offsetOf(THROTTLE.count)),
-    periodMs: row.duration(THROTTLE.periodMs) ?? 1,
-    burst: row.int64(THROTTLE.burst),
-  });
+/** Whether a row may be executed on a key of this kind. */
+function accepts(kind: Kind, row: RowReader): boolean {
+  switch (kind) {
+    case 'counter':
+    case 'held':
+    case 'bucket':
+    case 'heldBucket':
+      return true;
+    case 'text':
+      return acceptsText(row);
+  }
 }
 
 function undoes(status: number, atomicity: Atomicity): boolean {
   if (atomicity === 'atAnyFailure' || isRejection(status)) return true;
   return atomicity === 'atRejectionOrText' && status === HOLDS_TEXT;
-}
-
-/** Whether a row may be executed on a key that holds a text. */
-function acceptsText(row: RowReader): boolean {
-  const { type } = row.layout;
-  if (type === 'exchange') return row.hasField(EXCHANGE.text) || row.has(IF_EXISTS | REPLACE_TTL);
-  if (type === 'compareExchange') return row.hasField(COMPARE_EXCHANGE.expectedText);
-  if (type === 'delete') return !row.hasField(DELETE.expectedValue);
-  return type === 'expire' || type === 'count';
 }
 
 /** A typed array ignores writes beyond its end, which would lose results without a trace. */
@@ -545,24 +386,4 @@ function linkedRows(row: RowReader, countMax: number): Rows {
     parts = parts > 0 ? parts - 1 : row.parts;
   }
   return { bytes: row.bytes.subarray(startAt, row.endAt), count };
-}
-
-/** Whether the conditions of an expire hold. `remainingMs` is Infinity for a key without a TTL. */
-function allowsExpiry(row: RowReader, remainingMs: number): boolean {
-  if (row.has(remainingMs === Infinity ? IF_TTL : IF_NO_TTL)) return false;
-  const { ttlMs = Infinity } = row;
-  const marginMs = row.duration(EXPIRE.marginMs) ?? 0;
-  if (row.has(IF_LATER) && ttlMs <= remainingMs + marginMs) return false;
-  return !row.has(IF_EARLIER) || ttlMs === 0 || ttlMs < remainingMs - marginMs;
-}
-
-/** Returns -1, 0 or 1, as the int64 with the given halves is to a field of the row. */
-function compareToField(low: number, high: number, row: RowReader, field: Field): number {
-  const { bytes } = row;
-  const at = row.offsetOf(field);
-  const otherHigh = readWord(bytes, at + 4);
-  if (high !== otherHigh) return high < otherHigh ? -1 : 1;
-  const otherLow = readWord(bytes, at);
-  if (low === otherLow) return 0;
-  return low >>> 0 < otherLow >>> 0 ? -1 : 1;
 }

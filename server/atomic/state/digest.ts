@@ -74,7 +74,7 @@ export type GroupScalars = {
 
 /** The parts of the state that are not in a table. */
 export type StateScalars = GroupScalars & {
-  /** Undefined until the first lineage is opened, which needs `SECOND_FORMAT`. */
+  /** Undefined until the first lineage is opened, which needs the feature `sequences`. */
   readonly sequences?: SequencesImage | undefined;
 };
 

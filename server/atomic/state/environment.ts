@@ -4,7 +4,8 @@ import type { Sequence } from './sequences/sequence.ts';
 /** The parts of the replicated state that operations depend on, besides the tables. */
 export type Environment = {
   readonly timeMs: number;
-  readonly hasSecondFormat: boolean;
+  /** See `AtomicState.format`. */
+  readonly format: number;
   readonly requestWindowMs: number;
   readonly quota: Pick<Quota, 'keyBytesMax'>;
   readonly sequences: readonly Sequence[];

@@ -45,7 +45,7 @@ export type Usage = {
 };
 
 /** What a keyspace needs of the state that contains it. */
-export type KeyspaceGroup = GroupScalars & { readonly hasSecondFormat: boolean };
+export type KeyspaceGroup = GroupScalars & { readonly format: number };
 
 /** The replicated state of one keyspace: its counters, reservations, settlements, request IDs and sessions. */
 export class Keyspace {
@@ -83,8 +83,8 @@ export class Keyspace {
     return this.#group.timeMs;
   }
 
-  get hasSecondFormat(): boolean {
-    return this.#group.hasSecondFormat;
+  get format(): number {
+    return this.#group.format;
   }
 
   get requestWindowMs(): number {

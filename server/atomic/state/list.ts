@@ -6,7 +6,6 @@ import {
   expiryOf,
   int64At,
   isExpired,
-  isText,
   keyText,
   NEVER,
   numberAt,
@@ -16,6 +15,7 @@ import {
 } from './table/record.ts';
 import { describeReservation, GENERATION_AT, holdsOf } from './reservations/reservation-record.ts';
 import type { Settings } from './settings.ts';
+import { HAS_NUMBER, kindOf } from './values/kind.ts';
 
 /** A page ends after this many keys were examined, even if few of them had the prefix. */
 const EXAMINED_MAX = 4_096;
@@ -30,8 +30,11 @@ export function listCounters(table: KeyTable, query: ListQuery, view: View): Cou
   const nextPosition = visitPage(table, query, view, (name, words, at) => {
     const expiresAt = expiryOf(words, at);
     const ttlMs = expiresAt === NEVER ? undefined : expiresAt - view.timeMs;
-    if (isText(words, at)) counters.push({ name, value: 0n, ttlMs, isText: true });
-    else counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
+    if (HAS_NUMBER[kindOf(words, at)]) {
+      counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
+    } else {
+      counters.push({ name, value: 0n, ttlMs, isText: true });
+    }
     return name.length;
   });
   return { counters, nextPosition };

@@ -1,3 +1,4 @@
+import { supports } from '../../../common/counters/format.ts';
 import { RowWriter } from '../../../common/counters/row-writer.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import type { Client, LoginChange, LoginState, Scan, ServerFacts } from './commands/command.ts';
@@ -167,7 +168,7 @@ export class Interpreter implements Client {
       this.rows.database = database;
       return OK;
     };
-    if (database === 0 || this.server.hasSecondFormat()) return select();
+    if (database === 0 || supports(this.server.format(), 'databases')) return select();
     this.#selection = 'unknown';
     const step = ownStep(request.texts(), ({ status, replies: [reply = ''] }) => {
       if (reply === OK) return select();
@@ -184,7 +185,7 @@ export class Interpreter implements Client {
    */
   #mustReconnect(): boolean {
     if (this.#selection === undefined) return false;
-    return this.#selection === 'unknown' || this.server.hasSecondFormat();
+    return this.#selection === 'unknown' || supports(this.server.format(), 'databases');
   }
 
   #watch(request: Request): PendingStep {

@@ -1,6 +1,6 @@
 import type { ResultReader } from '../../../common/counters/result-reader.ts';
 import { NAME_BYTES_MAX } from '../../../common/counters/operation.ts';
-import { FIRST_FORMAT } from '../../../common/counters/format.ts';
+import { OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import { formatOfRows, RowReader } from '../../../common/counters/row-reader.ts';
 import { NONE } from '../resources/short-list.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
@@ -22,7 +22,7 @@ const OPERATIONS_MAX = 1_024;
 const BYTES_MAX = 1 << 20;
 const QUEUED = simple('QUEUED');
 /**
- * A leader of 0.2.0 would reject only the command that needs `SECOND_FORMAT`, and apply the others. It
+ * A leader of 0.2.0 would reject only the command that needs a later format, and apply the others. It
  * does not know this read, so it discards a transaction that ends with it.
  */
 const VERSION_PROBE = requestOf(['getrange', '0', '0', '0']);
@@ -126,15 +126,15 @@ export class Transaction {
 
   /** @param from - the number of rows before those of the transaction. */
   #needsProbe({ rows, server }: Client, parts: readonly Part[], from: number): boolean {
-    if (server.hasSecondFormat()) return false;
+    if (server.format() > OLDEST_FORMAT) return false;
     const row = new RowReader(rows.buffer.subarray(0, rows.end));
     for (let at = 0; row.next(); at++) {
       const bytes = row.bytes.subarray(row.startAt, row.endAt);
-      if (at >= from && formatOfRows({ bytes, count: 1 }) > FIRST_FORMAT) return true;
+      if (at >= from && formatOfRows({ bytes, count: 1 }) > OLDEST_FORMAT) return true;
     }
     return this.#queued.some(
       ({ command, request }, at) =>
-        parts[at] instanceof CommandStep && command.needsSecondFormat?.(request),
+        parts[at] instanceof CommandStep && command.usesTextOrDatabase?.(request),
     );
   }
 }

@@ -84,6 +84,10 @@ const ROW_CASES = [
     result: /code 7 is unknown/,
     shapes: ['batch'],
   }),
+  operations('setRate', () => [{ type: 'setRate', key: 0n, ticksPerMs: 1n, ticksPerToken: 1n }], {
+    result: /code 14 is unknown/,
+    shapes: ['batch'],
+  }),
   operations('reserve', (n) => reserve(idOf(n + 1), HELD_KEYS), ROOMY),
   operations('reserve one key', (n) => reserve(idOf(n + 1), [shortKey(n)]), ROOMY),
   operations('reserve again', () => reserve(idOf(0), HELD_KEYS)),

@@ -70,7 +70,7 @@ const STATUSES = {
 export class KeysModel {
   budgetBytes = Infinity;
   /** Without it, neither settlements nor the rates of buckets are stored. */
-  hasSecondFormat = false;
+  isUpgraded = false;
   requestWindowMs = 0;
   #settlements = new SettlementsModel();
   #timeMs = 0;
@@ -117,7 +117,7 @@ export class KeysModel {
     copy.#writes = this.#writes;
     copy.#reservations = this.#reservations;
     copy.#settlements = this.#settlements;
-    copy.hasSecondFormat = this.hasSecondFormat;
+    copy.isUpgraded = this.isUpgraded;
     copy.requestWindowMs = this.requestWindowMs;
     return copy;
   }
@@ -220,6 +220,7 @@ export class KeysModel {
     if (row.type === 'hold' || row.type === 'settlement') {
       throw new Error(`a ${row.type} row is not part of an operation`);
     }
+    if (row.type === 'setRate') throw new Error('the simulator renames no keys');
     if (row.type === 'count') {
       const size = this.sizeOf(databaseAt(placeOf(row)));
       return [this.#resultOf(DONE, { value: BigInt(size), expiresAt: Infinity })];
@@ -274,7 +275,7 @@ export class KeysModel {
   }
 
   #storeBucket(place: Place, after: Bucket): number {
-    const desired = this.hasSecondFormat ? after.rate : undefined;
+    const desired = this.isUpgraded ? after.rate : undefined;
     const fits = this.#fits(place, { rate: desired });
     // A key that already has a record does without its rate.
     if (!fits && !this.#stored.has(place)) return MEMORY_FULL;
@@ -341,7 +342,7 @@ export class KeysModel {
 
   #remember(id: Place, amounts: readonly bigint[]): void {
     const expiresAt = this.#timeMs + this.requestWindowMs;
-    if (this.hasSecondFormat) this.#settlements = this.#settlements.with(id, amounts, expiresAt);
+    if (this.isUpgraded) this.#settlements = this.#settlements.with(id, amounts, expiresAt);
   }
 
   #extend(id: Place, ttlMs: number): number {

@@ -1,13 +1,13 @@
-import { FIRST_FORMAT, SECOND_FORMAT } from '../../../common/counters/format.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { DATABASE_FLAGS } from '../../../common/counters/rows.ts';
 import type { Formats } from '../../../server/atomic/service/format-check.ts';
 
-/** The second format, with the invention that `expire` and `delete` are new operations in it. */
+/** The newest format, with the invention that `expire` and `delete` are new operations in it. */
 export const NEXT_RELEASE: Formats = {
-  newest: SECOND_FORMAT,
-  ofRows: (rows) => (decodeRows(rows).some(isNew) ? NEXT_RELEASE.newest : FIRST_FORMAT),
+  newest: NEWEST_FORMAT,
+  ofRows: (rows) => (decodeRows(rows).some(isNew) ? NEXT_RELEASE.newest : OLDEST_FORMAT),
 };
 
 function isNew(row: RowOperation): boolean {

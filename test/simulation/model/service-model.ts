@@ -65,7 +65,7 @@ export class ServiceModel {
   readonly keyspaces = new Map<string, KeyspaceModel>();
   #timeMs = 0;
   #settings: Settings | undefined;
-  #hasSecondFormat = false;
+  #isUpgraded = false;
 
   get timeMs(): number {
     return this.#timeMs;
@@ -107,7 +107,7 @@ export class ServiceModel {
         break;
       // The simulator has no rules, so the opening of a lineage changes no key.
       case 'sequences':
-        this.#hasSecondFormat = true;
+        this.#isUpgraded = true;
         break;
       case 'checkpoint':
       case 'verdict':
@@ -189,7 +189,7 @@ export class ServiceModel {
       return undefined;
     }
     keyspace.keys.budgetBytes = allowance.keys;
-    keyspace.keys.hasSecondFormat = this.#hasSecondFormat;
+    keyspace.keys.isUpgraded = this.#isUpgraded;
     keyspace.keys.requestWindowMs = settings.requestWindowMs;
     const { results, hasChanged } = keyspace.keys.execute(write);
     keyspace.keys.limitSettlements(settlementBytesMax(keyspace.name, settings));

@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../../../common/counters/format.ts';
+import { OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import { LINKED } from '../../../common/counters/rows.ts';
@@ -101,7 +101,7 @@ export const COUNTERS: readonly Mutant[] = [
   },
   {
     name: 'proposes a new operation before the last upgrade',
-    bug: { formats: { ...NEXT_RELEASE, ofRows: () => FIRST_FORMAT } },
+    bug: { formats: { ...NEXT_RELEASE, ofRows: () => OLDEST_FORMAT } },
     settings: UPGRADE,
   },
   {

@@ -39,8 +39,10 @@ export const TEXTS: readonly Mutant[] = [
     bug: withMethods(CounterCursor.prototype, {
       hasText(bytes) {
         const expected = Buffer.from(bytes).toString('latin1');
-        const length = Math.max(expected.length, this.isText ? this.text.length : 0);
-        return this.isText && this.text.padEnd(length, '\0') === expected.padEnd(length, '\0');
+        const length = Math.max(expected.length, this.kind === 'text' ? this.text.length : 0);
+        return (
+          this.kind === 'text' && this.text.padEnd(length, '\0') === expected.padEnd(length, '\0')
+        );
       },
     }),
     settings: WITH_TEXTS,

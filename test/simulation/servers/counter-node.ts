@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../../../common/counters/format.ts';
+import { OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import { resultAt } from '../../../common/counters/results.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
@@ -194,7 +194,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const checkTruncation = (): void => checkErasedTail(server.disk, server.suffered);
   await node.init({
     ...timingOf(settings, server.starts),
-    formatVersionMin: FIRST_FORMAT,
+    formatVersionMin: OLDEST_FORMAT,
     formatVersionMax,
     stateMachine: auditedStateMachine(bug.machine?.(machine, clock) ?? machine, audit),
     storage: auditedStorage(storage, { peer, tracker, verifier, checkTruncation }),

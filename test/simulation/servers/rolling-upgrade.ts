@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../../../common/counters/format.ts';
+import { OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';
 import { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
@@ -35,6 +35,6 @@ export class RollingUpgrade {
 
   /** Returns the newest format version that the server's next process supports. */
   formatVersionMaxOf(server: SimulatedServer): number {
-    return this.#old.has(server) ? FIRST_FORMAT : NEXT_RELEASE.newest;
+    return this.#old.has(server) ? OLDEST_FORMAT : NEXT_RELEASE.newest;
   }
 }

@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../../../common/counters/format.ts';
+import { OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import {
   LogIndex,
   RaftError,
@@ -105,7 +105,7 @@ export class FakeAtomicNode implements Pick<
     incarnation: 'disk-1',
   };
   formats: FormatStatus = {
-    version: FIRST_FORMAT,
+    version: OLDEST_FORMAT,
     older: [OTHER],
     unknown: [],
     unbound: [],

@@ -1,4 +1,4 @@
-import { SECOND_FORMAT } from '../../../common/counters/format.ts';
+import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import type {
   RangeGrant,
   SequenceRule,
@@ -14,7 +14,7 @@ export type SequenceGroupOptions = Partial<AtomicServiceOptions> & {
   readonly log?: readonly Uint8Array[];
 };
 
-/** A leader's real service and state machine in the second format, with the rules of its flag. */
+/** A leader's real service and state machine in the newest format, with the rules of its flag. */
 export class SequenceGroup extends ServiceRig {
   readonly lineage: string;
   readonly rules: readonly SequenceRule[];
@@ -24,7 +24,7 @@ export class SequenceGroup extends ServiceRig {
     this.lineage = lineage;
     this.rules = rules;
     this.node.currentOrigin = { ...this.node.currentOrigin, lineage };
-    this.node.formats = { ...this.node.formats, version: SECOND_FORMAT };
+    this.node.formats = { ...this.node.formats, version: NEWEST_FORMAT };
   }
 
   static async start(options: SequenceGroupOptions): Promise<SequenceGroup> {

@@ -1,3 +1,4 @@
+import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import type { Operation, RowOperation } from '../../../common/counters/operation.ts';
 import { resultAt, type Result } from '../../../common/counters/results.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
@@ -59,9 +60,14 @@ export class StateLog {
     return this;
   }
 
-  /** Opens a lineage, as the leader does once every member has the second format. */
-  useSecondFormat(): this {
-    this.state.sequences.restore({ lineage: 'test', rules: [], removed: [] });
+  /** Opens a lineage, as the leader does once every member has the newest format. */
+  useNewestFormat(): this {
+    this.state.sequences.restore({
+      lineage: 'test',
+      format: NEWEST_FORMAT,
+      rules: [],
+      removed: [],
+    });
     return this;
   }
 

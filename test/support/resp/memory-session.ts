@@ -1,3 +1,4 @@
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import { encodingOf, type Payload } from '../../../common/counters/procedures.ts';
 import { parseRows, RowReader } from '../../../common/counters/row-reader.ts';
 import { joinRows } from '../../../common/counters/row-writer.ts';
@@ -22,7 +23,7 @@ import { needsUpgrade } from '../../../server/ports/resp/commands/command.ts';
 function newState(): AtomicState {
   const state = new AtomicState();
   state.advanceTime(1);
-  state.sequences.restore({ lineage: 'test', rules: [], removed: [] });
+  state.sequences.restore({ lineage: 'test', format: NEWEST_FORMAT, rules: [], removed: [] });
   return state;
 }
 const LOGIN = {
@@ -39,7 +40,7 @@ export class MemorySession {
   wallTimeMs = Date.UTC(2026, 0);
   /** The number of commands that had rows. Each is part of a single log entry. */
   executions = 0;
-  /** Whether the connection's member, unlike the leader, has yet to apply the start of `SECOND_FORMAT`. */
+  /** Whether the connection's member, unlike the leader, has yet to apply the entry that raises the format. */
   isBehind = false;
   #procedures = 0;
   /** The labels of the unsupported commands, in order. */
@@ -47,7 +48,7 @@ export class MemorySession {
   readonly #scripts = new ScriptCaches();
   readonly #server = serverFacts({
     wallTimeMs: () => this.wallTimeMs,
-    hasSecondFormat: () => !this.isBehind && this.state.hasSecondFormat,
+    format: () => (this.isBehind ? OLDEST_FORMAT : this.state.format),
     scripts: this.#scripts.of(DEFAULT_KEYSPACE),
   });
   readonly #evaluator = new StepEvaluator({

@@ -1,3 +1,4 @@
+import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import type { ServerFacts } from '../../../server/ports/resp/commands/command.ts';
 import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';
@@ -6,7 +7,7 @@ import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.t
 export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
   return {
     version: '0',
-    hasSecondFormat: () => true,
+    format: () => NEWEST_FORMAT,
     wallTimeMs: () => 0,
     quorumSize: () => 2,
     usage: () => ({

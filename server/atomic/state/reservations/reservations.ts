@@ -17,6 +17,7 @@ import { FLAGS_AT, LINKED, NAME, type Rows } from '../../../../common/counters/r
 import { readInt64, readWord, writeUint16 } from '../../../../common/counters/words.ts';
 import type { Environment } from '../environment.ts';
 import type { CounterCursor } from '../values/cursor.ts';
+import { HAS_NUMBER } from '../values/kind.ts';
 import { fingerprintOf } from '../fingerprint.ts';
 import { NO_RECORD } from '../table/key-chunk.ts';
 import type { KeyTable, RecordTable } from '../table/key-table.ts';
@@ -227,7 +228,7 @@ export class Reservations {
     counter.find(row);
     if (sequenceOf(this.#environment.sequences, counter.record) !== undefined)
       return NOT_FOR_SEQUENCE;
-    if (counter.isText) return NOT_A_COUNTER;
+    if (!HAS_NUMBER[counter.kind]) return NOT_A_COUNTER;
     const sum = counter.value + readInt64(row.bytes, row.offsetOf(HOLD.amount));
     if (sum > readInt64(row.bytes, row.offsetOf(HOLD.max))) return NOT_APPLIED;
     if (counter.holds++ === 0) {

@@ -1,6 +1,7 @@
 // The rules of sequences in log entries and snapshots. They are small and rarely change, so they are JSON.
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
+import { FORMAT_OF, NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { raisesSchema } from '../../../../common/backup/raise.ts';
 import {
   keyPrefixSchema,
@@ -21,6 +22,8 @@ import { LINEAGE_LENGTH_MAX } from '../../../../common/model/lineage-path.ts';
 const token = tokenSchema;
 const number = numberSchema.transform(BigInt);
 const lineage = z.string().max(LINEAGE_LENGTH_MAX);
+/** The format version of the state; absent before the feature `recordedFormat`. */
+const format = z.int().min(FORMAT_OF.recordedFormat).max(NEWEST_FORMAT).optional();
 
 /** What a restore or a recovery has prepared for the start of a lineage. */
 export const preparationSchema = z.object({
@@ -31,7 +34,7 @@ export const preparationSchema = z.object({
 });
 
 const changeSchema = z.discriminatedUnion('type', [
-  preparationSchema.extend({ type: z.literal('open'), token, rules: sequenceRulesSchema }),
+  preparationSchema.extend({ type: z.literal('open'), format, token, rules: sequenceRulesSchema }),
   z.object({ type: z.literal('setRules'), token, rules: sequenceRulesSchema }),
   z.object({ type: z.literal('close'), token }),
   keyPrefixSchema.extend({
@@ -59,6 +62,7 @@ const changeSchema = z.discriminatedUnion('type', [
 
 const imageSchema = z.object({
   lineage,
+  format,
   removed: z.array(keyPrefixSchema),
   rules: z.array(
     sequenceRuleSchema.extend({
@@ -79,6 +83,11 @@ export type SequenceChange = z.output<typeof changeSchema>;
 export type SequencesImage = z.output<typeof imageSchema>;
 
 type Failure = new (message: string) => Error;
+
+/** Returns the format version of a state with this image. Before the first opening, it has none. */
+export function formatOfImage(image: Pick<SequencesImage, 'format'> | undefined): number {
+  return image === undefined ? OLDEST_FORMAT : (image.format ?? FORMAT_OF.sequences);
+}
 
 /** The state hash covers these bytes, so the fields are sorted. */
 export function encodeSequences(value: SequenceChange | SequencesImage): Uint8Array {

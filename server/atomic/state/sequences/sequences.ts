@@ -1,3 +1,4 @@
+import { OLDEST_FORMAT, supports } from '../../../../common/counters/format.ts';
 import { byPrefix, endFor } from '../../../../common/backup/sequence-rules.ts';
 import { canonicalKey } from '../../../../common/counters/operation.ts';
 import {
@@ -12,7 +13,7 @@ import { PrefixTest, updateCounters, withValue } from '../values/key-scan.ts';
 import type { Keyspaces } from '../keyspaces.ts';
 import { raiseInSteps, type RaiseResult } from '../raise.ts';
 import { int64At, valueAt } from '../table/record.ts';
-import type { SequenceChange, SequencesImage } from './sequence-encoding.ts';
+import { formatOfImage, type SequenceChange, type SequencesImage } from './sequence-encoding.ts';
 import { Sequence, sequenceOf, type SequenceImage } from './sequence.ts';
 import { Sessions } from '../retries/sessions.ts';
 import type { Steps } from '../steps.ts';
@@ -25,8 +26,10 @@ const NO_RANGE = { floor: 0n, ceiling: 0n, highest: 0n, isRecorded: true, openin
 
 /** The rules of a group's sequences, and the entries that change them. See docs/design/sequences.md. */
 export class Sequences {
-  /** The last lineage that was opened, or undefined in the first format. */
+  /** The last lineage that was opened, or undefined before the feature `sequences`. */
   lineage: string | undefined;
+  /** The highest format version with which a lineage was opened. */
+  format = OLDEST_FORMAT;
   #all: readonly Sequence[] = [];
   /** The prefixes of removed rules that had a range, oldest first. */
   #removed: KeyPrefix[] = [];
@@ -42,20 +45,24 @@ export class Sequences {
   }
 
   image(): SequencesImage | undefined {
-    const { lineage, rules } = this;
-    return lineage === undefined ? undefined : { lineage, rules, removed: this.#removed };
+    const { lineage, format, rules } = this;
+    if (lineage === undefined) return undefined;
+    const image = { lineage, rules, removed: this.#removed };
+    return supports(format, 'recordedFormat') ? { ...image, format } : image;
   }
 
-  restore({ lineage, rules, removed }: SequencesImage): void {
-    this.#removed = removed;
-    this.lineage = lineage;
-    this.#replace(rules);
+  restore(image: SequencesImage): void {
+    this.#removed = image.removed;
+    this.lineage = image.lineage;
+    this.format = formatOfImage(image);
+    this.#replace(image.rules);
   }
 
-  /** Returns false if the change has had no effect. */
+  /** Returns false if the change has had no effect on a rule or a key. */
   *apply(change: SequenceChange, onRaised?: OnRaised): Steps<boolean> {
     switch (change.type) {
       case 'open':
+        this.format = Math.max(this.format, formatOfImage(change));
         if (change.lineage === this.lineage) return false;
         yield* this.#open(change, onRaised);
         return true;

@@ -4,7 +4,7 @@
 //
 // The header holds the name's length in bytes (10 bits; 0 for an ID), the value's length in words
 // (14), the key's database (4), and for a text 1 more than the number of zero bytes that follow it (4).
-// The last two are 0 before `SECOND_FORMAT`. An ID takes two words. A name is padded with zeros to
+// The last two are 0 before format 6. An ID takes two words. A name is padded with zeros to
 // whole words. Snapshots contain these words, so the layout must never change.
 import { Buffer } from 'node:buffer';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
@@ -66,9 +66,13 @@ export function setNumber(words: Int32Array, at: number, value: number): void {
   words[at + 1] = Math.floor(value / TWO_32);
 }
 
+export function valueWordsOf(words: Int32Array, at: number): number {
+  return ((words[at] ?? 0) >> NAME_LENGTH_BITS) & VALUE_WORDS_MAX;
+}
+
 /** Returns the offset of the first word after the record. */
 export function recordEnd(words: Int32Array, at: number): number {
-  return valueAt(words, at) + (((words[at] ?? 0) >> NAME_LENGTH_BITS) & VALUE_WORDS_MAX);
+  return valueAt(words, at) + valueWordsOf(words, at);
 }
 
 /** Returns the group time at which the record expires, or `NEVER`. */
@@ -114,12 +118,13 @@ export function keyText(words: Int32Array, at: number): string {
   return unpack(words, at + KEY_AT, length, 'utf8');
 }
 
-export function isText(words: Int32Array, at: number): boolean {
+/** Only `kindOf` interprets this. */
+export function hasTextMark(words: Int32Array, at: number): boolean {
   return (words[at] ?? 0) >>> TEXT_MARK_AT !== 0;
 }
 
 /** Returns the words of a text. It takes at least those of a counter, so a counter can always replace it. */
-export function textWords(length: number): number {
+function textWords(length: number): number {
   return Math.max(INT64_WORDS, Math.ceil(length / WORD_BYTES));
 }
 
@@ -133,7 +138,7 @@ export function setText(words: Int32Array, text: Uint8Array): void {
   pack(words, at, text, 0, text.length);
 }
 
-/** Returns the value of a record for which `isText` holds, with one character for each byte. */
+/** Returns the value of a record that holds a text, with one character for each byte. */
 export function textOf(words: Int32Array, at: number): string {
   const from = valueAt(words, at);
   const zeros = ((words[at] ?? 0) >>> TEXT_MARK_AT) - 1;

@@ -1,7 +1,4 @@
-// The value of a counter's record is its int64 (2 words). While reservations hold amounts in it,
-// its generation (2) and twice their number (1) follow. The lowest bit of that word says that
-// `reserve` has created the counter. Since `SECOND_FORMAT`, a bucket's int64 is followed by the
-// `Ticks` of its rate (4). A key can hold a text instead; see record.ts.
+import { supports } from '../../../../common/counters/format.ts';
 import { NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../../../../common/counters/operation.ts';
 import type { Ticks } from '../../../../common/counters/rate.ts';
 import { HOLDS_TEXT, KEY_ABSENT, NO_TTL } from '../../../../common/counters/results.ts';
@@ -13,9 +10,7 @@ import {
   expiryOf,
   hasEqualValue,
   INT64_WORDS,
-  int64At,
   isExpired,
-  isText,
   KEY_AT,
   keyBitsOf,
   NEVER,
@@ -34,6 +29,7 @@ import {
 import type { Environment } from '../environment.ts';
 import type { Results } from '../results.ts';
 import type { UndoLog } from '../table/undo-log.ts';
+import { HELD_VALUE_WORDS, kindOf, RATED_VALUE_WORDS, storedRateOf, type Kind } from './kind.ts';
 
 /** The tables that operations change. `keyBytesMax` limits the first two together. */
 export type Tables<Table extends RecordTable = RecordTable> = {
@@ -45,8 +41,6 @@ export type Tables<Table extends RecordTable = RecordTable> = {
 /** The expiry time for a TTL of 0. It is before every group time, and is never stored. */
 export const PAST = -1;
 
-const BUCKET_VALUE_WORDS = 3 * INT64_WORDS;
-const HELD_VALUE_WORDS = 2 * INT64_WORDS + 1;
 /**
  * All cursors share it, because each draft has one, and an array of this size is slow to allocate.
  * An operation first writes its key, and ends before another one starts.
@@ -60,8 +54,8 @@ export class CounterCursor {
   readonly versions = new KeyVersions();
   // The current counter. Operations change these fields to what their result reports.
   exists = false;
-  /** The key holds a text. Its value is then 0. */
-  isText = false;
+  /** As it was found. An absent key is a counter, and its value is 0, as is that of a text. */
+  kind: Kind = 'counter';
   low = 0;
   high = 0;
   expiresAt = NEVER;
@@ -96,18 +90,24 @@ export class CounterCursor {
     this.high = Number(value >> 32n);
   }
 
-  /** Only valid if `isText`, and until the next change. */
+  /** Only valid for a text, and until the next change. */
   get text(): string {
     return textOf(this.#table.found, this.#storedAt);
   }
 
   /** The rate that `storeBucket` has stored, if the key still has one. Only valid until the next change. */
   get ticks(): Ticks | undefined {
-    const words = this.#table.found;
-    if (this.expiresAt === NEVER || this.isText) return undefined;
-    const value = valueAt(words, this.#storedAt);
-    if (recordEnd(words, this.#storedAt) - value !== BUCKET_VALUE_WORDS) return undefined;
-    return [int64At(words, value + INT64_WORDS), int64At(words, value + 2 * INT64_WORDS)];
+    return this.expiresAt === NEVER ? undefined : storedRateOf(this.#table.found, this.#storedAt);
+  }
+
+  /** What an existing key counts towards the memory budget. Only valid until the next change. */
+  get bytes(): number {
+    return logicalBytes(1, recordEnd(this.#table.found, this.#storedAt) - this.#storedAt);
+  }
+
+  /** The group time of the current operation. */
+  get timeMs(): number {
+    return this.#environment.timeMs;
   }
 
   /** The part of the quota that is not used. It is negative after the quota was lowered. */
@@ -127,24 +127,14 @@ export class CounterCursor {
     const at = this.#table.find(this.record);
     const words = this.#table.found;
     this.#storedAt = at;
-    this.holds = 0;
     const expiresAt = at === NO_RECORD ? PAST : expiryOf(words, at);
     this.exists = !isExpired(expiresAt, this.#environment.timeMs);
-    this.isText = this.exists && isText(words, at);
+    this.kind = this.exists ? kindOf(words, at) : 'counter';
     this.expiresAt = this.exists ? expiresAt : NEVER;
-    if (!this.exists || this.isText) {
-      this.low = 0;
-      this.high = 0;
-      return;
-    }
-    const value = valueAt(words, at);
-    this.low = words[value] ?? 0;
-    this.high = words[value + 1] ?? 0;
-    if (recordEnd(words, at) - value !== HELD_VALUE_WORDS) return;
-    const holdsWord = words[value + 2 * INT64_WORDS] ?? 0;
-    this.generation = numberAt(words, value + INT64_WORDS);
-    this.holds = holdsWord >>> 1;
-    this.isCreatedByReserve = (holdsWord & 1) !== 0;
+    this.low = 0;
+    this.high = 0;
+    this.holds = 0;
+    if (this.exists) this.#readValue(words, valueAt(words, at));
   }
 
   /**
@@ -172,23 +162,29 @@ export class CounterCursor {
   }
 
   /** As `store` for the current value, with its rate. A bucket of 0.2.0 gets that only if it fits. */
-  storeBucket([perMs, perToken]: Ticks, expiresAt: number): boolean {
+  storeBucket(ticks: Ticks, expiresAt: number): boolean {
     const { record, low, high } = this;
-    if (!this.#environment.hasSecondFormat) return this.store(low, high, expiresAt);
-    const value = valueAt(record, 0);
-    record[value] = low;
-    record[value + 1] = high;
-    setInt64(record, value + INT64_WORDS, perMs);
-    setInt64(record, value + 2 * INT64_WORDS, perToken);
-    setHeader(record, keyBitsOf(record, 0), BUCKET_VALUE_WORDS);
-    if (this.#put(expiresAt, this.#addedBytes())) return true;
+    if (!supports(this.#environment.format, 'storedRates')) return this.store(low, high, expiresAt);
+    if (this.storeWithRate(ticks, expiresAt)) return true;
     setHeader(record, keyBitsOf(record, 0), INT64_WORDS);
     return this.#storedAt !== NO_RECORD && this.store(low, high, expiresAt);
   }
 
+  /** As `storeBucket`, but it stores nothing if the rate does not fit. */
+  storeWithRate([perMs, perToken]: Ticks, expiresAt: number): boolean {
+    const { record } = this;
+    const value = valueAt(record, 0);
+    record[value] = this.low;
+    record[value + 1] = this.high;
+    setInt64(record, value + INT64_WORDS, perMs);
+    setInt64(record, value + 2 * INT64_WORDS, perToken);
+    setHeader(record, keyBitsOf(record, 0), RATED_VALUE_WORDS);
+    return this.#put(expiresAt, this.#addedBytes());
+  }
+
   /** Whether the current key holds this text. It overwrites the value in `record`. */
   hasText(text: Uint8Array): boolean {
-    if (!this.isText) return false;
+    if (this.kind !== 'text') return false;
     const { record } = this;
     const header = record[0] ?? 0;
     setText(record, text);
@@ -226,11 +222,30 @@ export class CounterCursor {
     if (status === HOLDS_TEXT && results.texts !== undefined) results.texts[at] = this.text;
   }
 
+  #readValue(words: Int32Array, value: number): void {
+    switch (this.kind) {
+      case 'counter':
+      case 'bucket':
+        break;
+      case 'held':
+      case 'heldBucket': {
+        const holdsWord = words[value + 2 * INT64_WORDS] ?? 0;
+        this.generation = numberAt(words, value + INT64_WORDS);
+        this.holds = holdsWord >>> 1;
+        this.isCreatedByReserve = (holdsWord & 1) !== 0;
+        break;
+      }
+      case 'text':
+        return;
+    }
+    this.low = words[value] ?? 0;
+    this.high = words[value + 1] ?? 0;
+  }
+
   /** Returns how much more memory `record` takes than the stored one. */
   #addedBytes(): number {
-    const at = this.#storedAt;
-    const storedWords = at === NO_RECORD ? 0 : recordEnd(this.#table.found, at) - at;
-    return logicalBytes(Number(at === NO_RECORD), recordEnd(this.record, 0) - storedWords);
+    const storedBytes = this.#storedAt === NO_RECORD ? 0 : this.bytes;
+    return logicalBytes(1, recordEnd(this.record, 0)) - storedBytes;
   }
 
   #put(expiresAt: number, addedBytes: number): boolean {

@@ -1,24 +1,30 @@
 // Visits the counters of a table that have given prefixes, for the rare changes that affect many keys.
 import { Buffer } from 'node:buffer';
 import { DIGIT_NINE } from '../../../../common/counters/operation.ts';
-import { Rate } from '../../../../common/counters/rate.ts';
 import { NO_RECORD } from '../table/key-chunk.ts';
 import type { KeyTable } from '../table/key-table.ts';
 import type { KeyVersions } from '../table/key-versions.ts';
 import {
   expiryOf,
-  int64At,
   isExpired,
-  isText,
   KEY_AT,
   keyText,
   nameLength,
-  NEVER,
   recordEnd,
   setInt64,
   valueAt,
 } from '../table/record.ts';
 import type { Steps } from '../steps.ts';
+import { kindOf, type Kind } from './kind.ts';
+
+/** `throttle` would reject a bucket once it has changed. */
+const IS_UPDATED: Readonly<Record<Kind, boolean>> = {
+  counter: true,
+  held: true,
+  bucket: false,
+  heldBucket: false,
+  text: false,
+};
 
 /** A keyspace, as far as a scan needs it. */
 type Scanned = {
@@ -52,8 +58,7 @@ export class PrefixTest {
 
 /**
  * Passes a copy of each live counter that a test matches to `update`, and stores the record that it
- * returns, in all databases. Texts are left out. So are the keys of `throttle`, because it would reject
- * them once they have changed.
+ * returns, in all databases.
  */
 export function* updateCounters(
   { counters: { table, versions }, timeMs }: Scanned,
@@ -65,8 +70,9 @@ export function* updateCounters(
     const records: Int32Array[] = [];
     for (let slot = 0; slot < chunk.slotCount; slot++) {
       const at = chunk.recordAt(slot);
-      if (at === NO_RECORD || isText(words, at) || isExpired(expiryOf(words, at), timeMs)) continue;
-      if (!tests.some((test) => test.matches(words, at)) || isBucket(words, at)) continue;
+      if (at === NO_RECORD || isExpired(expiryOf(words, at), timeMs)) continue;
+      if (!tests.some((test) => test.matches(words, at)) || !IS_UPDATED[kindOf(words, at)])
+        continue;
       records.push(words.slice(at, recordEnd(words, at)));
     }
     for (const record of records) {
@@ -83,11 +89,4 @@ export function* updateCounters(
 export function withValue(record: Int32Array, value: bigint): Int32Array {
   setInt64(record, valueAt(record, 0), value);
   return record;
-}
-
-/** `throttle` stores the time at which the key expires. */
-function isBucket(words: Int32Array, at: number): boolean {
-  const expiresAt = expiryOf(words, at);
-  if (expiresAt === NEVER) return false;
-  return expiresAt === Rate.millisecondsOf(int64At(words, valueAt(words, at)));
 }

@@ -12,7 +12,7 @@ import {
 import { packParts } from '../../../../common/counters/procedures.ts';
 import { RowError } from '../../../../common/counters/row-reader.ts';
 import {
-  isInFirstFormat,
+  isInOldestFormat,
   MEMORY_FULL,
   type ResultColumns,
 } from '../../../../common/counters/results.ts';
@@ -55,7 +55,8 @@ export type SessionCall = {
   end(): unknown;
 };
 
-const inFirstFormat = (status: number): number => (isInFirstFormat(status) ? status : MEMORY_FULL);
+const inOldestFormat = (status: number): number =>
+  isInOldestFormat(status) ? status : MEMORY_FULL;
 
 const countersResultOf = (page: CounterPage) => ({ page: listResponseOf(page) });
 const reservationsResultOf = (page: CounterPage) => ({
@@ -203,8 +204,8 @@ export class ReceiverStream {
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
     const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
       const { values, ttls } = results;
-      const exactStatuses = results.statuses.every(isInFirstFormat) ? undefined : results.statuses;
-      const statuses = exactStatuses?.map(inFirstFormat) ?? results.statuses;
+      const exactStatuses = results.statuses.every(isInOldestFormat) ? undefined : results.statuses;
+      const statuses = exactStatuses?.map(inOldestFormat) ?? results.statuses;
       this.#finish({ number, statuses, exactStatuses, values, ttls, sessionId: 0 }, position);
     };
     const failed = (failure: Failure): void => {

@@ -28,7 +28,7 @@ import {
 } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { REJECTIONS, invalid, type Failure } from '../../../../common/counters/failure.ts';
-import { FIRST_FORMAT } from '../../../../common/counters/format.ts';
+import { OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { formatOfRows } from '../../../../common/counters/row-reader.ts';
 import type { Reply, ServedGroups, ServedStream } from './groups.ts';
 import {
@@ -130,7 +130,7 @@ function single(type: OperationType): Method<OperationRequest, object> {
     const writeId = writeIdOf(request.writeId, rows.count);
     const batch = { rows, requestId, writeId };
     // A group that lacks the format would reject the other callers' rows too.
-    const mayMerge = formatOfRows(rows) === FIRST_FORMAT;
+    const mayMerge = formatOfRows(rows) === OLDEST_FORMAT;
     service.write({ batch, mayMerge, deadline, seen, succeeded, failed });
   };
 }

@@ -1,8 +1,9 @@
 import type { ResultReader } from '../../../../common/counters/result-reader.ts';
 import { REJECTIONS } from '../../../../common/counters/failure.ts';
-import { FIRST_FORMAT } from '../../../../common/counters/format.ts';
+import { NEWEST_FORMAT, supports } from '../../../../common/counters/format.ts';
 import { joinRows, type RowWriter } from '../../../../common/counters/row-writer.ts';
 import type { CounterPage, ListQuery } from '../../../../common/counters/service.ts';
+import type { KeyDescription } from '../../../atomic/service/draft.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import type { Identity } from '../../access/identity.ts';
 import { error, nil, type Protocol, type Reply, type Returned } from '../protocol/reply.ts';
@@ -36,8 +37,8 @@ export type ServerFacts = {
   readonly wallTimeMs: () => number;
   /** Returns how many members have synced a write before it is acknowledged. */
   readonly quorumSize: () => number;
-  /** Whether the group has texts and databases. A member that is not the leader may learn it late. */
-  readonly hasSecondFormat: () => boolean;
+  /** Returns the group's format version. A member that is not the leader may learn it late. */
+  readonly format: () => number;
   readonly usage: () => ServerUsage;
   /** For INFO. The connections keep these up to date, and the totals are since the server started. */
   readonly counts: { openConnections: number; totalConnections: number; totalCommands: number };
@@ -49,7 +50,7 @@ export type CommandContext = {
   /** The forming batch, which receives the command's rows. It also has the selected database. */
   readonly rows: RowWriter;
   readonly protocol: Protocol;
-  readonly server: Pick<ServerFacts, 'wallTimeMs' | 'scripts' | 'hasSecondFormat'>;
+  readonly server: Pick<ServerFacts, 'wallTimeMs' | 'scripts' | 'format'>;
 };
 
 /** Who a connection is. Only a `LoginChange` changes it. */
@@ -115,8 +116,8 @@ export type Leader = CommandContext & {
   execute(): ResultReader;
   /** Returns a word that changes when a key of the selected database is written or expires, or another member leads. */
   versionOf(key: string): string;
-  /** Whether reservations hold amounts in a key of the selected database. */
-  isHeld(key: string): boolean;
+  /** Describes a key of the selected database, unless it is absent. Execute a row with that key first. */
+  describe(key: string): KeyDescription | undefined;
   /** @throws CommandError if the script does not compile. */
   compile(script: Script): void;
   /** @throws AbortError if the script exceeds a limit. */
@@ -154,7 +155,7 @@ export type Command<Context = Client, Result = Decoded | LoginChange> = {
   /** Counts a request towards the limit of a transaction, if its keys do not. */
   readonly countOperations?: (request: Pick<Request, 'length'>) => number;
   /** For a request that `decode` leaves to the leader: whether it stores a text or selects a database. */
-  readonly needsSecondFormat?: (request: Request) => boolean;
+  readonly usesTextOrDatabase?: (request: Request) => boolean;
   readonly isDeniedInScripts?: true;
   /**
    * Validates a request, and writes its rows to the context if it returns a `RowsReply`.
@@ -174,9 +175,10 @@ export type DataCommands = Readonly<Record<string, DataCommand>>;
 export const READS_KEY = { access: 'read', keys: { last: 1, step: 1 } } as const;
 export const WRITES_KEY = { ...READS_KEY, access: 'write' } as const;
 
-/** Whether the forming batch needs `SECOND_FORMAT`, and the group is not known to have that. */
+/** Whether the forming batch needs a format version that the group is not known to have. */
 export function needsUpgrade({ rows, server }: CommandContext): boolean {
-  return !server.hasSecondFormat() && formatOfRows(joinRows([rows])) > FIRST_FORMAT;
+  const format = server.format();
+  return format < NEWEST_FORMAT && formatOfRows(joinRows([rows])) > format;
 }
 
 /**
@@ -188,7 +190,7 @@ export function comparesTextEarly(
   at: number,
   { server }: CommandContext,
 ): boolean {
-  return !server.hasSecondFormat() && request.integer(at) === undefined;
+  return !supports(server.format(), 'texts') && request.integer(at) === undefined;
 }
 
 export function hasArity({ arity }: Pick<Command, 'arity'>, { length }: Request): boolean {

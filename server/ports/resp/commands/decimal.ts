@@ -1,9 +1,11 @@
 // INCRBYFLOAT, in exact decimal arithmetic. Valkey rounds each sum to a C long double instead.
+import { supports } from '../../../../common/counters/format.ts';
 import { canonicalKey, TEXT_BYTES_MAX } from '../../../../common/counters/operation.ts';
 import { add } from '../../../../common/counters/operations/add.ts';
 import { exchange } from '../../../../common/counters/operations/exchange.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
 import { IF_EXISTS } from '../../../../common/counters/rows.ts';
+import type { KeyDescription } from '../../../atomic/service/draft.ts';
 import { CommandError, LimitError } from '../protocol/errors.ts';
 import { bulk, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
@@ -17,6 +19,14 @@ type Decimal = { readonly digits: bigint; readonly exponent: number };
 const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 const FIELD = exchange.layout.field;
 
+const IS_HELD: Readonly<Record<KeyDescription['kind'], boolean>> = {
+  counter: false,
+  held: true,
+  bucket: false,
+  heldBucket: true,
+  text: false,
+};
+
 /** The new value would replace the counter, and its reservations could no longer correct it. */
 const HELD =
   'ERR reservations hold amounts in this key, so it must stay an int64; count in a smaller unit';
@@ -29,7 +39,7 @@ export const DECIMAL_COMMANDS: DataCommands = {
 
 function increment(request: Request, leader: Leader): Reply {
   const { rows, server } = leader;
-  if (!server.hasSecondFormat()) throw new LimitError(UPGRADE_PENDING);
+  if (!supports(server.format(), 'texts')) throw new LimitError(UPGRADE_PENDING);
   checkValueSize(request, 2);
   const amount = decimalOf(request.text(2));
   const delta = canonicalKey(textOf(amount));
@@ -41,7 +51,7 @@ function increment(request: Request, leader: Leader): Reply {
   }
   beginRow(rows, get.layout, request);
   const before = leader.execute();
-  if (leader.isHeld(request.text(1))) throw new CommandError(HELD);
+  if (IS_HELD[leader.describe(request.text(1))?.kind ?? 'counter']) throw new CommandError(HELD);
   const modifiers = before.exists() ? IF_EXISTS : 0;
   const sum = textOf(sumOf(decimalOf(before.text()), amount));
   if (sum.length > TEXT_BYTES_MAX) throw textTooLong(sum.length);

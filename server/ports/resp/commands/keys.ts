@@ -4,7 +4,6 @@ import { count } from '../../../../common/counters/operations/count.ts';
 import { deletion } from '../../../../common/counters/operations/delete.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
 import type { Layout } from '../../../../common/counters/operations/layout.ts';
-import { counterBytes } from '../../../atomic/counter-bytes.ts';
 import { syntaxError } from '../protocol/errors.ts';
 import { bulk, encoded, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
@@ -109,16 +108,19 @@ function decodeSize(_request: Request, { rows }: CommandContext): RowsReply {
   return sizeReply;
 }
 
-/** Reports what the key counts towards the memory budget. */
-const memoryUsageReply: RowsReply = (results, protocol) => {
-  if (!results.exists()) return nil(protocol);
-  return counterBytes(results.row().key(), results.isDone() ? undefined : results.text());
+/** Reports what the key counts towards the memory budget, which the result of a get does not tell. */
+const MEMORY_USAGE: LeaderPart = {
+  type: 'leader',
+  run: (request, leader) => {
+    beginRow(leader.rows, get.layout, request, 2);
+    leader.execute();
+    return leader.describe(request.text(2))?.bytes ?? nil(leader.protocol);
+  },
 };
 
-function decodeMemoryUsage(request: Request, { rows }: CommandContext): RowsReply {
+function decodeMemoryUsage(request: Request): LeaderPart {
   for (let at = 3; at < request.length; at += 2) {
     if (request.word(at) !== 'samples' || integerAt(request, at + 1) < 0) throw syntaxError();
   }
-  beginRow(rows, get.layout, request, 2);
-  return memoryUsageReply;
+  return MEMORY_USAGE;
 }

@@ -1,6 +1,9 @@
+import { supports } from '../../../../common/counters/format.ts';
 import { deletion } from '../../../../common/counters/operations/delete.ts';
 import { exchange } from '../../../../common/counters/operations/exchange.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
+import { setRate } from '../../../../common/counters/operations/set-rate.ts';
+import type { Ticks } from '../../../../common/counters/rate.ts';
 import { REPLACE_TTL } from '../../../../common/counters/rows.ts';
 import { OK, error, integer } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
@@ -30,9 +33,10 @@ function exists(request: Request, leader: Leader, at: number): boolean {
   return leader.execute().exists();
 }
 
-/** Moves the value and the TTL. */
+/** Moves the value, the TTL and a bucket's rate. Reservations end their claim, as after a DEL. */
 function move(request: Request, leader: Leader): void {
   const { field } = exchange.layout;
+  const rate = movedRate(leader, request.text(1));
   beginRow(leader.rows, get.layout, request, 1);
   beginRow(leader.rows, deletion.layout, request, 1);
   const results = leader.execute();
@@ -40,5 +44,25 @@ function move(request: Request, leader: Leader): void {
   const row = beginRow(leader.rows, exchange.layout, request, 2).modify(REPLACE_TTL);
   row.set(field.value, value).set(field.ttlMs, ttlMs);
   row.set(field.text, results.isDone() ? undefined : results.text());
+  if (rate !== undefined) {
+    const [perMs, perToken] = rate;
+    beginRow(leader.rows, setRate.layout, request, 2)
+      .set(setRate.layout.field.ticksPerMs, perMs)
+      .set(setRate.layout.field.ticksPerToken, perToken);
+  }
   leader.execute();
+}
+
+function movedRate(leader: Leader, key: string): Ticks | undefined {
+  const source = leader.describe(key);
+  if (source === undefined) return undefined;
+  switch (source.kind) {
+    case 'bucket':
+      return supports(leader.server.format(), 'movedRates') ? source.ticks : undefined;
+    case 'counter':
+    case 'held':
+    case 'heldBucket':
+    case 'text':
+      return undefined;
+  }
 }

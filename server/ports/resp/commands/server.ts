@@ -1,4 +1,5 @@
 // Commands that describe the server.
+import { supports } from '../../../../common/counters/format.ts';
 import { INT64_MAX } from '../../../../common/counters/operation.ts';
 import { DATABASES } from '../../../../common/counters/rows.ts';
 import { CommandError, LimitError, arityError } from '../protocol/errors.ts';
@@ -29,7 +30,7 @@ export const REDIS_VERSION = '7.2.4';
 export const STATELESS_COMMANDS: DataCommands = {
   ping: { arity: -1, decode: ping },
   echo: { arity: 2, decode: (request) => bulk(request.text(1)) },
-  select: { arity: 2, decode: select, needsSecondFormat: (request) => selectedBy(request) > 0 },
+  select: { arity: 2, decode: select, usesTextOrDatabase: (request) => selectedBy(request) > 0 },
   time: { arity: 1, decode: () => ({ type: 'leader', run: time }) },
 };
 
@@ -57,7 +58,7 @@ function ping(request: Request): Reply {
 /** A member may be behind, so only the leader rejects a database. */
 function select(request: Request, { rows, server }: CommandContext): Reply | LeaderPart {
   rows.database = selectedBy(request);
-  return rows.database === 0 || server.hasSecondFormat() ? OK : REJECT_DATABASE;
+  return rows.database === 0 || supports(server.format(), 'databases') ? OK : REJECT_DATABASE;
 }
 
 /** Returns the database of SELECT. */

@@ -64,7 +64,7 @@ export const SET_COMMANDS: DataCommands = {
       checkPairs(request);
       return SET_ALL_IF_ABSENT;
     },
-    needsSecondFormat: (request) =>
+    usesTextOrDatabase: (request) =>
       request.texts().some((_, at) => at > 0 && at % 2 === 0 && request.integer(at) === undefined),
   },
 };

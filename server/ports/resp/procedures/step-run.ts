@@ -1,7 +1,7 @@
 import { get } from '../../../../common/counters/operations/get.ts';
 import { ResultReader } from '../../../../common/counters/result-reader.ts';
 import { RowWriter } from '../../../../common/counters/row-writer.ts';
-import type { Draft } from '../../../atomic/service/draft.ts';
+import type { Draft, KeyDescription } from '../../../atomic/service/draft.ts';
 import { permits } from '../../access/identity.ts';
 import { keyOf, UPGRADE_PENDING } from '../commands/arguments.ts';
 import {
@@ -64,7 +64,7 @@ export class StepRun implements Leader {
     this.server = {
       scripts,
       wallTimeMs: () => draft.wallTimeMs,
-      hasSecondFormat: () => draft.hasSecondFormat,
+      format: () => draft.format,
     };
   }
 
@@ -109,8 +109,8 @@ export class StepRun implements Leader {
     return this.#deps.draft.versionOf(this.rows.begin(get.layout, key), this.#deps.watchedKeysMax);
   }
 
-  isHeld(key: string): boolean {
-    return this.#deps.draft.isHeld(keyOf(key), this.rows.database);
+  describe(key: string): KeyDescription | undefined {
+    return this.#deps.draft.describe(keyOf(key), this.rows.database);
   }
 
   compile(script: Script): void {

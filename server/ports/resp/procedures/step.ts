@@ -46,7 +46,7 @@ const STATUSES = [
   'changed', // A watched key has changed.
   'aborted', // The step has exceeded a limit. The only reply is the message.
   'needsScripts', // The leader lacks one of the digests.
-  'omitted', // As `done`, without the replies; see `abridged`. It needs `SECOND_FORMAT`.
+  'omitted', // As `done`, without the replies; see `abridged`. It needs `abridgedOutputs`.
 ] as const;
 const STATUS_BY_WORD = new Map(STATUSES.map((status) => [status.toLowerCase(), status]));
 

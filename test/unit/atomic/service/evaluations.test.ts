@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import type { Failure } from '../../../../common/counters/failure.ts';
-import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../common/counters/format.ts';
+import { FORMAT_OF, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { reserveOperations } from '../../../../common/counters/reservations.ts';
 import { resultAt } from '../../../../common/counters/results.ts';
 import { encodingOf } from '../../../../common/counters/procedures.ts';
@@ -370,8 +370,8 @@ describe('a large output', () => {
     });
 
   it.each([
-    { version: SECOND_FORMAT, isLogged: false, resent: [9, 1] },
-    { version: FIRST_FORMAT, isLogged: true, resent: [9, LARGE] },
+    { version: FORMAT_OF.abridgedOutputs, isLogged: false, resent: [9, 1] },
+    { version: OLDEST_FORMAT, isLogged: true, resent: [9, LARGE] },
   ])('in format $version is logged: $isLogged', async ({ version, isLogged, resent }) => {
     const rig = await Rig.create(padded);
     const { node, core, clock } = rig.service;

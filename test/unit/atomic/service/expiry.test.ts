@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../common/counters/format.ts';
+import { FORMAT_OF, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import type { Operation } from '../../../../common/counters/operation.ts';
 import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import { RaftError, Term } from '../../../../server/raft/index.ts';
@@ -135,11 +135,11 @@ describe('the expired keys of a small keyspace beside a large one', () => {
   }
 
   it('are reclaimed as soon as if it were alone', async () => {
-    expect((await sweptBeside(SECOND_FORMAT)).keys).toBe(0);
+    expect((await sweptBeside(FORMAT_OF.separateSweeps)).keys).toBe(0);
   });
 
   it('are swept with entries of the first format until all members are upgraded', async () => {
-    const { keys, sweeps } = await sweptBeside(FIRST_FORMAT);
+    const { keys, sweeps } = await sweptBeside(OLDEST_FORMAT);
     expect(keys).toBeLessThan(5_000);
     expect(sweeps.filter(({ keyspace }) => keyspace !== undefined)).toEqual([]);
   });
@@ -148,7 +148,7 @@ describe('the expired keys of a small keyspace beside a large one', () => {
 describe('the sweeps of many keyspaces', () => {
   async function rigWith(keyspaces: number, keys: number, ttlMs: number): Promise<ServiceRig> {
     const rig = await ServiceRig.configured();
-    rig.node.formats = { ...rig.node.formats, version: SECOND_FORMAT };
+    rig.node.formats = { ...rig.node.formats, version: FORMAT_OF.separateSweeps };
     for (let at = 0; at < keyspaces; at++) {
       await rig.write(manyAdds('key', keys, ttlMs), { keyspace: `k${at}` });
       if (keys === 1) await rig.clock.advance(30);

@@ -1,19 +1,19 @@
 import { expect, it, jest } from '@jest/globals';
-import { FIRST_FORMAT } from '../../../../common/counters/format.ts';
+import { OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { decodeRows } from '../../../../common/counters/row-reader.ts';
 import type { Rows } from '../../../../common/counters/rows.ts';
 import { Term } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/counters/atomic-node.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 
-const NEXT_FORMAT = FIRST_FORMAT + 1;
+const NEXT_FORMAT = OLDEST_FORMAT + 1;
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;
 const DELETE = { type: 'delete', key: 'views' } as const;
 
 /** Returns the leader of a group with an old member, in a build whose `delete` is new. */
 async function mixedGroup() {
   const ofRows = jest.fn((rows: Rows) =>
-    decodeRows(rows).some(({ type }) => type === 'delete') ? NEXT_FORMAT : FIRST_FORMAT,
+    decodeRows(rows).some(({ type }) => type === 'delete') ? NEXT_FORMAT : OLDEST_FORMAT,
   );
   const rig = await ServiceRig.configured({ formats: { newest: NEXT_FORMAT, ofRows } });
   rig.node.formats = { ...rig.node.formats, older: [OTHER] };
@@ -43,7 +43,7 @@ it('does not read the rows for the rest of a term in which the group is upgraded
   expect(ofRows).toHaveBeenCalledTimes(1);
 
   // Another leader has overwritten the entry that raised the version.
-  setVersion(FIRST_FORMAT);
+  setVersion(OLDEST_FORMAT);
   rig.machine.onLeaderStart(Term(3));
   expect(await rig.write([DELETE])).toMatchObject({ reason: 'UPGRADE_PENDING' });
 });

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../common/counters/format.ts';
+import { FORMAT_OF, NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { INT64_MAX, type RowOperation } from '../../../../common/counters/operation.ts';
 import * as status from '../../../../common/counters/results.ts';
 import { needsRange, type SequenceRule } from '../../../../common/counters/sequences.ts';
@@ -199,12 +199,27 @@ describe('a new lineage', () => {
   it('raises counters first even if the upgrade was incomplete earlier in the term', async () => {
     const preparation = jest.fn<SequenceOptions['preparation']>();
     const group = await start({ sequences: { preparation } });
-    group.node.formats = { ...group.node.formats, version: FIRST_FORMAT, older: [OTHER] };
+    group.node.formats = { ...group.node.formats, version: OLDEST_FORMAT, older: [OTHER] };
     await add(group, 'invoices', 7n);
-    group.node.formats = { ...group.node.formats, version: SECOND_FORMAT, older: [] };
+    group.node.formats = { ...group.node.formats, version: NEWEST_FORMAT, older: [] };
     const raises = [{ keyspace, prefix: 'invoices', amount: '1000' }];
     preparation.mockReturnValue({ lineage: 'first', raises });
     expect(await add(group, 'invoices')).toBe(1_008n);
+  });
+
+  it('starts a newer format before the next write, and neither closes nor raises again', async () => {
+    const raises = [{ keyspace, prefix: 'invoices', amount: '1000' }];
+    const group = await start({ sequences: { preparation: () => ({ lineage: 'first', raises }) } });
+    group.node.formats = { ...group.node.formats, version: FORMAT_OF.sequences };
+    await takeRanges(group, new MemoryBucket().folder());
+    expect([await add(group, 'orders'), await add(group, 'invoices')]).toEqual([1n, 1n]);
+    expect(group.machine.state.format).toBe(FORMAT_OF.sequences);
+    // Version 0.3.0 must compute the same hash.
+    expect(group.machine.state.sequences.image()).not.toHaveProperty('format');
+
+    group.node.formats = { ...group.node.formats, version: NEWEST_FORMAT };
+    expect([await add(group, 'orders'), await add(group, 'invoices')]).toEqual([2n, 2n]);
+    expect(group.machine.state.format).toBe(NEWEST_FORMAT);
   });
 
   it('keeps a rule that its flag lacks closed, until the administrator opens it', async () => {
@@ -290,11 +305,11 @@ describe('a rule that is added to a running group', () => {
 
   it('waits for the last member of an upgrade, while writes continue', async () => {
     const group = await start();
-    group.node.formats = { ...group.node.formats, version: FIRST_FORMAT, older: [OTHER] };
+    group.node.formats = { ...group.node.formats, version: OLDEST_FORMAT, older: [OTHER] };
     expect(await add(group, 'orders')).toBe(1n);
     await group.refresh();
     expect(group.machine.state.sequences.image()).toBeUndefined();
-    group.node.formats = { ...group.node.formats, version: SECOND_FORMAT, older: [] };
+    group.node.formats = { ...group.node.formats, version: NEWEST_FORMAT, older: [] };
     await group.refresh();
     expect(await group.listSequences()).toMatchObject([{ state: 'pending' }]);
     expect(await add(group, 'orders')).toBe(2n);

@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { NEWEST_FORMAT } from '../../../../common/counters/format.ts';
 import { RowReader } from '../../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { Counters } from '../../../../server/atomic/state/counters.ts';
@@ -31,7 +32,7 @@ it.each<[string, (counters: Counters) => void]>([
     call(
       new Counters(tables, {
         timeMs: 0,
-        hasSecondFormat: true,
+        format: NEWEST_FORMAT,
         requestWindowMs: 0,
         quota: { keyBytesMax: Infinity },
         sequences: [],

@@ -6,6 +6,7 @@ import {
   FileDescriptorProtoSchema,
 } from '@bufbuild/protobuf/wkt';
 import { describe, expect, it } from '@jest/globals';
+import { NEWEST_FORMAT } from '../../../../common/counters/format.ts';
 import { AtomicClient } from '../../../../client/atomic-client.ts';
 import type { Operation } from '../../../../common/counters/operation.ts';
 import {
@@ -71,7 +72,7 @@ function withAllFields(type: OperationType): Operation {
 describe('the table of operations', () => {
   it('has every definition, under its type', () => {
     const types = Object.keys(OPERATIONS);
-    const own = [...OPERATION_TYPES, 'count'].map((type) => wordsOf(type, '-'));
+    const own = [...OPERATION_TYPES, 'count', 'setRate'].map((type) => wordsOf(type, '-'));
     const files = [...own, 'reservation-rows', 'define', 'layout', 'table'];
     expect(readdirSync('common/counters/operations').sort()).toEqual(
       files.map((name) => `${name}.ts`).sort(),
@@ -136,7 +137,7 @@ describe.each(OPERATION_TYPES)('the operation %s', (type) => {
     const client = {
       rows: new RowWriter(),
       protocol: 2,
-      server: { wallTimeMs: () => 0, hasSecondFormat: () => true },
+      server: { wallTimeMs: () => 0, format: () => NEWEST_FORMAT },
     } as Client;
     findCommand(request.word(0), request).decode(request, client);
     expect(decodeRows(joinRows([client.rows]))).toContainEqual(expect.objectContaining({ type }));

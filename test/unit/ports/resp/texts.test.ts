@@ -1,5 +1,6 @@
 // The replies are compared with Valkey's in test/system/resp-differential.test.ts.
 import { beforeEach, describe, expect, it } from '@jest/globals';
+import { FORMAT_OF, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 import { bulk, bulks } from '../../../../server/ports/resp/protocol/reply.ts';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
@@ -233,7 +234,7 @@ describe('a member that does not know yet that the group is upgraded', () => {
 
 describe('before the last member is upgraded', () => {
   beforeEach(() => {
-    session.state.sequences.lineage = undefined;
+    session.state.sequences.format = OLDEST_FORMAT;
   });
 
   it.each([
@@ -281,7 +282,7 @@ describe('before the last member is upgraded', () => {
     expect(run('SELECT 1')).toMatch(/^-ERR .*finish the upgrade/);
     expect(session.unsupported).toEqual(['select']);
     expect(run('INCR k')).toBe(':1\r\n');
-    session.state.sequences.lineage = 'upgraded';
+    session.state.sequences.format = FORMAT_OF.texts;
     expect(run('INCR k')).toBeUndefined();
     expect(session.counters.get('k')).toBe(1n);
   });

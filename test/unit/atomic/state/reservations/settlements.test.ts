@@ -26,7 +26,7 @@ function reserve(id: string, keys = ['k']): RowOperation[] {
 const settle = (id: string, ...amounts: bigint[]) => settleOperations(id, amounts, DIALECT);
 const job = (id: string): RowOperation[] => [...reserve(id), ...settle(id, 1n)];
 const idsUpTo = (length: number): string[] => Array.from({ length }, (_, at) => `job-${at}`);
-const newLog = (settings = {}): StateLog => new StateLog().configure(settings).useSecondFormat();
+const newLog = (settings = {}): StateLog => new StateLog().configure(settings).useNewestFormat();
 
 function succeeds(log: StateLog, rows: RowOperation[], options?: BatchOptions): boolean {
   return log.write(rows, options)[0]?.status === DONE;

@@ -158,7 +158,7 @@ describe('throttle', () => {
 });
 
 const per = (count: bigint, periodMs: number): Rate => ({ count, periodMs, burst: count });
-const newLog = (): StateLog => new StateLog().configure().useSecondFormat();
+const newLog = (): StateLog => new StateLog().configure().useNewestFormat();
 
 describe('a refund', () => {
   const rate = per(10n, 3_600_000);
@@ -262,7 +262,7 @@ describe('a changed rate', () => {
     const [slow, fast] = [per(5n, DAY_MS), per(1_000n, DAY_MS)];
     take(log, slow, 4n);
     const bytes = log.state.usage().keyBytes;
-    expect(take(log.useSecondFormat(), fast, 0n)).toMatchObject([{ remaining: 200n }]);
+    expect(take(log.useNewestFormat(), fast, 0n)).toMatchObject([{ remaining: 200n }]);
     expect(take(log, slow, 1n)).toMatchObject([{ applied: true, remaining: 0n }]);
     expect(take(log, fast, 0n)).toMatchObject([{ remaining: 995n }]);
     expect(log.state.usage().keyBytes).toBe(bytes + 24);
@@ -272,7 +272,7 @@ describe('a changed rate', () => {
     const log = new StateLog().configure();
     take(log, per(5n, DAY_MS), 1n);
     const { keyBytes } = log.state.usage();
-    log.configure({ memoryBudgetBytes: keyBytes }).useSecondFormat();
+    log.configure({ memoryBudgetBytes: keyBytes }).useNewestFormat();
     expect(take(log, per(5n, DAY_MS), 1n)).toMatchObject([{ applied: true, remaining: 3n }]);
     expect(log.state.usage().keyBytes).toBe(keyBytes);
   });

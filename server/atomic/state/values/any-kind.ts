@@ -1,0 +1,83 @@
+// The operations that replace, delete or expire the current key, whatever it holds. Each returns its status.
+import type { Field } from '../../../../common/counters/operations/layout.ts';
+import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
+import { DONE, MEMORY_FULL, NOT_APPLIED } from '../../../../common/counters/results.ts';
+import type { RowReader } from '../../../../common/counters/row-reader.ts';
+import {
+  IF_EARLIER,
+  IF_EXISTS,
+  IF_LATER,
+  IF_NO_TTL,
+  IF_TTL,
+  REPLACE_TTL,
+} from '../../../../common/counters/rows.ts';
+import { readWord } from '../../../../common/counters/words.ts';
+import type { CounterCursor } from './cursor.ts';
+import { NEVER } from '../table/record.ts';
+import { compareToField } from './counter.ts';
+
+const EXCHANGE = OPERATIONS.exchange.layout.field;
+const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
+const DELETE = OPERATIONS.delete.layout.field;
+const EXPIRE = OPERATIONS.expire.layout.field;
+
+export function exchange(current: CounterCursor, row: RowReader): number {
+  if (row.hasField(EXCHANGE.ifAbsent) && current.exists) return NOT_APPLIED;
+  return replace(current, row, EXCHANGE.value, EXCHANGE.text);
+}
+
+export function compareExchange(current: CounterCursor, row: RowReader): number {
+  if (!matches(current, row, COMPARE_EXCHANGE)) return NOT_APPLIED;
+  return replace(current, row, COMPARE_EXCHANGE.newValue, COMPARE_EXCHANGE.newText);
+}
+
+function replace(current: CounterCursor, row: RowReader, value: Field, text: Field): number {
+  if (row.has(IF_EXISTS) && !current.exists) return NOT_APPLIED;
+  const keepsTtl = row.ttlMs === undefined && !row.has(REPLACE_TTL);
+  const expiresAt = keepsTtl ? current.expiresAt : current.expiryFrom(row);
+  if (row.hasField(text))
+    return current.storeText(row.textBytes(text), expiresAt) ? DONE : MEMORY_FULL;
+  const at = row.offsetOf(value);
+  const low = readWord(row.bytes, at);
+  const high = readWord(row.bytes, at + 4);
+  // The new value does not contain the held amounts, so they must not be returned from it.
+  current.holds = 0;
+  return current.store(low, high, expiresAt) ? DONE : MEMORY_FULL;
+}
+
+export function remove(current: CounterCursor, row: RowReader): number {
+  if (row.fieldBits !== 0 && !matches(current, row, DELETE)) return NOT_APPLIED;
+  current.remove();
+  return DONE;
+}
+
+export function expire(current: CounterCursor, row: RowReader): number {
+  if (!current.exists) return DONE;
+  const { timeMs } = current;
+  const remainingMs = current.expiresAt === NEVER ? Infinity : current.expiresAt - timeMs;
+  if (!allowsExpiry(row, remainingMs)) return NOT_APPLIED;
+  const expiresAt = current.expiryFrom(row);
+  // PERSIST of a key without a TTL is not a write for WATCH.
+  if (expiresAt === NEVER && current.expiresAt === NEVER) return DONE;
+  current.storeExpiry(expiresAt);
+  current.expiresAt = expiresAt;
+  return DONE;
+}
+
+function matches(
+  current: CounterCursor,
+  row: RowReader,
+  { expectedValue, expectedText }: typeof DELETE,
+): boolean {
+  if (row.hasField(expectedText)) return current.hasText(row.textBytes(expectedText));
+  return compareToField(current.low, current.high, row, expectedValue) === 0;
+}
+
+/** Whether the conditions of an expire hold. `remainingMs` is Infinity for a key without a TTL. */
+function allowsExpiry(row: RowReader, remainingMs: number): boolean {
+  if (row.has(remainingMs === Infinity ? IF_TTL : IF_NO_TTL)) return false;
+  const { ttlMs = Infinity } = row;
+  const marginMs = row.duration(EXPIRE.marginMs) ?? 0;
+  if (row.has(IF_LATER) && ttlMs <= remainingMs + marginMs) return false;
+  return !row.has(IF_EARLIER) || ttlMs === 0 || ttlMs < remainingMs - marginMs;
+}

@@ -1,0 +1,72 @@
+// The only place that tells what the record of a key holds. A text has a mark in its header; see
+// record.ts. Every other value starts with an int64 (2 words), which may be followed by:
+//
+//   holds  its generation (2), and twice the number of holds, plus 1 if `reserve` has created it (1)
+//   rate   the `Ticks` with which `throttle` has last changed it (4), since the feature `storedRates`
+import { NANOS_PER_MS, Rate, type Ticks } from '../../../../common/counters/rate.ts';
+import {
+  expiryOf,
+  hasTextMark,
+  INT64_WORDS,
+  int64At,
+  NEVER,
+  numberAt,
+  valueAt,
+  valueWordsOf,
+} from '../table/record.ts';
+
+/**
+ * Code that depends on the kind uses an exhaustive `switch` or a `Record<Kind, ...>`, so that a new
+ * kind does not compile until every such place handles it.
+ */
+export type Kind =
+  | 'counter'
+  /** A counter in which reservations hold amounts. */
+  | 'held'
+  /** The key of a rate. Any write that separates its value from its expiry makes it a counter. */
+  | 'bucket'
+  /** A bucket in which reservations hold amounts. `throttle` rejects it until they end. */
+  | 'heldBucket'
+  | 'text';
+
+export const HELD_VALUE_WORDS = 2 * INT64_WORDS + 1;
+export const RATED_VALUE_WORDS = 3 * INT64_WORDS;
+
+/** Whether a kind has an int64 that commands can read, compare and add to. */
+export const HAS_NUMBER: Readonly<Record<Kind, boolean>> = {
+  counter: true,
+  held: true,
+  bucket: true,
+  heldBucket: true,
+  text: false,
+};
+
+const NANOS_PER_MS_NUMBER = Number(NANOS_PER_MS);
+
+/** Returns the kind of the record at `at`, which must be in a table of counters. */
+export function kindOf(words: Int32Array, at: number): Kind {
+  if (hasTextMark(words, at)) return 'text';
+  const isHeld = valueWordsOf(words, at) === HELD_VALUE_WORDS;
+  if (expiresAtItsValue(words, at)) return isHeld ? 'heldBucket' : 'bucket';
+  return isHeld ? 'held' : 'counter';
+}
+
+/**
+ * Returns the rate in a record. A bucket from before `storedRates` has none, and a counter still has
+ * one if it was a bucket until its TTL was changed.
+ */
+export function storedRateOf(words: Int32Array, at: number): Ticks | undefined {
+  if (hasTextMark(words, at) || valueWordsOf(words, at) !== RATED_VALUE_WORDS) return undefined;
+  const value = valueAt(words, at);
+  return [int64At(words, value + INT64_WORDS), int64At(words, value + 2 * INT64_WORDS)];
+}
+
+/** `throttle` stores the time at which the key expires, in nanoseconds. */
+function expiresAtItsValue(words: Int32Array, at: number): boolean {
+  const expiresAt = expiryOf(words, at);
+  if (expiresAt === NEVER) return false;
+  const value = valueAt(words, at);
+  // The exact comparison allocates, so an estimate first rules out the ordinary counters.
+  if (Math.abs(numberAt(words, value) / NANOS_PER_MS_NUMBER - expiresAt) > 2) return false;
+  return expiresAt === Rate.millisecondsOf(int64At(words, value));
+}

@@ -1,0 +1,256 @@
+// Every command on every kind of value. A new kind does not compile until the table has a column for
+// it, and a new command with a key fails the first test until it has a row.
+import { describe, expect, it } from '@jest/globals';
+import { FORMAT_OF, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
+import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
+import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
+import { raiseCounters } from '../../../../server/atomic/state/raise.ts';
+import type { Kind } from '../../../../server/atomic/state/values/kind.ts';
+import { DATA_COMMANDS, fullNameOf } from '../../../../server/ports/resp/commands/table.ts';
+import { requestOf } from '../../../../server/ports/resp/protocol/request-parser.ts';
+import { MemorySession } from '../../../support/resp/memory-session.ts';
+
+/** What a bucket holds that is full in a minute, at the group time of 1 ms. */
+const FULL_AT = 60_001_000_000;
+const NOW_MS = new MemorySession().wallTimeMs;
+const NOW = NOW_MS / 1_000;
+const THROTTLE = 'CL.THROTTLE k 9 1 60';
+const HOLD = `ATOMIC.RESERVE r 9000 RELEASE k 2 ${2 * FULL_AT}`;
+
+/** The commands that make the key `k`, with a TTL of a minute, and its value then. */
+const SAMPLES: Record<Kind, { readonly commands: string[]; readonly value: number | string }> = {
+  counter: { commands: ['SET k 65 EX 60'], value: 65 },
+  held: { commands: ['SET k 63 EX 60', HOLD], value: 65 },
+  bucket: { commands: [THROTTLE], value: FULL_AT },
+  heldBucket: { commands: [THROTTLE, 'DECRBY k 2', HOLD], value: FULL_AT },
+  text: { commands: ['SET k 6a EX 60'], value: '6a' },
+};
+const KINDS = Object.keys(SAMPLES) as Kind[];
+
+/**
+ * The reply as `call` returns it, with V for the sample's value, and the kind of the only key
+ * afterwards. Without a kind, the state must be unchanged.
+ */
+type Cell = readonly [reply: string, after?: Kind | 'absent'];
+type Cells = Record<Kind, Cell>;
+
+const all = (...cell: Cell): Cells => ({
+  counter: cell,
+  held: cell,
+  bucket: cell,
+  heldBucket: cell,
+  text: cell,
+});
+
+/** A bucket ends when its TTL no longer matches its value. */
+const changesTtl = (reply: string): Cells => ({
+  counter: [reply, 'counter'],
+  held: [reply, 'held'],
+  bucket: [reply, 'counter'],
+  heldBucket: [reply, 'held'],
+  text: [reply, 'text'],
+});
+
+/** A bucket's value is rounded up to milliseconds, so the samples only survive a small decrement. */
+const adds = (delta: number, rest = ''): Cells => ({
+  counter: [`${65 + delta}${rest}`, 'counter'],
+  held: [`${65 + delta}${rest}`, 'held'],
+  bucket: [`${FULL_AT + delta}${rest}`, delta > 0 ? 'counter' : 'bucket'],
+  heldBucket: [`${FULL_AT + delta}${rest}`, delta > 0 ? 'held' : 'heldBucket'],
+  text: ['-ERR'],
+});
+
+const moves = (reply: string): Cells => ({
+  counter: [reply, 'counter'],
+  held: [reply, 'counter'],
+  bucket: [reply, 'bucket'],
+  heldBucket: [reply, 'bucket'],
+  text: [reply, 'text'],
+});
+
+const TABLE: Readonly<Record<string, Cells>> = {
+  'GET k': all('V'),
+  'MGET k j': all('V nil'),
+  'EXISTS k': all('1'),
+  'TYPE k': all('string'),
+  'STRLEN k': { ...all('2'), bucket: ['11'], heldBucket: ['11'] },
+  'GETRANGE k 0 0': all('6'),
+  'MEMORY USAGE k': {
+    counter: ['68'],
+    held: ['86'],
+    bucket: ['92'],
+    heldBucket: ['86'],
+    text: ['68'],
+  },
+  DBSIZE: all('1'),
+  'SCAN 0': all('0 k'),
+  'WATCH k': all('OK'),
+  'TTL k': all('60'),
+  'PTTL k': all('60000'),
+  'EXPIRETIME k': all(`${NOW + 60}`),
+  'PEXPIRETIME k': all(`${NOW_MS + 60_000}`),
+
+  'INCR k': adds(1),
+  'INCRBY k 3': adds(3),
+  'DECR k': adds(-1),
+  'DECRBY k 3': adds(-3),
+  'INCREX k BYINT 3': adds(3, ' 3'),
+  'INCREX k UBOUND 1': { ...all('V 0'), text: ['-ERR'] },
+  'INCRBYFLOAT k 3': adds(3),
+  'INCRBYFLOAT k 0.5': { ...all('-ERR'), counter: ['V.5', 'text'], bucket: ['V.5', 'text'] },
+
+  'SET k 1': all('OK', 'counter'),
+  'SET k a': all('OK', 'text'),
+  'SET k 1 NX': all('nil'),
+  'SET k 1 XX KEEPTTL GET': all('V', 'counter'),
+  'SET k 1 KEEPTTL': all('OK', 'counter'),
+  'SET k a IFEQ V': all('OK', 'text'),
+  'SET k 1 IFEQ 0': all('nil'),
+  'SETEX k 9 1': all('OK', 'counter'),
+  'PSETEX k 9 a': all('OK', 'text'),
+  'SETNX k 1': all('0'),
+  'MSET k 1': all('OK', 'counter'),
+  'MSETNX j 1 k 1': all('0'),
+  'GETSET k 1': all('V', 'counter'),
+  'RENAME k j': moves('OK'),
+  'RENAME k k': all('OK'),
+  'RENAMENX k j': moves('1'),
+
+  'DEL k': all('1', 'absent'),
+  'UNLINK k': all('1', 'absent'),
+  'GETDEL k': all('V', 'absent'),
+  'DELIFEQ k V': all('1', 'absent'),
+  'DELIFEQ k 0': all('0'),
+  'DELIFEQ k other': all('0'),
+
+  'EXPIRE k 9': changesTtl('1'),
+  'EXPIRE k 9 NX': all('0'),
+  'EXPIRE k 0': all('1', 'absent'),
+  'PEXPIRE k 9': changesTtl('1'),
+  [`EXPIREAT k ${NOW + 9}`]: changesTtl('1'),
+  [`PEXPIREAT k ${NOW_MS + 9}`]: changesTtl('1'),
+  'PERSIST k': changesTtl('1'),
+  'GETEX k EX 9': changesTtl('V'),
+
+  [THROTTLE]: { ...all('-WRONGTYPE'), bucket: ['0 10 8 -1 120', 'bucket'] },
+  [`ATOMIC.RESERVE s 9000 KEEP k 1 ${2 * FULL_AT}`]: {
+    ...all('1 66', 'held'),
+    bucket: [`1 ${FULL_AT + 1}`, 'held'],
+    heldBucket: [`1 ${FULL_AT + 1}`, 'held'],
+    text: ['-ERR'],
+  },
+  'ATOMIC.SETTLE r 2': { ...all('0'), held: ['1', 'counter'], heldBucket: ['1', 'bucket'] },
+  'ATOMIC.EXTEND r 99': { ...all('0'), held: ['1', 'held'], heldBucket: ['1', 'heldBucket'] },
+  'ATOMIC.HOLDERS k': { ...all('0'), held: ['0 r 2 9000'], heldBucket: ['0 r 2 9000'] },
+};
+
+const ONLY_ALONE = /^(SCAN|WATCH|ATOMIC\.HOLDERS) /;
+
+/** Each of these takes another path through the server. */
+const WAYS = {
+  alone: (command: string) => [command],
+  transaction: (command: string) => ['MULTI', command, 'EXEC'],
+  script: (command: string) => [`EVAL "return redis.pcall(unpack(ARGV))" 0 ${command}`],
+};
+
+/** Returns the elements of the last reply, separated by spaces. An error has only its code. */
+function call(session: MemorySession, ...commands: readonly string[]): string {
+  const reply = session.send(commands.map((command) => `${command}\n`).join('')).at(-1) ?? '';
+  return reply
+    .replaceAll('$-1', 'nil')
+    .split('\r\n')
+    .filter((line) => /^[^*$]/.test(line))
+    .map((line) => line.replace(/^[:+]| .*/, ''))
+    .join(' ');
+}
+
+function sessionWith(kind: Kind): MemorySession {
+  const session = new MemorySession();
+  call(session, ...SAMPLES[kind].commands);
+  expect(kindsIn(session)).toEqual([kind]);
+  return session;
+}
+
+function kindsIn({ counters }: MemorySession): Kind[] {
+  return ['k', 'j'].flatMap((key) => counters.describe(key, 0)?.kind ?? []);
+}
+
+it('has every command that uses keys in the table', () => {
+  const requests = Object.keys(TABLE).map((command) => requestOf(command.split(' ')));
+  const listed = requests.map((request) => fullNameOf(request.word(0), request));
+  const withKeys = [...DATA_COMMANDS].filter(([, { access, keys }]) => access ?? keys);
+  expect(withKeys.map(([name]) => name).filter((name) => !listed.includes(name))).toEqual([]);
+});
+
+describe.each(KINDS)('the kind %s', (kind) => {
+  const withValue = (text: string): string => text.replace(/\bV\b/, String(SAMPLES[kind].value));
+
+  it.each(Object.entries(TABLE))('%s', (command, { [kind]: [reply, after] }) => {
+    const ways = ONLY_ALONE.test(command) ? { alone: WAYS.alone } : WAYS;
+    for (const [way, commandsOf] of Object.entries(ways)) {
+      const session = sessionWith(kind);
+      const hash = session.state.hash();
+      expect({
+        way,
+        reply: call(session, ...commandsOf(withValue(command))),
+        kinds: kindsIn(session),
+        isChanged: session.state.hash() !== hash,
+      }).toEqual({
+        way,
+        reply: withValue(reply),
+        kinds: after === 'absent' ? [] : [after ?? kind],
+        isChanged: after !== undefined,
+      });
+    }
+  });
+
+  it('has the MEMORY USAGE that it counts towards the budget', () => {
+    const session = sessionWith(kind);
+    expect(call(session, 'MEMORY USAGE k')).toBe(String(session.counters.table.logicalBytes));
+  });
+
+  it('is raised only if it counts something', () => {
+    const values: Cells = { ...all('V'), counter: ['75'], held: ['75'] };
+    const [value] = values[kind];
+    const session = sessionWith(kind);
+    raiseCounters(session.state, [{ keyspace: DEFAULT_KEYSPACE, prefix: 'k', amount: '10' }]);
+    expect([call(session, 'GET k'), ...kindsIn(session)]).toEqual([withValue(value), kind]);
+  });
+});
+
+describe('a renamed bucket', () => {
+  const TAKE_FIVE = 'CL.THROTTLE j 9 10 3600 5';
+  const remainingAtHigherRate = (session: MemorySession): string | undefined =>
+    call(session, 'CL.THROTTLE k 99 100 3600').split(' ')[2];
+
+  it.each(Object.entries(WAYS))('keeps its rate: %s', (_way, commandsOf) => {
+    for (const command of ['RENAME j k', 'RENAMENX j k']) {
+      const session = new MemorySession();
+      call(session, 'SELECT 3', TAKE_FIVE, ...commandsOf(command));
+      expect(remainingAtHigherRate(session)).toBe('94');
+    }
+  });
+
+  it.each(KINDS)('keeps its rate when it replaces the kind %s', (kind) => {
+    const session = sessionWith(kind);
+    call(session, TAKE_FIVE, 'RENAME j k', 'ATOMIC.SETTLE r 0');
+    expect(remainingAtHigherRate(session)).toBe('94');
+  });
+
+  it.each([OLDEST_FORMAT, FORMAT_OF.storedRates])('keeps only its time in format %i', (format) => {
+    const session = new MemorySession();
+    session.state.sequences.format = format;
+    expect(call(session, TAKE_FIVE, 'RENAME j k')).toBe('OK');
+    expect(remainingAtHigherRate(session)).toBe('49');
+  });
+
+  it('stays where it is if its rate does not fit beside a longer name', () => {
+    const session = new MemorySession();
+    call(session, TAKE_FIVE);
+    const memoryBudgetBytes = session.counters.table.logicalBytes;
+    session.state.setSettings({ ...DEFAULT_SETTINGS, memoryBudgetBytes });
+    expect(call(session, 'RENAME j longer')).toBe('-OOM');
+    expect(call(session, 'RENAME j k')).toBe('OK');
+    expect(remainingAtHigherRate(session)).toBe('94');
+  });
+});
