@@ -10,7 +10,7 @@ import { chunkLengths, encodeAll, encodings, split } from '../support/resp/rando
 import { elementsOf } from '../support/resp/raw-client.ts';
 import { respInputs } from './resp-samples.ts';
 
-const RUNS = budget({ short: { seed: 1, numRuns: 80 }, long: { numRuns: 300 } });
+const RUNS = budget({ short: { seed: 1, numRuns: 150 }, long: { numRuns: 600 } });
 const LIMITS = { argumentsMax: 100, bytesMax: 100_000 };
 
 const sequences = fc.oneof(valkeySequences, increxSequences);

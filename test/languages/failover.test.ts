@@ -7,7 +7,7 @@ import { requires } from '../support/requires.ts';
 import { Load } from './load.ts';
 import { goPrograms, pythonPrograms } from './programs.ts';
 
-const KILLS = budget({ short: 2, long: 6 });
+const KILLS = budget({ short: 3, long: 6 });
 const BALANCER_PORT = 27_720;
 const BALANCER = `127.0.0.1:${BALANCER_PORT}`;
 const CALLS_BETWEEN_KILLS = 50n;

@@ -3,7 +3,7 @@ import { budget } from '../support/budget.ts';
 import { OPERATIONS, reportedFor, runCorrection, type Mistake } from './correction.ts';
 import { FAULTY_TEMPLATES } from './templates.ts';
 
-const SEEDS = budget({ short: 1, long: 8 });
+const SEEDS = budget({ short: 1, long: 15 });
 const TEMPLATES = Object.keys(FAULTY_TEMPLATES) as readonly Mistake['template'][];
 
 /** Returns the trace and the failures of a run, or an empty string if it passed. */

@@ -3,8 +3,8 @@ import { drawRecoverySettings } from './settings.ts';
 import { simulate } from './simulation.ts';
 
 // The `simulation` stages of .ci/run and `npm run test:long` run more seeds of each kind.
-const SEEDS = [1];
-const RECOVERIES = [1];
+const SEEDS = [1, 3];
+const RECOVERIES = [1, 2, 3];
 
 describe('a simulated group', () => {
   it.each(SEEDS)('violates no invariant with seed %i', async (seed) => {

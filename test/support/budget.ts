@@ -1,17 +1,9 @@
-let isLong = false;
+import { env } from 'node:process';
 
 /**
- * Returns the size of a search or a repeated scenario: `short` by default, and `long` when a
- * file in test/long runs the same test.
+ * Returns the size of a search or a repeated scenario: `long` if TEST_BUDGET=long, and otherwise
+ * `short`. `npm run test:long` runs every test that imports this file, directly or indirectly.
  */
 export function budget<T>(sizes: { readonly short: T; readonly long: T }): T {
-  return isLong ? sizes.long : sizes.short;
-}
-
-/**
- * Selects the long budgets for the current test file (the long suite reloads modules for each file).
- * Call it before importing the tests, since they read their budgets while they load.
- */
-export function useLongBudget(): void {
-  isLong = true;
+  return env['TEST_BUDGET'] === 'long' ? sizes.long : sizes.short;
 }

@@ -136,12 +136,12 @@ describe('random command sequences', () => {
 
   requires('valkey')('get the replies of Valkey', async () => {
     await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
-    await compare(valkey.port, valkeySequences, budget({ short: 80, long: 300 }));
+    await compare(valkey.port, valkeySequences, budget({ short: 150, long: 500 }));
   });
 
   requires('redis')('with INCREX get the replies of Redis', async () => {
     await using redis = await ReferenceServer.start('redis', REFERENCE_PORT);
-    await compare(redis.port, increxSequences, budget({ short: 30, long: 100 }));
+    await compare(redis.port, increxSequences, budget({ short: 50, long: 150 }));
   });
 });
 

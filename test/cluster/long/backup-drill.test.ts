@@ -16,7 +16,7 @@ import { BackupsUnderTest, type BackupObject } from '../support/backups-under-te
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import type { Timeline } from '../support/workload.ts';
 
-const COUNTERS = 50_000;
+const COUNTERS = 200_000;
 const CALLERS = 64;
 /** The throughput during a backup is compared with that of this period before and after it. */
 const BASELINE_MS = 10_000;

@@ -97,7 +97,7 @@ export async function underLoad(
     '--timeout-ms=10000',
     `--in-flight=${String(WORKERS)}`,
     '--keys=4',
-    '--pace-ms=80',
+    '--pace-ms=40',
     '--warm-up=0.5',
     '--duration=0',
     ...moreFlags,

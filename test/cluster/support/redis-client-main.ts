@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 
 /** With this many connections, it is practically certain that every member gets one. */
 const CONNECTIONS = 16;
-const PACE_MS = 150;
+const PACE_MS = 50;
 
 /** What the client observed. It is printed as JSON. */
 export type RedisReport = {

@@ -18,7 +18,7 @@ export type Call = {
   readonly shown?: { readonly serialNumber: string; readonly issuer: string } | undefined;
 };
 
-const PACE_MS = { keptClient: 50, newClient: 500, newRedis: 250 };
+const PACE_MS = { keptClient: 20, newClient: 500, newRedis: 250 };
 /** On a busy machine, a call can take longer than the default. */
 const TIMEOUT_MS = 60_000;
 

@@ -5,7 +5,7 @@ import { Counting } from './counting.ts';
 import { RespGroup } from './group.ts';
 import { LIBRARIES } from './libraries.ts';
 
-const KILLS = budget({ short: 2, long: 8 });
+const KILLS = budget({ short: 3, long: 8 });
 const FIRST_PORT = 22_300;
 /** The first timeout is the default. The second is longer than a command may wait. */
 const FREEZES = [

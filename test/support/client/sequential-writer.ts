@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { AtomicError, type AtomicClient } from '../../../client/index.ts';
 
-const PACE_MS = 50;
+const PACE_MS = 20;
 
 /**
  * Stores 1, 2, 3 and so on in a counter that only it writes. The previous value that each write

@@ -10,7 +10,7 @@ import { logIn, MemberCaller } from './member-caller.ts';
 
 export const LOAD_USER = 'load';
 
-const PACE_MS = 60;
+const PACE_MS = 30;
 const TTL_MS = 100_000_000;
 const MAX = 1_000_000_000n;
 const INCREMENT = "return redis.call('INCR', KEYS[1])";

@@ -99,7 +99,7 @@ describe('operations', () => {
       expect(during?.toString('hex')).toBe(before?.toString('hex'));
       expect((await restarted.snapshot()).equals(await steady.snapshot())).toBe(true);
     });
-    await fc.assert(property, { numRuns: budget({ short: 150, long: 750 }) });
+    await fc.assert(property, { numRuns: budget({ short: 150, long: 1_500 }) });
   }, 600_000);
 
   it('leave the hash and the size unchanged when a transaction fails', () => {
