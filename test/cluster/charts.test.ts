@@ -1,8 +1,8 @@
 // Compares the rendered charts with golden files; needs no cluster. `UPDATE_GOLDEN=1` rewrites the
 // files.
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
 import { env } from 'node:process';
 import { parse, parseAllDocuments } from 'yaml';
 import { ALLOWED_OVERRIDES } from '../support/operator/overrides.ts';
@@ -57,7 +57,7 @@ const RENDERS: Readonly<Record<string, Render>> = {
       affinity: { nodeAffinity: {} },
       priorityClassName: 'system-cluster-critical',
       podAnnotations: { team: 'storage' },
-      monitoring: { serviceMonitor: true, prometheusRule: true, dashboards: true },
+      monitoring: { serviceMonitor: true },
     },
   },
   'cluster-by-default': { chart: CLUSTER_CHART, values: {} },
@@ -121,6 +121,50 @@ describe.each(Object.entries(RENDERS))('%s', (name, { chart, values }) => {
       writeFileSync(file, rendered);
     }
     expect(trimDocuments(rendered)).toBe(trimDocuments(readFileSync(file, 'utf8')));
+  });
+});
+
+describe("the operator chart's monitoring", () => {
+  const labels = { 'app.kubernetes.io/instance': 'release', team: 'storage' };
+  const source = (path: string): string => readFileSync(join(OPERATOR_CHART, path), 'utf8');
+
+  async function render(kind: string, monitoring: object): Promise<readonly object[]> {
+    const values = { image: IMAGE, monitoring: { ...monitoring, labels: { team: labels.team } } };
+    expect(await helm(['lint', '--strict', OPERATOR_CHART], values)).toContain('0 chart(s) failed');
+    const flags = ['--namespace=space', '--show-only=templates/monitoring.yaml'];
+    return parseAllDocuments(await helm(['template', 'release', OPERATOR_CHART, ...flags], values))
+      .map((document) => document.toJS() as { readonly kind: string })
+      .filter((object) => object.kind === kind);
+  }
+
+  it('embeds every dashboard', async () => {
+    const files = readdirSync(join(OPERATOR_CHART, 'dashboards')).toSorted();
+    expect(files).not.toEqual([]);
+    expect(await render('ConfigMap', { dashboards: true })).toMatchObject(
+      files.map((file) => ({
+        apiVersion: 'v1',
+        metadata: {
+          name: `release-dashboard-${basename(file, '.json')}`,
+          namespace: 'space',
+          labels: { ...labels, grafana_dashboard: '1' },
+        },
+        data: { [`atomicraft-${file}`]: source(`dashboards/${file}`) },
+      })),
+    );
+  });
+
+  it('embeds the alerts, with the name of the release and the URL of the runbook', async () => {
+    const runbook = 'https://wiki.example/alerts';
+    const alerts = source('alerts.yaml')
+      .replaceAll('name="atomic-operator"', 'name="release"')
+      .replaceAll('docs/runbooks/alerts.md#', `${runbook}#`);
+    expect(await render('PrometheusRule', { prometheusRule: true, runbook })).toMatchObject([
+      {
+        apiVersion: 'monitoring.coreos.com/v1',
+        metadata: { name: 'release', namespace: 'space', labels },
+        spec: parse(alerts) as unknown,
+      },
+    ]);
   });
 });
 
