@@ -1,29 +1,37 @@
 // The Jest files are .mjs: Jest would load a .js file with require(), which fails on Node 22.19.
 import { existsSync } from 'node:fs';
-import { relative } from 'node:path';
+import { posix, relative } from 'node:path';
 import { argv, env } from 'node:process';
 
+/** The folders of test/ that `npm test` runs only if an argument names them. */
+const OTHER_SUITES = [
+  'fuzz',
+  'model',
+  'operator',
+  'simulation',
+  'system',
+  'packages',
+  'languages',
+  'cluster',
+  'local',
+  'long',
+];
+
 /** The test files of these suites share a cluster or a build folder. */
+const SERIAL_SUITES = ['packages', 'languages', 'cluster', 'local', 'long'];
+
+/** These suites mostly drive other processes, so optimizing their own code does not pay. */
+const DRIVING_SUITES = ['system', 'packages', 'languages', 'cluster'];
+
 const ONE_AT_A_TIME = { maxWorkers: 1, testTimeout: 600_000 };
 
-/** A new worker must load and optimize all modules again, so it is replaced only if it leaks. */
+/**
+ * Many small files share their modules; see ADR 2. A new worker must load and optimize all modules
+ * again, so it is replaced only if it leaks.
+ */
 const SHARED_MODULES = {
   testRunner: '<rootDir>/scripts/jest-shared-modules.mjs',
   workerIdleMemoryLimit: '1500MB',
-};
-
-/** The folders of the suite `simulated`. Every other suite is one folder. */
-const SIMULATED = ['fuzz', 'model', 'operator', 'simulation'];
-
-/** The folders of test/ that `npm test` leaves out, with their settings. */
-const OTHER_SUITES = {
-  ...Object.fromEntries(SIMULATED.map((folder) => [folder, {}])),
-  system: {},
-  packages: ONE_AT_A_TIME,
-  languages: ONE_AT_A_TIME,
-  cluster: ONE_AT_A_TIME,
-  local: ONE_AT_A_TIME,
-  long: { testTimeout: 600_000 },
 };
 
 /**
@@ -36,7 +44,6 @@ const COVERAGE = {
     '<rootDir>/test/unit/raft/{core,node}/**/*.test.ts',
     '<rootDir>/test/{paper,interaction,storage,conformance}/*.test.ts',
   ],
-  collectCoverage: true,
   coverageProvider: 'babel',
   collectCoverageFrom: ['server/raft/{core,storage}/**/*.ts'],
   coverageReporters: [['text', { skipFull: true }], 'html'],
@@ -47,38 +54,25 @@ const COVERAGE = {
 };
 
 /**
- * Returns the settings of a suite. Without one, Jest runs the fast tests, and any other test whose
- * file or folder an argument names.
+ * Returns the settings of the suites that the arguments name, or of the fast tests. TEST_SUITE,
+ * which test/cluster/run.ts sets, limits the run to one suite.
  */
-function settingsOf(suite) {
-  if (suite === 'coverage') return COVERAGE;
+function suiteSettings() {
+  const only = env['TEST_SUITE'];
   const named = namedPaths().map((path) => path.split('/')[1]);
-  if (suite === undefined) {
-    const others = Object.keys(OTHER_SUITES);
-    return Object.assign(
-      {
-        testMatch: ['<rootDir>/test/**/*.test.ts'],
-        testPathIgnorePatterns: others
-          .filter((other) => !named.includes(other))
-          .map((other) => `<rootDir>/test/${other}/`),
-      },
-      runnerFor(named),
-      ...named.map((folder) => OTHER_SUITES[folder]),
-    );
-  }
-  const folders = suite === 'simulated' ? SIMULATED : [suite];
-  const foreign = named.find((folder) => !folders.includes(folder));
+  const suites = only === undefined ? named : [only];
+  const foreign = named.find((suite) => !suites.includes(suite));
   if (foreign !== undefined) {
-    throw new Error(`test/${foreign} is not in the suite "${suite}"; run it with npm test -- PATH`);
+    throw new Error(`test/${foreign} is not in the suite "${only}"; run it with npm test -- PATH`);
   }
-  const testMatch = folders.map((folder) => `<rootDir>/test/${folder}/**/*.test.ts`);
-  return { testMatch, ...runnerFor(folders), ...OTHER_SUITES[suite] };
-}
-
-/** The suites without settings have many small files, which share their modules; see ADR 2. */
-function runnerFor(folders) {
-  const needsSandbox = folders.some((folder) => Object.keys(OTHER_SUITES[folder] ?? {}).length > 0);
-  return needsSandbox ? {} : SHARED_MODULES;
+  const omitted = OTHER_SUITES.filter((suite) => !suites.includes(suite));
+  const hasAnyOf = (list) => suites.some((suite) => list.includes(suite));
+  return {
+    testMatch: [`<rootDir>/${posix.join('test', only ?? '')}/**/*.test.ts`],
+    testPathIgnorePatterns: omitted.map((suite) => `<rootDir>/test/${suite}/`),
+    testEnvironmentOptions: { delaysOptimization: hasAnyOf(DRIVING_SUITES) },
+    ...(hasAnyOf(SERIAL_SUITES) ? ONE_AT_A_TIME : SHARED_MODULES),
+  };
 }
 
 /** Returns the arguments below test/. Jest itself ignores a missing file if another one matches. */
@@ -134,5 +128,6 @@ export default {
       ? []
       : [['<rootDir>/scripts/json-reporter.mjs', { file: resultsFile }]]),
   ],
-  ...settingsOf(env['TEST_SUITE']),
+  ...(argv.includes('--coverage') ? COVERAGE : suiteSettings()),
+  ...(env['TEST_BUDGET'] === 'long' && { testTimeout: 1_800_000 }),
 };

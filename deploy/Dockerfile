@@ -1,7 +1,7 @@
 # One image with the server, the operator and the client. `npm run deploy` builds it. To build it
 # yourself with docker, podman or buildah, first bundle the programs:
 #
-#   npm run build:image-files
+#   npm run build -- image-files
 #   docker build -f deploy/Dockerfile -t atomicraft:0.3.0 .
 #
 # The bundles are plain JavaScript and the build runs no command, so it needs no npm settings and
@@ -21,7 +21,7 @@ LABEL org.opencontainers.image.title="atomicraft" \
 ENV NODE_ENV=production
 # These reduce memory use; see scripts/server-environment.ts.
 ENV MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=1048576
-# If dist/image is not found, run `npm run build:image-files`.
+# If dist/image is not found, run `npm run build -- image-files`.
 COPY dist/image/ /
 WORKDIR /app
 USER 65532:65532

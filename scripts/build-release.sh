@@ -30,9 +30,9 @@ mkdir "$release"
 for folder in . client server/library; do
   (cd "$folder" && npm pack --silent --pack-destination "$release")
 done
-npm run --silent build:plugin
+npm run --silent build -- plugin
 cp dist/kubectl-atomic "$release"
-npm run --silent build:image-files
+npm run --silent build -- image-files
 
 cp -R helm "$work"
 cp deploy/argocd-health.yaml deploy/crd.yaml deploy/operator.yaml deploy/examples/production.yaml "$release"

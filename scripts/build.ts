@@ -1,11 +1,44 @@
-// Compiles the package to dist/ for publishing and for images; development runs the sources.
+// Builds the files that are published, in dist/; development runs the sources.
 import { spawnSync } from 'node:child_process';
-import { rmSync } from 'node:fs';
-import { bundleAllPrograms } from './bundle-programs.ts';
+import { chmodSync, rmSync } from 'node:fs';
+import { Command } from 'commander';
+import { packageVersion } from '../common/process/version.ts';
+import { bundle, bundleAllPrograms } from './bundle-programs.ts';
+import { buildImageFiles, IMAGE_FILES_FOLDER } from './image-files.ts';
 
-const OUTPUT = 'dist';
+const PLUGIN = 'dist/kubectl-atomic';
 
-rmSync(OUTPUT, { recursive: true, force: true });
-const { status } = spawnSync('tsc', ['-p', 'tsconfig.build.json'], { stdio: 'inherit' });
-if (status === 0) await bundleAllPrograms();
-process.exitCode = status ?? 1;
+const program = new Command('npm run build --').showHelpAfterError();
+
+program
+  .description('Without a command, replace dist/ with the compiled npm package.')
+  .action(async () => {
+    rmSync('dist', { recursive: true, force: true });
+    const { status } = spawnSync('tsc', ['-p', 'tsconfig.build.json'], { stdio: 'inherit' });
+    if (status === 0) await bundleAllPrograms();
+    process.exitCode = status ?? 1;
+  });
+
+program
+  .command('plugin')
+  .description(`Bundle the kubectl plugin into ${PLUGIN}, an executable that needs only Node.`)
+  .action(async () => {
+    await bundle({
+      entryPoints: ['operator/plugin/main.ts'],
+      outfile: PLUGIN,
+      format: 'esm',
+      define: { BUNDLED_VERSION: JSON.stringify(packageVersion()) },
+    });
+    chmodSync(PLUGIN, 0o755);
+    console.log(PLUGIN);
+  });
+
+program
+  .command('image-files')
+  .description('Write the files that deploy/Dockerfile copies into the image.')
+  .action(async () => {
+    await buildImageFiles();
+    console.log(IMAGE_FILES_FOLDER);
+  });
+
+await program.parseAsync();

@@ -2,6 +2,7 @@
 //
 //   node scripts/ci-summary.ts --suites unit,paper report.json --failed-stage verify ...
 //
+// Prints the duration of each test file, each --stage-line, and the failures.
 // The last line is `N passed, N failed, N skipped`.
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
@@ -16,6 +17,8 @@ type JestReport = {
   readonly testResults: readonly {
     readonly testFilePath: string;
     readonly numPassingTests: number;
+    /** In milliseconds. */
+    readonly perfStats: { readonly runtime: number };
     readonly testExecError?: { readonly message: string };
     readonly testResults: readonly {
       readonly fullName: string;
@@ -34,6 +37,7 @@ const MESSAGE_CHARACTERS_MAX = 200;
 const { values, positionals } = parseArgs({
   options: {
     suites: { type: 'string', multiple: true, default: [] },
+    'stage-line': { type: 'string', multiple: true, default: [] },
     'passed-stage': { type: 'string', multiple: true, default: [] },
     'failed-stage': { type: 'string', multiple: true, default: [] },
   },
@@ -62,7 +66,7 @@ for (const suite of values.suites.flatMap((list) => list.split(','))) {
 problems.push(...reports.flatMap(skippedTests));
 problems.push(...reports.flatMap(failures).slice(0, FAILURES_SHOWN_MAX));
 
-for (const problem of problems) console.log(problem);
+for (const line of [...durations(reports), ...values['stage-line'], ...problems]) console.log(line);
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
 const isGreen =
   problems.length === 0 && totals.passed > 0 && totals.failed === 0 && totals.skipped === 0;
@@ -85,6 +89,17 @@ function add(sum: Totals, report: JestReport): Totals {
     failed: sum.failed + report.numFailedTests + report.numRuntimeErrorTestSuites,
     skipped: sum.skipped + report.numPendingTests + report.numTodoTests,
   };
+}
+
+/** Returns a line for each test file, slowest first. Idle jobs include their wait for the processor. */
+function durations(all: readonly JestReport[]): string[] {
+  return all
+    .flatMap(({ testResults }) => testResults)
+    .toSorted((a, b) => b.perfStats.runtime - a.perfStats.runtime)
+    .map(({ testFilePath, perfStats }) => {
+      const seconds = (perfStats.runtime / 1_000).toFixed(1);
+      return `${seconds.padStart(7)} s  ${relative('.', testFilePath)}`;
+    });
 }
 
 function failures(report: JestReport): string[] {

@@ -1,4 +1,4 @@
-// The commands `npm run cluster:*`, which manage the Kubernetes cluster on this machine.
+// The command `npm run cluster`, which manages the Kubernetes cluster on this machine.
 import { spawnSync } from 'node:child_process';
 import { Command } from 'commander';
 import { wholeNumber } from '../server/cli/commands/arguments.ts';

@@ -6,17 +6,13 @@ import { delayOptimization } from './late-optimization.cjs';
 // Speeds up the child processes that tests start.
 process.env.NODE_COMPILE_CACHE ??= compiledModules;
 
-// These suites mostly drive other processes.
-if (['system', 'cluster', 'languages', 'packages'].includes(process.env.TEST_SUITE)) {
-  delayOptimization();
-}
-
 /**
  * Jest's Node environment with ordinary globals. The default environment looks up every global,
  * including `Math` and `Map`, through a proxy, which doubles the run time of the simulations.
  */
 export default class PlainEnvironment extends TestEnvironment {
   constructor(config, context) {
+    if (config.projectConfig.testEnvironmentOptions.delaysOptimization) delayOptimization();
     const { createContext } = vm;
     vm.createContext = () => createContext(vm.constants.DONT_CONTEXTIFY);
     try {

@@ -73,18 +73,10 @@ install_fault_tools() {
 # Runs a command that writes a Jest report, and adds the report to the summary. SUITES lists the
 # folders of test/, separated by commas, that must each have a test that passed.
 run_tests() {
-  local report=$REPORTS/$stage.json
+  local report=$REPORTS/$stage-${1//[,\/]/-}.json
   summary_arguments+=(--suites "$1" "$report")
   shift
   JEST_RESULTS_FILE=$report "$@"
-}
-
-# start_tests NAME SUITES COMMAND...
-# Like run_tests, but as the queued job NAME.
-start_tests() {
-  local stage=$1 suites=$2
-  shift 2
-  is_started "$stage" || run_tests "$suites" start_queued_job "$stage" "$@"
 }
 
 is_selected() {
@@ -95,32 +87,18 @@ is_started() {
   [ -e "$REPORTS/$1.pid" ]
 }
 
-# start_job NAME COMMAND...
-# Starts a command in the background, unless the job NAME has been started before.
-start_job() {
-  local name=$1
-  shift
-  if is_started "$name"; then return 0; fi
-  setsid "$@" >"$REPORTS/$name.log" 2>&1 </dev/null &
-  background_groups+=("-$!")
-  echo $! >"$REPORTS/$name.pid"
-}
-
-# start_queued_job NAME COMMAND...
-# Like start_job, but only one queued job runs at a time.
-start_queued_job() {
-  local name=$1
-  shift
-  start_job "$name" flock --close "$REPORTS/queue.lock" "$@"
-}
-
 # start_idle_job NAME COMMAND...
-# Like start_job, but the command gets only the CPU time that no other process uses.
+# Starts a command in the background, unless the job NAME has been started before. It gets only the
+# CPU time that no other process uses, so it must not depend on real time.
 start_idle_job() {
   local name=$1
   shift
+  if is_started "$name"; then return 0; fi
   # With autogroup scheduling, priorities only apply within a session, so lower the session's too.
-  start_job "$name" bash -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"' -- "$@"
+  setsid bash -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"' -- "$@" \
+    >"$REPORTS/$name.log" 2>&1 </dev/null &
+  background_groups+=("-$!")
+  echo $! >"$REPORTS/$name.pid"
 }
 
 # finish_jobs NAME...
@@ -140,14 +118,11 @@ stop_jobs() {
   exit 130
 }
 
-# start_simulations FLAG...
+# start_simulations COUNT
+# Starts the jobs `simulation` and `recovery-simulation`, each with COUNT seeds from the commit.
 start_simulations() {
-  start_idle_job simulation npm run --silent simulate -- "$@"
-  start_idle_job recovery-simulation npm run --silent simulate -- "$@" --recovery
-}
-
-finish_simulations() {
-  finish_jobs simulation recovery-simulation
+  start_idle_job simulation npm run --silent simulate -- --commit-seeds "$1"
+  start_idle_job recovery-simulation npm run --silent simulate -- --commit-seeds "$1" --recovery
 }
 
 format_duration() {
@@ -169,13 +144,13 @@ select_stages() {
 
 # run_stages [STAGE...]
 # Runs the named stages, or all of them, and continues after a failure. Prints the duration of each
-# stage and, as the last line, `N passed, N failed, N skipped`.
+# test file and stage and, as the last line, `N passed, N failed, N skipped`.
 run_stages() {
   select_stages "$@"
   rm -rf "$REPORTS"
   mkdir -p "$REPORTS"
   trap stop_jobs INT TERM
-  local stage started result line table=()
+  local stage started result line
   for stage in "${selected[@]}"; do
     printf '\n== %s\n' "$stage"
     started=$SECONDS
@@ -183,10 +158,9 @@ run_stages() {
     summary_arguments+=("--$result-stage" "$stage")
     line=$(printf '%-12s %-7s %12s' "$stage" "$result" "$(format_duration $((SECONDS - started)))")
     echo "== $line"
-    table+=("$line")
+    summary_arguments+=(--stage-line "$line")
   done
   printf '\n== Summary\n'
-  printf '%s\n' "${table[@]}"
-  printf '%-20s %12s\n' total "$(format_duration "$SECONDS")"
+  summary_arguments+=(--stage-line "$(printf '%-20s %12s' total "$(format_duration "$SECONDS")")")
   npm run --silent x -- node scripts/ci-summary.ts "${summary_arguments[@]}" </dev/null
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the tests and searches that take too long for .ci/run.
+# Runs the tests and searches that take too long for .ci/run. There is no time limit.
 #
 #   npm run test:long                runs all stages
 #   npm run test:long -- STAGE...    runs the named stages
@@ -9,12 +9,13 @@ set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 source scripts/stages.sh
 
+export TEST_BUDGET=long
+
 readonly REPORTS=.cache/long
-readonly STAGES=(local cluster namespaced jest faults coverage fuzz simulation mutants quiet)
+readonly STAGES=(local cluster namespaced jest budgets faults coverage fuzz simulation mutants quiet)
 readonly NAMESPACED_TESTS=test/cluster/long/namespaced/
-readonly QUIET_TESTS=(test/long/reservation-expiry.test.ts test/long/envoy-redis.test.ts)
-# .ci/run has the seeds below these.
-readonly SIMULATION_FLAGS=(--seeds 3..9)
+readonly QUIET_TESTS=(test/system/reservation-expiry.test.ts test/long/envoy-redis.test.ts)
+readonly SEEDS=25
 readonly LIBRARY_PACKAGES=(
   default-jdk-headless=javac maven=mvn
   php-cli=php php-redis php-symfony-cache php-symfony-rate-limiter php-illuminate-cache php-illuminate-redis
@@ -25,9 +26,9 @@ start_mutants() {
   start_idle_job mutants npm run --silent mutants
 }
 
-# The searches use the time that the stages before them leave idle.
+# These searches have no real time, so they use the time that the stages before them leave idle.
 start_searches() {
-  if is_selected simulation; then start_simulations "${SIMULATION_FLAGS[@]}"; fi
+  if is_selected simulation; then start_simulations "$SEEDS"; fi
   if is_selected mutants; then start_mutants; fi
 }
 
@@ -42,73 +43,77 @@ install_envoy() {
   }
 }
 
-# start_jest FLAG...
-start_jest() {
-  if is_started jest; then return 0; fi
-  install_test_tools && install_language_tools &&
-    scripts/install-packages.sh "${LIBRARY_PACKAGES[@]}" &&
-    start_tests jest long npm test --silent -- test/long/ "$@" --testPathIgnorePatterns "${QUIET_TESTS[@]}"
+install_suite_tools() {
+  install_test_tools && install_language_tools && install_strict_python
 }
 
-start_faults() {
-  if is_started faults; then return 0; fi
-  install_fault_tools &&
-    start_tests faults faults npm run --silent test:faults -- --failovers 10 --minutes 2
+# Prints the test files that import budget.ts, directly or indirectly, except those that other
+# stages run. These ignore patterns replace the configured ones, so Jest searches all suites.
+list_budget_tests() {
+  npm test --silent -- --listTests --findRelatedTests test/support/budget.ts \
+    --testPathIgnorePatterns '<rootDir>/test/(local|long|cluster/long)/' "${QUIET_TESTS[@]}" |
+    grep '\.test\.ts$' | xargs -d '\n' realpath --relative-to=. | sort
 }
 
-start_coverage() {
-  start_queued_job coverage npm run --silent coverage
+# run_by_suite FILE...
+# Runs test files one suite after another, so that each has the settings of its suite.
+run_by_suite() {
+  local suite files script status=0
+  for suite in $(printf '%s\n' "$@" | cut -d / -f 2 | sort -u); do
+    mapfile -t files < <(printf '%s\n' "$@" | grep "^test/$suite/")
+    if [ "$suite" = cluster ]; then script='test:cluster'; else script='test'; fi
+    run_tests "$suite" npm run --silent "$script" -- "${files[@]}" || status=1
+  done
+  return "$status"
 }
 
-start_fuzz() {
-  start_queued_job fuzz npm run --silent fuzz -- --inputs 50000
-}
-
-# These tests start and stop the local Kubernetes cluster themselves. They come first, because they
-# install the programs that `cluster` and `jest` would otherwise both install at the same time.
+# These tests start and stop the local Kubernetes cluster themselves.
 stage_local() {
   start_searches
   run_tests local npm test --silent -- test/local/
 }
 
-# These tests need the whole cluster. They use about one core, so the other stages run at the same time.
+# Each of these tests needs the whole cluster.
 stage_cluster() {
-  local name
-  if is_selected jest; then start_jest --maxWorkers=1; fi
   start_searches
-  for name in faults coverage fuzz; do
-    if is_selected "$name"; then "start_$name"; fi
-  done
-  install_language_tools && install_s3_server &&
+  install_suite_tools &&
     run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/ \
       --testPathIgnorePatterns "$NAMESPACED_TESTS"
 }
 
-# By now the other stages have mostly ended, so these tests can use both cores.
 stage_namespaced() {
-  install_language_tools && install_s3_server &&
+  install_suite_tools &&
     run_tests cluster/long/namespaced npm run --silent test:cluster -- "$NAMESPACED_TESTS" --maxWorkers=3
 }
 
 stage_jest() {
-  start_jest && finish_jobs jest
+  install_suite_tools && scripts/install-packages.sh "${LIBRARY_PACKAGES[@]}" &&
+    run_tests long npm test --silent -- test/long/ --testPathIgnorePatterns "${QUIET_TESTS[@]}"
+}
+
+stage_budgets() {
+  local list files
+  list=$(list_budget_tests) || return
+  mapfile -t files <<<"$list"
+  install_suite_tools && run_by_suite "${files[@]}"
 }
 
 stage_faults() {
-  start_faults && finish_jobs faults
+  install_fault_tools &&
+    run_tests faults npm run --silent test:faults -- --failovers 10 --minutes 2
 }
 
 stage_coverage() {
-  start_coverage && finish_jobs coverage
+  npm test --silent -- --coverage
 }
 
 stage_fuzz() {
-  start_fuzz && finish_jobs fuzz
+  npm run --silent fuzz -- --inputs 200000
 }
 
 stage_simulation() {
-  start_simulations "${SIMULATION_FLAGS[@]}"
-  finish_simulations
+  start_simulations "$SEEDS"
+  finish_jobs simulation recovery-simulation
 }
 
 stage_mutants() {
@@ -116,10 +121,14 @@ stage_mutants() {
 }
 
 # One test permits no election at the default timeout, and the other needs a failover to end within
-# the deadline of a command. No other test may compete with them for the CPU.
+# the deadline of a command. They come last, when no background job competes for the CPU.
 stage_quiet() {
-  install_language_tools && install_envoy &&
-    run_tests long npm test --silent -- --maxWorkers=1 "${QUIET_TESTS[@]}"
+  local file status=0
+  install_language_tools && install_envoy || return
+  for file in "${QUIET_TESTS[@]}"; do
+    stage=quiet-$(basename "$file" .test.ts) run_by_suite "$file" || status=1
+  done
+  return "$status"
 }
 
 run_stages "$@"

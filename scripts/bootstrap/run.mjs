@@ -13,7 +13,7 @@ export function run(command, runtime) {
   const { program, args } = command;
   const { node } = runtime;
   const path = [dirname(node), join(modules, '.bin'), process.env.PATH ?? ''].join(delimiter);
-  const env = { ...process.env, PATH: path, TEST_SUITE: command.suite };
+  const env = { ...process.env, PATH: path };
   // Writing the cache would delay the exit of Jest's workers. scripts/jest-environment.mjs enables
   // it for the programs that tests start, and scripts/jest-shared-modules.mjs writes it after each file.
   if (program !== 'jest') env.NODE_COMPILE_CACHE ??= compiledModules;

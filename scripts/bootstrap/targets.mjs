@@ -1,28 +1,21 @@
 const JEST_NODE_OPTIONS = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
 
-/** The program and the leading arguments of each npm script, and its suite in jest.config.mjs. */
+/** The program and the leading arguments of each npm script. */
 const TARGETS = {
   start: { program: 'node', args: ['scripts/start.ts'] },
   stop: { program: 'node', args: ['scripts/stop.ts'] },
   deploy: { program: 'node', args: ['scripts/deploy.ts'] },
   example: { program: 'node', args: ['scripts/example.ts'] },
   test: { program: 'jest', args: [] },
-  coverage: { program: 'jest', args: [], suite: 'coverage' },
   verify: { program: 'node', args: ['scripts/verify.ts'] },
   fix: { program: 'node', args: ['scripts/fix.ts'] },
   generate: { program: 'node', args: ['scripts/generate.ts'] },
   build: { program: 'node', args: ['scripts/build.ts'] },
   'build:library': { program: 'node', args: ['scripts/build-library.ts'] },
-  'build:image-files': { program: 'node', args: ['scripts/build-image-files.ts'] },
-  'build:plugin': { program: 'node', args: ['scripts/build-plugin.ts'] },
   mutants: { program: 'node', args: ['test/simulation/mutants/main.ts'] },
   simulate: { program: 'node', args: ['test/simulation/main.ts'] },
   fuzz: { program: 'node', args: ['--expose-gc', 'test/fuzz/main.ts'] },
   bench: { program: 'node', args: ['test/bench/main.ts'] },
-  'test:simulated': { program: 'jest', args: [], suite: 'simulated' },
-  'test:system': { program: 'jest', args: [], suite: 'system' },
-  'test:languages': { program: 'jest', args: [], suite: 'languages' },
-  'test:packages': { program: 'jest', args: [], suite: 'packages' },
   'test:faults': { program: 'node', args: ['test/faults/main.ts'] },
   'test:cluster': { program: 'node', args: ['test/cluster/run.ts'] },
   cluster: { program: 'node', args: ['scripts/cluster.ts'] },
@@ -45,7 +38,7 @@ export function commandFor(target, rest) {
   );
 }
 
-function command({ program, args, suite }, rest) {
+function command({ program, args }, rest) {
   const nodeOptions = program === 'jest' ? JEST_NODE_OPTIONS : [];
-  return { program, args: [...args, ...rest], nodeOptions, suite };
+  return { program, args: [...args, ...rest], nodeOptions };
 }

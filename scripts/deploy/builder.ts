@@ -62,7 +62,7 @@ export async function buildImage(
 ): Promise<ImageReference> {
   const { repository, baseImage, platform } = options;
   const inProject = { cwd: PROJECT, signal };
-  await run('npm', ['run', '--silent', 'build:image-files'], inProject);
+  await run('npm', ['run', '--silent', 'build', '--', 'image-files'], inProject);
   const revision = await run('git', ['rev-parse', 'HEAD'], inProject).catch(() => 'unknown');
   using folder = temporaryFolder();
   const idFile = join(folder.path, 'id');

@@ -57,7 +57,7 @@ async function startAndInstall(flags: DeployFlags, signal: AbortSignal): Promise
     await installCounters(flags, signal);
   } catch (error) {
     if (signal.aborted) await step('Stopping Kubernetes', stopTestCluster);
-    else print(`Kubernetes is still running. To stop it: ${npmRun()} cluster:down`);
+    else print(`Kubernetes is still running. To stop it: ${npmRun()} cluster -- down`);
     throw error;
   }
 }
@@ -110,7 +110,7 @@ Scale:
   ${kubectl} wait ${CLUSTER} --for=condition=Ready --timeout=5m
   ${kubectl} get ac
 Stop Kubernetes and delete its data:
-  ${npmRun()} cluster:down`);
+  ${npmRun()} cluster -- down`);
 }
 
 /** Returns the start of a command that runs an npm script as root from the user's shell. */

@@ -53,7 +53,7 @@ export async function tagImage(node: NodeAddress, image: string, name: string): 
 async function imagesCommand(node: NodeAddress, args: readonly string[]): Promise<void> {
   const pid = daemonPid(nodeDaemon(node));
   if (pid === undefined) {
-    throw new Error(`node ${node.name} is off; start it with: npm run cluster:on -- ${node.name}`);
+    throw new Error(`node ${node.name} is off; start it with: npm run cluster -- on ${node.name}`);
   }
   const socket = `/proc/${String(pid)}/root/run/containerd/containerd.sock`;
   await run('ctr', [`--address=${socket}`, '--namespace=k8s.io', 'images', ...args]);

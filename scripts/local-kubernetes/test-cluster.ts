@@ -56,7 +56,7 @@ export async function startTestCluster(
     const origin = state === 'foreign' ? ' from another clone' : '';
     throw new Error(
       `a local Kubernetes cluster is already running${origin}; ` +
-        'stop it and delete its data with: npm run cluster:down',
+        'stop it and delete its data with: npm run cluster -- down',
     );
   }
   await stopTestCluster();

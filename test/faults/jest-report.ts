@@ -18,7 +18,10 @@ export function writeJestReport(file: string, { servers, violation }: Report): v
       {
         testFilePath: fileURLToPath(new URL('main.ts', import.meta.url)),
         numPassingTests: passed,
-        testResults: [{ fullName, status: failed === 0 ? 'passed' : 'failed' }],
+        perfStats: { runtime: performance.now() },
+        testResults: [
+          { fullName, status: failed === 0 ? 'passed' : 'failed', failureMessages: [violation] },
+        ],
       },
     ],
   };

@@ -55,7 +55,7 @@ describe('with a registry', () => {
     expect(output).toMatch(/^Kubernetes context: production\n/);
     expect(code).toBe(0);
     const [bundle, build, push, install, ...others] = programs.calls(EXPENSIVE);
-    expect(bundle).toContain('build:image-files');
+    expect(bundle).toContain('build -- image-files');
     expect(build).toMatch(/^docker build --file=deploy\/Dockerfile /);
     expect(build).toContain('--build-arg=NODE_IMAGE=mirror/node --platform=linux/arm64');
     expect(push).toBe(`docker push ${IMAGE}`);

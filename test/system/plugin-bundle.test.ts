@@ -13,7 +13,7 @@ it(
   'builds kubectl-atomic as a single file that needs only Node',
   () => {
     const path = [join(PROJECT, 'node_modules/.bin'), env['PATH']].join(delimiter);
-    const build = spawnSync(execPath, ['scripts/build-plugin.ts'], {
+    const build = spawnSync(execPath, ['scripts/build.ts', 'plugin'], {
       cwd: PROJECT,
       encoding: 'utf8',
       env: { ...env, PATH: path, NODE_OPTIONS: '' },

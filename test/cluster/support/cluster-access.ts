@@ -28,7 +28,7 @@ export function program(name: string): string {
   const programs = runningPrograms();
   if (programs === undefined) {
     throw new Error(
-      'no test cluster is running; use npm run test:cluster, or start one with npm run cluster:up',
+      'no test cluster is running; use npm run test:cluster, or start one with npm run cluster -- up',
     );
   }
   return join(programs, name);
