@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { ApiClient } from '../../operator/controller/api-client.ts';
 import { createControllerMetrics } from '../../operator/controller/metrics.ts';
 import { BareApiServer } from '../cluster/support/bare-api-server.ts';
 import { ClusterView } from '../cluster/support/cluster-view.ts';
@@ -6,13 +7,8 @@ import { KillRun, type CallName, type Stage, type Steps } from '../cluster/suppo
 import { AcceleratedTime } from '../cluster/support/accelerated-time.ts';
 
 const MINUTES = 60_000;
-/**
- * One run for each kill would take three times as long. The price is that a later kill can heal an
- * operator that is stuck because of its memory alone, and still repeats a call.
- */
-const KILLS_PER_STAGE = 6;
-/** Short stages also get this many runs, so that an operator makes some calls between kills. */
-const RUNS_MIN = 4;
+/** Number of clusters that are tested concurrently. */
+const CONCURRENCY = 16;
 const STEP_INTERVAL_MS = 100;
 /** Attempts to kill the operator after a call. Some calls only occur while a cache is stale. */
 const ATTEMPTS = 3;
@@ -58,7 +54,7 @@ async function abandonRestore(run: KillRun): Promise<void> {
 const FIRST_LEADS = 'the first member leads';
 const LAST_LEADS = 'the last member leads';
 
-/** Each scenario is a sequence of stages. */
+/** Each scenario is a sequence of stages. The operator is killed once in each stage. */
 const SCENARIOS: Readonly<Record<string, Readonly<Record<string, Steps>>>> = {
   'created, rolled, replaced': {
     create: [(run) => run.create(3)],
@@ -107,22 +103,23 @@ afterAll(async () => {
 
 type Scenario = Readonly<Record<string, Steps>>;
 
-/** The calls after which the operator is killed, for each stage. */
-type KillPoints = ReadonlyMap<string, readonly CallName[]>;
-
+/**
+ * Runs a scenario. In each stage the operator is killed after the call that `kills` names for it.
+ */
 async function runScenario(
   scenario: Scenario,
-  points: KillPoints = new Map(),
+  api: ApiClient,
+  kills: ReadonlyMap<string, CallName> = new Map(),
 ): Promise<ReadonlyMap<string, Stage>> {
   const namespace = `run-${String(++runs)}`;
-  const run = new KillRun({ api: server.connect(), view, time, metrics, namespace, seed: runs });
+  const run = new KillRun({ api, view, time, metrics, namespace, seed: runs });
   running.add(run);
   try {
     const stages = new Map<string, Stage>();
     for (const [name, steps] of Object.entries(scenario)) {
-      const stage = await run.stage(steps, points.get(name));
-      expect(stage.failure).toBe('');
+      const stage = await run.stage(steps, kills.get(name));
       stages.set(name, stage);
+      if (stage.failure !== '') break;
     }
     return stages;
   } finally {
@@ -131,26 +128,15 @@ async function runScenario(
   }
 }
 
-function filterPoints(
-  points: KillPoints,
-  isKept: (point: CallName, at: number, stage: string) => boolean,
-): KillPoints {
-  return new Map(
-    [...points].map(([stage, calls]) => [stage, calls.filter((one, at) => isKept(one, at, stage))]),
-  );
-}
+type Kill = CallName & { readonly tries: number };
 
-/** Divides the points among concurrent runs, and returns those that no run has reached. */
-async function killAt(scenario: Scenario, points: KillPoints): Promise<KillPoints> {
-  const most = Math.max(...[...points.values()].map(({ length }) => length));
-  const length = Math.min(most, Math.max(RUNS_MIN, Math.ceil(most / KILLS_PER_STAGE)));
-  const shares = Array.from({ length }, (_, run) =>
-    filterPoints(points, (_, at) => at % length === run),
-  );
-  const results = await Promise.all(shares.map((share) => runScenario(scenario, share)));
-  return filterPoints(
-    points,
-    (point, _, stage) => !results.some((stages) => stages.get(stage)?.kills.includes(point)),
+/** Removes and returns the next kill point of each stage that has one left. */
+function takeKills(points: ReadonlyMap<string, Kill[]>): ReadonlyMap<string, Kill> {
+  return new Map(
+    [...points].flatMap(([name, calls]) => {
+      const next = calls.shift();
+      return next === undefined ? [] : [[name, next] as const];
+    }),
   );
 }
 
@@ -158,19 +144,30 @@ describe.each(Object.entries(SCENARIOS))('a cluster that is %s', (_, scenario) =
   it(
     'converges with the operator killed after each of its calls, stage by stage',
     async () => {
-      const undisturbed = await runScenario(scenario);
-      const points: KillPoints = new Map(
+      const undisturbed = await runScenario(scenario, server.connect());
+      for (const { failure } of undisturbed.values()) expect(failure).toBe('');
+      const points = new Map(
         [...undisturbed]
           .filter(([name]) => name !== FIRST_LEADS && name !== LAST_LEADS)
-          .map(([name, { calls }]) => [name, calls]),
+          .map(([name, { calls }]) => [name, calls.map((call) => ({ ...call, tries: ATTEMPTS }))]),
       );
-      let missed = points;
-      for (let attempt = 0; attempt < ATTEMPTS; attempt++) missed = await killAt(scenario, missed);
-      // How often a call is repeated depends on timing, so only its first occurrence is required.
-      const neverKilled = [...missed].flatMap(([stage, calls]) =>
-        calls.filter(({ nth }) => nth === 1).map(({ call }) => `${stage}: ${call}`),
+      const notKilled = new Set(
+        [...points].flatMap(([name, calls]) => calls.map(({ call }) => `${name}: ${call}`)),
       );
-      expect(neverKilled).toEqual([]);
+      const work = async (): Promise<void> => {
+        const api = server.connect();
+        for (let kills = takeKills(points); kills.size > 0; kills = takeKills(points)) {
+          for (const [name, { failure, wasKilled }] of await runScenario(scenario, api, kills)) {
+            expect(failure).toBe('');
+            const kill = kills.get(name);
+            if (kill === undefined) continue;
+            if (wasKilled) notKilled.delete(`${name}: ${kill.call}`);
+            else if (kill.tries > 1) points.get(name)?.push({ ...kill, tries: kill.tries - 1 });
+          }
+        }
+      };
+      await Promise.all(Array.from({ length: CONCURRENCY }, work));
+      expect([...notKilled]).toEqual([]);
     },
     20 * MINUTES,
   );

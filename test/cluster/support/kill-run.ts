@@ -32,8 +32,7 @@ export type KillRunOptions = {
 /** The result of one stage. */
 export type Stage = {
   readonly calls: readonly CallName[];
-  /** The calls after which the operator was killed. */
-  readonly kills: readonly CallName[];
+  readonly wasKilled: boolean;
   /** The trace followed by the violations, or an empty string if there were none. */
   readonly failure: string;
 };
@@ -46,8 +45,8 @@ export class KillRun {
   readonly world: FakeServerProcesses;
   /** The calls of the current stage. */
   #calls: CallName[] = [];
-  #killPoints: readonly CallName[] = [];
-  #kills: CallName[] = [];
+  #killedAfter: CallName | undefined;
+  #wasKilled = false;
   readonly #trace: string[] = [];
   readonly #options: KillRunOptions;
   readonly #cluster: ClusterName;
@@ -79,11 +78,11 @@ export class KillRun {
     this.#startOperator();
   }
 
-  /** Runs the steps. After each of `killPoints`, the operator is killed and a new one starts. */
-  async stage(steps: Steps, killPoints: readonly CallName[] = []): Promise<Stage> {
+  /** Runs the steps. After the call `killedAfter`, the operator is killed and a new one starts. */
+  async stage(steps: Steps, killedAfter?: CallName): Promise<Stage> {
     this.#calls = [];
-    this.#killPoints = killPoints;
-    this.#kills = [];
+    this.#killedAfter = killedAfter;
+    this.#wasKilled = false;
     let why: string | undefined;
     for (const step of steps) {
       await step(this);
@@ -92,7 +91,7 @@ export class KillRun {
     const { violations } = this.world.checker;
     const problems = [...violations, ...(why === undefined ? [] : [`not converged: ${why}`])];
     const failure = problems.length === 0 ? '' : [...this.#trace, ...problems].join('\n');
-    return { calls: this.#calls, kills: this.#kills, failure };
+    return { calls: this.#calls, wasKilled: this.#wasKilled, failure };
   }
 
   async changeSpec(spec: Readonly<Record<string, unknown>>): Promise<void> {
@@ -163,10 +162,10 @@ export class KillRun {
     this.#log(call);
     const nth = this.#calls.filter((one) => one.call === call).length + 1;
     this.#calls.push({ call, nth });
-    const point = this.#killPoints.find((one) => one.call === call && one.nth === nth);
-    if (point === undefined) return false;
+    const last = this.#killedAfter;
+    if (this.#wasKilled || last?.call !== call || last.nth !== nth) return false;
     this.#log('-- killed --');
-    this.#kills.push(point);
+    this.#wasKilled = true;
     // Returning true makes the old operator stop.
     this.#startOperator();
     return true;
