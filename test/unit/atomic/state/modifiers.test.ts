@@ -179,7 +179,7 @@ describe('the rows that only members may send', () => {
       },
     );
     await fc.assert(property, { numRuns: budget({ short: 100, long: 5_000 }) });
-  }, 600_000);
+  });
 
   it.each<RowOperation>([
     { type: 'expire', key: 'a', ttlMs: 0 },

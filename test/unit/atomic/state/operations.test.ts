@@ -100,7 +100,7 @@ describe('operations', () => {
       expect((await restarted.snapshot()).equals(await steady.snapshot())).toBe(true);
     });
     await fc.assert(property, { numRuns: budget({ short: 150, long: 1_500 }) });
-  }, 600_000);
+  });
 
   it('leave the hash and the size unchanged when a transaction fails', () => {
     const log = new StateLog().configure();
