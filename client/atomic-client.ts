@@ -13,7 +13,7 @@ import { DONE, resultAt, type Result, type ResultColumns } from '../common/count
 import { OLDEST_FORMAT } from '../common/counters/format.ts';
 import { formatOfRows } from '../common/counters/row-reader.ts';
 import { encodeRows } from '../common/counters/row-writer.ts';
-import { operationOf, typeName, type Draft } from '../common/counters/validation.ts';
+import { operationOf, typeName, type UncheckedOperation } from '../common/counters/validation.ts';
 import type { CounterPage as ServicePage, ListQuery } from '../common/counters/service.ts';
 import { parsePosition } from '../common/model/commit-position.ts';
 import { messageOf } from '../common/model/error.ts';
@@ -73,7 +73,7 @@ import { accessOf, type Access, type AccessOptions } from './connection/access.t
 import type { ConnectionPool } from './connection/connection-pool.ts';
 import { AtomicError } from './errors/atomic-error.ts';
 import { errorOf } from './errors/failure.ts';
-import { errorOfResults, type Request } from './pipeline/call.ts';
+import { errorOfResults, type ClientRequest } from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
 import { Reservation, type Amounts } from './reservation.ts';
 import { AddressBook } from './routing/address-book.ts';
@@ -274,8 +274,8 @@ export class AtomicClient implements AsyncDisposable {
     const error = misplacedOption(values);
     if (error !== undefined) return Promise.reject(error);
     const { expectedValue, newValue } = values;
-    const draft = { type: 'compareExchange', key, expectedValue, newValue } as const;
-    return this.#run(draft, options, CLIENT_OPERATIONS.compareExchange.api.result);
+    const unchecked = { type: 'compareExchange', key, expectedValue, newValue } as const;
+    return this.#run(unchecked, options, CLIENT_OPERATIONS.compareExchange.api.result);
   }
 
   /** Deletes a counter and returns its value. Succeeds even if the memory budget is used up. */
@@ -406,7 +406,7 @@ export class AtomicClient implements AsyncDisposable {
     given: readonly TransactionOperation[],
     options: WriteOptions = {},
   ): Promise<TransactionResult> {
-    const request = (): Request => {
+    const request = (): ClientRequest => {
       checkNames('options', options, OPTION_NAMES.write);
       const operations = transactionOperations(given);
       const requestId = requestIdOf(options);
@@ -530,7 +530,7 @@ export class AtomicClient implements AsyncDisposable {
 
   /** Runs a call on an existing reservation, and returns whether it was applied. */
   #change(build: () => RowOperation[], options: WriteOptions): Promise<boolean> {
-    const request = (): Request<RowOperation> => {
+    const request = (): ClientRequest<RowOperation> => {
       checkNames('options', options, OPTION_NAMES.write);
       return { operations: build(), path: 'write', requestId: requestIdOf(options) };
     };
@@ -539,25 +539,25 @@ export class AtomicClient implements AsyncDisposable {
 
   /** Runs one operation. It is built here so that an invalid argument rejects the promise. */
   #run<Value>(
-    draft: Draft,
+    unchecked: UncheckedOperation,
     options: GetOptions & WriteOptions,
     convert: (result: Result, operation: object) => Value,
     build = methodOperation,
   ): Promise<Value> {
-    const request = (): Request => {
-      const operation = build(draft, options);
+    const request = (): ClientRequest => {
+      const operation = build(unchecked, options);
       const path = isRead(operation) ? consistencyOf(options) : 'write';
       return { operations: [operation], path, transaction: false, requestId: requestIdOf(options) };
     };
-    return this.#submit(request, options, (results, at, { operations: [operation = draft] }) =>
+    return this.#submit(request, options, (results, at, { operations: [operation = unchecked] }) =>
       convert(resultAt(results, at), operation),
     );
   }
 
   #submit<Value, Row extends RowOperation>(
-    build: () => Request<Row>,
+    build: () => ClientRequest<Row>,
     options: CallOptions,
-    convert: (results: ResultColumns, at: number, request: Request<Row>) => Value,
+    convert: (results: ResultColumns, at: number, request: ClientRequest<Row>) => Value,
   ): Promise<Value> {
     return new Promise((resolve, reject) => {
       const request = build();

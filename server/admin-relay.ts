@@ -22,10 +22,10 @@ import type { MemberChannels } from './raft/transport/member-channels.ts';
 const CONNECT_TIMEOUT_MS = 3_000;
 
 /** The requests of CliService name their group in `groupId`, and the others in `group`. */
-type Request = { readonly groupId?: string; readonly group?: string };
-type UnaryCall = ServerUnaryCall<Request, unknown>;
-type StreamCall = ServerWritableStream<Request, unknown>;
-type Method = MethodDefinition<Request, unknown>;
+type RelayedRequest = { readonly groupId?: string; readonly group?: string };
+type UnaryCall = ServerUnaryCall<RelayedRequest, unknown>;
+type StreamCall = ServerWritableStream<RelayedRequest, unknown>;
+type Method = MethodDefinition<RelayedRequest, unknown>;
 
 export type AdminRelayOptions = {
   readonly findNode: (group: string) => Pick<NodeApi<unknown>, 'status'> | undefined;

@@ -19,7 +19,7 @@ import {
   operationOf,
   typeName,
   type Dialect,
-  type Draft,
+  type UncheckedOperation,
 } from '../../common/counters/validation.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { checkNames, invalidArgument } from './option-names.ts';
@@ -85,23 +85,23 @@ export const PAGE_SIZE_MAX = 1_000;
 /** The default of every method's `options`. */
 export const NO_OPTIONS = Object.freeze({});
 
-/** Converts the arguments of an operation's method. `draft` has the positional ones. */
-export function methodOperation(draft: Draft, options: CallOptions): Operation {
+/** Converts the arguments of an operation's method. `unchecked` has the positional ones. */
+export function methodOperation(unchecked: UncheckedOperation, options: CallOptions): Operation {
   if (options !== NO_OPTIONS) {
-    const names = namesOf(draft);
+    const names = namesOf(unchecked);
     checkNames('options', options, names.options);
-    copy(names.optionFields, options, draft);
+    copy(names.optionFields, options, unchecked);
   }
-  return operationOf(draft, DIALECT);
+  return operationOf(unchecked, DIALECT);
 }
 
 /** Converts an operation that is given as one object, as in a transaction. */
 export function objectOperation(given: TransactionOperation): Operation {
   const names = namesOf(given);
   checkNames('this type of operation', given, names.properties);
-  const draft = { type: given.type, key: given.key };
-  copy(names.fields, given, draft);
-  return operationOf(draft, DIALECT);
+  const unchecked = { type: given.type, key: given.key };
+  copy(names.fields, given, unchecked);
+  return operationOf(unchecked, DIALECT);
 }
 
 export function checkedKey(key: Key): Key {
@@ -121,7 +121,11 @@ export function reservationOperations(given: ReserveArguments): RowOperation[] {
   return reserveOperations(given, DIALECT);
 }
 
-function copy(names: readonly string[], from: Readonly<Record<string, unknown>>, to: Draft): void {
+function copy(
+  names: readonly string[],
+  from: Readonly<Record<string, unknown>>,
+  to: UncheckedOperation,
+): void {
   for (const name of names) {
     const value = from[name];
     if (value !== undefined) to[name] = value;

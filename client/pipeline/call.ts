@@ -15,7 +15,7 @@ import { DIALECT } from '../api/arguments.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 
 /** The validated arguments of a call. It has one operation, unless it is a transaction. */
-export type Request<Row extends RowOperation = Operation> = Pick<
+export type ClientRequest<Row extends RowOperation = Operation> = Pick<
   MergedCall,
   'path' | 'transaction' | 'requestId'
 > & {
@@ -24,7 +24,7 @@ export type Request<Row extends RowOperation = Operation> = Pick<
 
 /** Returns the error of a call whose results start at `at`, if one of them is an error. */
 export function errorOfResults(
-  { operations, transaction }: Request<RowOperation>,
+  { operations, transaction }: ClientRequest<RowOperation>,
   results: ResultColumns,
   at: number,
 ): AtomicError | undefined {

@@ -25,44 +25,47 @@ export type Dialect = {
 };
 
 /** A new object with the type and the key of an operation, and a caller's values for its fields. */
-export type Draft<Type extends RowType = OperationType> = {
+export type UncheckedOperation<Type extends RowType = OperationType> = {
   readonly type: Type;
   readonly key: Key;
   [field: string]: unknown;
 };
 
 /**
- * Turns a draft into an operation, in place: validates the values, including their types, converts
+ * Makes an operation valid, in place: validates the values, including their types, converts
  * safe integers to bigints, and fills in the defaults.
  *
  * @throws the dialect's error for the first invalid argument.
  */
 export function operationOf<Type extends RowType>(
-  draft: Draft<Type>,
+  unchecked: UncheckedOperation<Type>,
   dialect: Dialect,
 ): Extract<RowOperation, { type: Type }> {
-  const { clientFields, alwaysSetBits, ordered } = layoutOf(draft.type);
-  reject('key', checkKey(draft.key), dialect);
+  const { clientFields, alwaysSetBits, ordered } = layoutOf(unchecked.type);
+  reject('key', checkKey(unchecked.key), dialect);
   let bits = 0;
   // V8 reads the properties that a loop enumerates much faster than those that it must look up.
-  for (const name in draft) {
-    const value = draft[name];
+  for (const name in unchecked) {
+    const value = unchecked[name];
     if (name === 'type' || name === 'key' || value === undefined) continue;
     const field = findField(clientFields, name);
-    const converted = isSafeInteger(field, value) ? (draft[name] = BigInt(value)) : value;
+    const converted = isSafeInteger(field, value) ? (unchecked[name] = BigInt(value)) : value;
     reject(name, checkField(field, converted), dialect);
     bits |= field?.bit ?? 0;
   }
-  if ((alwaysSetBits & ~bits) !== 0) fillInDefaults(draft, dialect);
-  if (ordered !== undefined && (bits & ordered.low.bit) !== 0) checkOrder(draft, ordered, dialect);
-  checkCombination(draft, dialect);
-  // The draft now has the fields from which this type is derived.
-  return draft as unknown as Extract<RowOperation, { type: Type }>;
+  if ((alwaysSetBits & ~bits) !== 0) fillInDefaults(unchecked, dialect);
+  if (ordered !== undefined && (bits & ordered.low.bit) !== 0)
+    checkOrder(unchecked, ordered, dialect);
+  checkCombination(unchecked, dialect);
+  // The unchecked now has the fields from which this type is derived.
+  return unchecked as unknown as Extract<RowOperation, { type: Type }>;
 }
 
-function checkCombination(draft: Draft<RowType>, dialect: Dialect): void {
-  const { type } = draft;
-  const conflict = isOperationType(type) ? CLIENT_OPERATIONS[type].api.check?.(draft) : undefined;
+function checkCombination(unchecked: UncheckedOperation<RowType>, dialect: Dialect): void {
+  const { type } = unchecked;
+  const conflict = isOperationType(type)
+    ? CLIENT_OPERATIONS[type].api.check?.(unchecked)
+    : undefined;
   if (conflict !== undefined) reject(...conflict, dialect);
 }
 
@@ -96,9 +99,10 @@ function isSafeInteger(field: Field | undefined, value: unknown): value is numbe
   return field?.kind === 'int64' && Number.isSafeInteger(value);
 }
 
-function fillInDefaults(draft: Draft<RowType>, dialect: Dialect): void {
-  for (const { name, kind, min, isAlwaysSet, defaultValue } of layoutOf(draft.type).clientFields) {
-    if (!isAlwaysSet || draft[name] !== undefined) continue;
+function fillInDefaults(unchecked: UncheckedOperation<RowType>, dialect: Dialect): void {
+  for (const { name, kind, min, isAlwaysSet, defaultValue } of layoutOf(unchecked.type)
+    .clientFields) {
+    if (!isAlwaysSet || unchecked[name] !== undefined) continue;
     if (defaultValue === undefined)
       reject(
         name,
@@ -107,7 +111,7 @@ function fillInDefaults(draft: Draft<RowType>, dialect: Dialect): void {
           : 'is required; set it',
         dialect,
       );
-    draft[name] = defaultValue;
+    unchecked[name] = defaultValue;
   }
 }
 
@@ -142,12 +146,12 @@ function checkDuration(ms: unknown): string | undefined {
 }
 
 function checkOrder(
-  draft: Draft<RowType>,
+  unchecked: UncheckedOperation<RowType>,
   fields: { readonly low: Field; readonly high: Field },
   { nameOf, error }: Dialect,
 ): void {
-  const low = draft[fields.low.name];
-  const high = draft[fields.high.name];
+  const low = unchecked[fields.low.name];
+  const high = unchecked[fields.high.name];
   if (typeof low !== 'bigint' || typeof high !== 'bigint' || low <= high) return;
   const [first, second] = [nameOf(fields.low.name), nameOf(fields.high.name)];
   throw error(

@@ -15,7 +15,7 @@ import type { Link } from '../scheduling/linked-list.ts';
 import type { Numbers } from './numbering.ts';
 
 /** What a batch asks of the counter service, apart from its operations. */
-export type Request =
+export type BatchRequest =
   | ({ readonly type: 'write'; readonly isBarrier?: boolean } & Omit<WriteBatch, 'rows'>)
   | { readonly type: 'evaluate' }
   | { readonly type: 'read'; readonly consistency: ReadConsistency }
@@ -58,7 +58,7 @@ let batchesCreated = 0;
 
 /** Calls that are sent, numbered and resent together. Each has its own deadline. */
 export class Batch {
-  readonly request: Request;
+  readonly request: BatchRequest;
   /** Held batches are sent in this order. */
   readonly arrival = batchesCreated++;
   state: BatchState = 'forming';
@@ -79,7 +79,7 @@ export class Batch {
   #rows: Rows | undefined;
 
   /** @param rows - those of a call that is not merged. */
-  constructor(request: Request, rows?: Rows) {
+  constructor(request: BatchRequest, rows?: Rows) {
     this.request = request;
     this.#rows = this.isBarrier ? BARRIER_ROWS : rows;
   }

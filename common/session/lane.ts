@@ -1,4 +1,4 @@
-import { Batch, type Request } from './batch.ts';
+import { Batch, type BatchRequest } from './batch.ts';
 
 /** An amount of work. A request has any number of operations. */
 export type Load = { readonly requests: number; readonly operations: number };
@@ -50,7 +50,7 @@ export class Lane {
   }
 
   /** Returns the batch that a new call must join. A call that `isAlone` gets one of its own. */
-  batchFor(request: Request, { operations, bytes }: CallSize, isAlone: boolean): Batch {
+  batchFor(request: BatchRequest, { operations, bytes }: CallSize, isAlone: boolean): Batch {
     let batch = isAlone ? undefined : this.#open;
     if (batch?.state !== 'forming' || !this.#fits(batch.size + operations, bytes)) {
       this.#dropDone();

@@ -17,7 +17,13 @@ import type {
 import { nextTickAt } from '../scheduling/next-tick.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
 import { LinkedList } from '../scheduling/linked-list.ts';
-import { Batch, type BatchState, type Caller, type PendingCall, type Request } from './batch.ts';
+import {
+  Batch,
+  type BatchState,
+  type Caller,
+  type PendingCall,
+  type BatchRequest,
+} from './batch.ts';
 import { Lane, type LaneRules } from './lane.ts';
 import { Numbering } from './numbering.ts';
 import { backoffMs, decide } from './retry.ts';
@@ -77,8 +83,8 @@ const REGISTRATION_TIMEOUT_MS = 5_000;
 /** More redirects in a row than this mean that the servers disagree, so a backoff follows. */
 const PROMPT_REDIRECTS_MAX = 2;
 
-const EVALUATE: Request = { type: 'evaluate' };
-const REQUESTS: Readonly<Record<Path, Request>> = {
+const EVALUATE: BatchRequest = { type: 'evaluate' };
+const REQUESTS: Readonly<Record<Path, BatchRequest>> = {
   write: { type: 'write' },
   barrier: { type: 'write', isBarrier: true },
   linearizable: { type: 'read', consistency: 'linearizable' },
@@ -153,7 +159,9 @@ export class Sender implements CounterService {
     if (!this.#admit(call, size, 0)) return undefined;
     const hasOwnOptions = path === 'write' && (transaction === true || requestId !== undefined);
     const isAlone = hasOwnOptions || call.isAlone === true;
-    const request: Request = isAlone ? { type: 'write', transaction, requestId } : REQUESTS[path];
+    const request: BatchRequest = isAlone
+      ? { type: 'write', transaction, requestId }
+      : REQUESTS[path];
     const bytes = rows === undefined ? 0 : sizeOf(rows);
     return this.#join(
       this.#laneOf(path).batchFor(request, { operations, bytes }, isAlone),
@@ -260,7 +268,7 @@ export class Sender implements CounterService {
   }
 
   /** Sends a call at once, as a batch of its own. */
-  #submit(caller: Caller, request: Request, rows?: Rows): PendingCall | undefined {
+  #submit(caller: Caller, request: BatchRequest, rows?: Rows): PendingCall | undefined {
     const size = Math.max(1, rows?.count ?? 0);
     const bytes = CALL_BYTES + (rows?.bytes.length ?? 0);
     if (!this.#admit(caller, size, bytes)) return undefined;

@@ -1,5 +1,5 @@
 import type { Clock } from '../raft/index.ts';
-import type { Steps } from './state/steps.ts';
+import type { Pausable } from './state/pausable.ts';
 
 /** The time for which a server applies entries before it handles other events. */
 export const APPLY_TURN_MS = 20;
@@ -28,12 +28,12 @@ export class ApplyTurns {
    * Applies one entry. Returns a promise if that has to pause, and the caller must wait for it before
    * the next entry.
    */
-  run(entry: Steps): Promise<void> | undefined {
+  run(entry: Pausable): Promise<void> | undefined {
     if (this.#spentMs >= this.#turnMs) return this.#firstPause().then(() => this.run(entry));
     return this.#advance(entry) ? undefined : this.#finish(entry);
   }
 
-  async #finish(entry: Steps): Promise<void> {
+  async #finish(entry: Pausable): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     this.interruption = promise;
     try {
@@ -47,8 +47,8 @@ export class ApplyTurns {
     this.#spentMs = Infinity;
   }
 
-  /** Runs steps until the turn's time is spent, and returns whether the entry is complete. */
-  #advance(entry: Steps): boolean {
+  /** Works until the turn's time is spent, and returns whether the entry is complete. */
+  #advance(entry: Pausable): boolean {
     const startedAt = this.#clock.now() - this.#spentMs;
     for (;;) {
       const isComplete = entry.next().done === true;

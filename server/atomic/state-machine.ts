@@ -32,7 +32,7 @@ import {
 } from './snapshot/files.ts';
 import { freezeState, snapshotBytes, verifyState, type FrozenState } from './snapshot/save.ts';
 import { CorruptStateError } from './state/verifier.ts';
-import type { Steps } from './state/steps.ts';
+import type { Pausable } from './state/pausable.ts';
 import { ApplyTurns } from './apply-turns.ts';
 import { TurnBudget } from './turn-budget.ts';
 
@@ -256,7 +256,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   /** Applies the current entry and advances the iterator, or stops the node. */
-  *#applyEntry(iterator: ApplyIterator<Proposal>): Steps {
+  *#applyEntry(iterator: ApplyIterator<Proposal>): Pausable {
     const index = iterator.index();
     if (index <= this.#appliedIndex) fail(`cannot apply ${index} after ${this.#appliedIndex}`);
     const command = this.#decode(iterator);
@@ -273,7 +273,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   /** Executes a command. Returns the reason if this member must stop. */
-  *#execute(command: Command, index: number, proposal?: Proposal): Steps<string | undefined> {
+  *#execute(command: Command, index: number, proposal?: Proposal): Pausable<string | undefined> {
     const state = this.#state;
     const { timeMs } = state;
     switch (command.type) {
@@ -318,7 +318,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     if (proposal !== undefined) proposal.registration = result;
   }
 
-  *#changeSequences({ change }: CommandOf<'sequences'>, proposal?: Proposal): Steps {
+  *#changeSequences({ change }: CommandOf<'sequences'>, proposal?: Proposal): Pausable {
     const hasChanged = yield* this.#state.sequences.apply(change, ({ counters, unmatched }) => {
       this.#logger.info('raised counters at the reopening', { counters });
       for (const { keyspace, prefix } of unmatched) {
@@ -342,7 +342,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return difference === undefined ? undefined : this.#reportCorruption(difference, verdict.index);
   }
 
-  *#sweep(sweeps: readonly Sweep[], proposal: Proposal | undefined): Steps {
+  *#sweep(sweeps: readonly Sweep[], proposal: Proposal | undefined): Pausable {
     const reclaimed: number[] = [];
     for (const sweep of sweeps) {
       yield;
@@ -356,7 +356,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     { stampMs, batches }: CommandOf<'evaluated'>,
     index: number,
     proposal: Proposal | undefined,
-  ): Steps {
+  ): Pausable {
     const results = proposal?.results ?? new Results(batches.length);
     this.#state.applyStamp(stampMs);
     if (this.#state.timeMs !== stampMs) {
@@ -380,7 +380,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     { stampMs, batches }: CommandOf<'writes'>,
     index: number,
     proposal: Proposal | undefined,
-  ): Steps {
+  ): Pausable {
     const requested = proposal?.results;
     let operations = 0;
     for (const { rows } of batches) operations += rows.count;

@@ -40,7 +40,7 @@ import { mutated, randomMessage } from './random-bytes.ts';
 import { encodeBraftCommand } from '../support/counters/braft-command.ts';
 import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
 import { inDefault } from '../support/counters/default-keyspace.ts';
-import { allSteps } from '../support/counters/all-steps.ts';
+import { withoutPauses } from '../support/counters/without-pauses.ts';
 
 /** Returns all decoders of the server's files and messages. */
 export async function allDecoders(): Promise<readonly Decoder[]> {
@@ -129,7 +129,7 @@ function logCommands(): Decoder {
     decode: (bytes) => {
       const command = decodeCommand(bytes);
       if (command.type === 'writes')
-        allSteps(sampleState().applyWrites(command.batches, 5, undefined));
+        withoutPauses(sampleState().applyWrites(command.batches, 5, undefined));
       if (command.type !== 'tick') return;
       for (const sweep of command.sweeps) sampleState().keyspaces.sweep(sweep);
     },
@@ -146,7 +146,7 @@ function memberOnlyRows(): Decoder {
     decode: (bytes) => {
       const parsed = parseRows(bytes, 'member');
       assert.deepEqual(asBuffer(encodeRows(decodeRows(parsed)).bytes), asBuffer(bytes));
-      allSteps(sampleState().applyWrites(inDefault([{ rows: parsed }]), 5, undefined));
+      withoutPauses(sampleState().applyWrites(inDefault([{ rows: parsed }]), 5, undefined));
     },
     rejection: RowError,
   };

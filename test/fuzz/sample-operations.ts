@@ -11,7 +11,7 @@ import {
 } from '../../server/atomic/state/command.ts';
 import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
 import { inDefault } from '../support/counters/default-keyspace.ts';
-import { allSteps } from '../support/counters/all-steps.ts';
+import { withoutPauses } from '../support/counters/without-pauses.ts';
 
 /** Every kind of operation, with every optional field. */
 export const OPERATIONS: readonly Operation[] = [
@@ -99,10 +99,10 @@ export function sampleEntries(): readonly Uint8Array[] {
 /** Returns a state like the one that `sampleEntries` produce. */
 export function sampleState(): AtomicState {
   const state = new AtomicState();
-  allSteps(state.configure({ low: 1, high: 2 }, SETTINGS));
+  withoutPauses(state.configure({ low: 1, high: 2 }, SETTINGS));
   for (const session of SESSIONS) state.register(DEFAULT_KEYSPACE, session, session.sessionId);
   state.sequences.restore({ lineage: 'sample', rules: [], removed: [] });
   state.advanceTime(5);
-  allSteps(state.applyWrites(LOGGED, 5, undefined));
+  withoutPauses(state.applyWrites(LOGGED, 5, undefined));
   return state;
 }

@@ -14,7 +14,7 @@ import type { Decoder } from './decoder.ts';
 import { sampleState } from './sample-operations.ts';
 import { mutated } from './random-bytes.ts';
 import { openDefault, inDefault } from '../support/counters/default-keyspace.ts';
-import { allSteps } from '../support/counters/all-steps.ts';
+import { withoutPauses } from '../support/counters/without-pauses.ts';
 
 const TEXT = '1 12\n2 21\n-9223372036854775808 9223372036854775807\n';
 
@@ -65,7 +65,7 @@ function usedState(): AtomicState {
     { type: 'get', key: 1n },
     { type: 'get', key: 10n },
   ]);
-  allSteps(
+  withoutPauses(
     state.applyWrites(
       inDefault([{ rows, writeId: { sessionId: 5, sequence: 1, lowestPending: 1 } }]),
       6,

@@ -10,7 +10,7 @@ import { Keyspaces } from './keyspaces.ts';
 import { ScratchResults, type Results } from './results.ts';
 import type { Registration } from './retries/sessions.ts';
 import type { Settings } from './settings.ts';
-import type { Steps } from './steps.ts';
+import type { Pausable } from './pausable.ts';
 import { Sequences } from './sequences/sequences.ts';
 
 /** The seed until the first `configure` entry. Only imported counters exist before it. */
@@ -129,7 +129,7 @@ export class AtomicState {
     batches: readonly LoggedBatch[],
     index: number,
     results: Results | undefined,
-  ): Steps {
+  ): Pausable {
     let at = 0;
     for (const batch of batches) {
       const { count } = batch.rows;
@@ -151,10 +151,10 @@ export class AtomicState {
 
   /**
    * Applies a `configure` entry. The first one sets the seed, and moves every imported counter to
-   * its position under it. Only the last step changes the state.
+   * its position under it. The state changes only after the last pause.
    * Returns false, and changes nothing, if the counters do not match their running hash.
    */
-  *configure(seed: Seed, settings: Settings): Steps<boolean> {
+  *configure(seed: Seed, settings: Settings): Pausable<boolean> {
     if (this.settings === undefined) {
       const tables = new Map<Keyspace, KeyTable>();
       for (const keyspace of this.keyspaces.all) {
@@ -179,7 +179,7 @@ export class AtomicState {
 }
 
 /** Yields after each chunk. Returns false if the records do not match their running hash. */
-function* copyTable(from: KeyTable, to: KeyTable): Steps<boolean> {
+function* copyTable(from: KeyTable, to: KeyTable): Pausable<boolean> {
   const copied = new TableDigest(from.digest.hashing);
   for (const chunk of from.chunks()) {
     copyRecords(chunk, to, copied);

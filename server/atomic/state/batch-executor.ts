@@ -10,7 +10,7 @@ import { fingerprintOf, type LoggedBatch } from './fingerprint.ts';
 import type { Keyspace } from './keyspace.ts';
 import type { Keyspaces } from './keyspaces.ts';
 import { ScratchResults, type Results } from './results.ts';
-import type { Steps } from './steps.ts';
+import type { Pausable } from './pausable.ts';
 
 const WRITTEN = new ScratchResults();
 
@@ -23,7 +23,7 @@ export type Execution = {
 };
 
 /** Executes a batch unless its sequence numbers or its request ID show that it is a duplicate. */
-export function* executeBatch(keyspaces: Keyspaces, execution: Execution): Steps {
+export function* executeBatch(keyspaces: Keyspaces, execution: Execution): Pausable {
   const { batch, index, results, at } = execution;
   const { writeId, rows } = batch;
   // A numbered batch cannot create a keyspace: an absent one has no session, and rejects it.
@@ -80,7 +80,7 @@ export function executeEvaluated(
   return written;
 }
 
-function* executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Execution): Steps {
+function* executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Execution): Pausable {
   const { counters, requests } = keyspace;
   const { batch, results, at } = execution;
   const { requestId, rows } = batch;
@@ -91,7 +91,7 @@ function* executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Ex
   }
   const { changes } = counters;
   if (batch.transaction === true) counters.executeAtomically(rows, results, at, 'atAnyFailure');
-  else yield* counters.executeInSteps(rows, results, at);
+  else yield* counters.executeWithPauses(rows, results, at);
   keyspaces.limitSettlements(keyspace);
   if (requestId === undefined) return;
   // A request that only met a limit is not recorded, so that its retry can succeed.

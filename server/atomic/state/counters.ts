@@ -23,7 +23,7 @@ import { Reservations, reportPlain } from './reservations/reservations.ts';
 import { Results } from './results.ts';
 import { sequenceOf } from './sequences/sequence.ts';
 import { Settlements } from './reservations/settlements.ts';
-import type { Steps } from './steps.ts';
+import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
 import { writeSequence } from './sequences/sequence-writes.ts';
 import { compareExchange, exchange, expire, remove } from './values/any-kind.ts';
@@ -60,8 +60,8 @@ const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
   'extend',
 ]);
 
-/** A step of this many of the costliest rows takes about 10 ms. */
-const STEP_ROWS = 128;
+/** This many of the costliest rows take about 10 ms. */
+const ROWS_BETWEEN_PAUSES = 128;
 
 /** When a unit of rows is undone. */
 type Atomicity = 'atAnyFailure' | 'atRejection' | 'atRejectionOrText';
@@ -118,14 +118,14 @@ export class Counters<Table extends RecordTable = KeyTable> {
     }
   }
 
-  /** As `execute` for all rows. A step never ends within an operation or between linked ones. */
-  *executeInSteps({ bytes, count }: Rows, results: Results, at: number): Steps {
+  /** As `execute` for all rows. It never pauses within an operation or between linked ones. */
+  *executeWithPauses({ bytes, count }: Rows, results: Results, at: number): Pausable {
     checkCapacity(results, at, count);
     const row = new RowReader(bytes);
-    for (let index = 0, stepEnd = STEP_ROWS; index < count;) {
-      if (index >= stepEnd) {
+    for (let index = 0, pauseAt = ROWS_BETWEEN_PAUSES; index < count;) {
+      if (index >= pauseAt) {
         yield;
-        stepEnd = index + STEP_ROWS;
+        pauseAt = index + ROWS_BETWEEN_PAUSES;
       }
       index += this.#executeNext(row, count - index, results, at + index);
     }

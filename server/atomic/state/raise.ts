@@ -4,7 +4,7 @@ import { INT64_MAX } from '../../../common/counters/operation.ts';
 import { PrefixTest, updateCounters, withValue } from './values/key-scan.ts';
 import type { Keyspaces } from './keyspaces.ts';
 import { int64At, keyText, valueAt } from './table/record.ts';
-import type { Steps } from './steps.ts';
+import type { Pausable } from './pausable.ts';
 
 export type RaiseResult = {
   /** The number of counters that were raised. */
@@ -14,7 +14,7 @@ export type RaiseResult = {
 };
 
 /**
- * As `raiseInSteps`, for a state that no server uses.
+ * As `raiseWithPauses`, for a state that no server uses.
  *
  * @throws Error that names the key if a sum exceeds int64. The state must then be discarded.
  */
@@ -22,10 +22,10 @@ export function raiseCounters(
   { keyspaces }: { readonly keyspaces: Keyspaces },
   rules: readonly Raise[],
 ): RaiseResult {
-  const steps = raiseInSteps(keyspaces, rules, 'throw');
+  const work = raiseWithPauses(keyspaces, rules, 'throw');
   for (;;) {
-    const step = steps.next();
-    if (step.done === true) return step.value;
+    const next = work.next();
+    if (next.done === true) return next.value;
   }
 }
 
@@ -33,11 +33,11 @@ export function raiseCounters(
  * Adds to each counter the largest amount among the rules that match it. TTLs, reservations and
  * stored results stay as they are. Expired keys and the keys of `throttle` are not raised.
  */
-export function* raiseInSteps(
+export function* raiseWithPauses(
   keyspaces: Keyspaces,
   rules: readonly Raise[],
   atOverflow: 'throw' | 'saturate',
-): Steps<RaiseResult> {
+): Pausable<RaiseResult> {
   const unmatched = new Set(rules);
   let counters = 0;
   for (const keyspace of keyspaces.all) {

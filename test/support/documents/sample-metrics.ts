@@ -14,17 +14,17 @@ import { createServerMetrics } from '../../../server/ports/http/metrics.ts';
 import { LEADER_STATUS } from '../raft/leader-status.ts';
 import { DONE } from '../../../common/counters/results.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
-import { allSteps } from '../counters/all-steps.ts';
+import { withoutPauses } from '../counters/without-pauses.ts';
 
 const state = new AtomicState();
-allSteps(
+withoutPauses(
   state.configure(
     { low: 1, high: 2 },
     { ...DEFAULT_SETTINGS, keyspaceLimits: new Map([['shop', 1 << 20]]) },
   ),
 );
 const rules = [{ keyspace: 'shop', prefix: 'orders', step: 100 }];
-allSteps(state.sequences.apply({ type: 'open', lineage: 'l', token: 't', rules, ends: [] }));
+withoutPauses(state.sequences.apply({ type: 'open', lineage: 'l', token: 't', rules, ends: [] }));
 
 /** Returns the metrics text of a leader that has a sample of every metric. */
 export async function serverText(): Promise<string> {

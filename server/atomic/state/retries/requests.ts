@@ -48,7 +48,7 @@ type Environment = {
  * With other `openings`, a batch counts as another request. Its stored result may be that of an entry
  * which a lost history has replaced, and another caller may have got its numbers there.
  */
-type Request = WriteBatch & { readonly openings?: number };
+type RememberedBatch = WriteBatch & { readonly openings?: number };
 
 /** Remembers the results of batches by their request ID, for a window of group time. */
 export class Requests {
@@ -72,7 +72,7 @@ export class Requests {
    * Returns true if the batch is new and its results will fit; execute it and call `record`.
    * Otherwise writes the first execution's results, or a rejection, to `results` from `at`.
    */
-  admit(requestId: string, batch: Request, results: Results, at: number): boolean {
+  admit(requestId: string, batch: RememberedBatch, results: Results, at: number): boolean {
     const { table } = this;
     const { count } = batch.rows;
     this.#describe(requestId, batch);
@@ -111,7 +111,7 @@ export class Requests {
   }
 
   /** Sets the header, the key and the fingerprint of the current record. */
-  #describe(requestId: string, { rows, transaction, openings = 0 }: Request): void {
+  #describe(requestId: string, { rows, transaction, openings = 0 }: RememberedBatch): void {
     const idLength = this.#idBytes.write(requestId);
     const valueWords = FINGERPRINT_WORDS + rows.count * RESULT_WORDS;
     const words = KEY_AT + Math.ceil(idLength / WORD_BYTES) + valueWords;

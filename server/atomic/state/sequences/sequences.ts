@@ -11,12 +11,12 @@ import {
 } from '../../../../common/counters/sequences.ts';
 import { PrefixTest, updateCounters, withValue } from '../values/key-scan.ts';
 import type { Keyspaces } from '../keyspaces.ts';
-import { raiseInSteps, type RaiseResult } from '../raise.ts';
+import { raiseWithPauses, type RaiseResult } from '../raise.ts';
 import { int64At, valueAt } from '../table/record.ts';
 import { formatOfImage, type SequenceChange, type SequencesImage } from './sequence-encoding.ts';
 import { Sequence, sequenceOf, type SequenceImage } from './sequence.ts';
 import { Sessions } from '../retries/sessions.ts';
-import type { Steps } from '../steps.ts';
+import type { Pausable } from '../pausable.ts';
 
 type Opening = Extract<SequenceChange, { type: 'open' }>;
 type OnRaised = (result: RaiseResult) => void;
@@ -59,7 +59,7 @@ export class Sequences {
   }
 
   /** Returns false if the change has had no effect on a rule or a key. */
-  *apply(change: SequenceChange, onRaised?: OnRaised): Steps<boolean> {
+  *apply(change: SequenceChange, onRaised?: OnRaised): Pausable<boolean> {
     switch (change.type) {
       case 'open':
         this.format = Math.max(this.format, formatOfImage(change));
@@ -85,9 +85,12 @@ export class Sequences {
   }
 
   /** The state may be older than the leader's rules, and any rule may have issued numbers that it lacks. */
-  *#open({ lineage, token, rules, raises = [], ends = [] }: Opening, onRaised?: OnRaised): Steps {
+  *#open(
+    { lineage, token, rules, raises = [], ends = [] }: Opening,
+    onRaised?: OnRaised,
+  ): Pausable {
     this.lineage = lineage;
-    const raised = yield* raiseInSteps(this.#keyspaces, raises, 'saturate');
+    const raised = yield* raiseWithPauses(this.#keyspaces, raises, 'saturate');
     if (raises.length > 0) onRaised?.(raised);
     const kept = this.rules
       .filter((old) => !rules.some((rule) => overlaps(rule, old)))
@@ -130,7 +133,7 @@ export class Sequences {
   }
 
   /** Replaces the rules, and visits their keys, which other rules or none have governed so far. */
-  *#adopt(rules: readonly SequenceImage[]): Steps {
+  *#adopt(rules: readonly SequenceImage[]): Pausable {
     const ranged = this.rules.filter(({ state }) => state !== 'pending');
     for (const old of ranged) {
       if (old.floor > 0n && !rules.some((rule) => isSame(rule, old))) yield* this.#applyFloor(old);
@@ -152,7 +155,7 @@ export class Sequences {
   }
 
   /** Stores the floor of a rule that ends in its keys, which would otherwise fall back below it. */
-  *#applyFloor({ keyspace, prefix, floor }: SequenceImage): Steps {
+  *#applyFloor({ keyspace, prefix, floor }: SequenceImage): Pausable {
     yield* updateCounters(this.#keyspaces.view(keyspace), [new PrefixTest(prefix)], (record) =>
       int64At(record, valueAt(record, 0)) < floor ? withValue(record, floor) : undefined,
     );

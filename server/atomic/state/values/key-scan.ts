@@ -14,7 +14,7 @@ import {
   setInt64,
   valueAt,
 } from '../table/record.ts';
-import type { Steps } from '../steps.ts';
+import type { Pausable } from '../pausable.ts';
 import { kindOf, type Kind } from './kind.ts';
 
 /** `throttle` would reject a bucket once it has changed. */
@@ -64,7 +64,7 @@ export function* updateCounters(
   { counters: { table, versions }, timeMs }: Scanned,
   tests: readonly Pick<PrefixTest, 'matches'>[],
   update: (record: Int32Array) => Int32Array | undefined,
-): Steps {
+): Pausable {
   for (const chunk of table.chunks()) {
     const { words } = chunk;
     const records: Int32Array[] = [];

@@ -14,7 +14,11 @@ import {
 } from '../../../../common/counters/operations/table.ts';
 import type { Result } from '../../../../common/counters/results.ts';
 import type { CounterPage } from '../../../../common/counters/service.ts';
-import { operationOf, type Dialect, type Draft } from '../../../../common/counters/validation.ts';
+import {
+  operationOf,
+  type Dialect,
+  type UncheckedOperation,
+} from '../../../../common/counters/validation.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
 import { ArgumentError } from './arguments.ts';
@@ -40,9 +44,9 @@ export type OperationRequest = {
 
 /** Converts and validates a request. @throws ArgumentError */
 export function requestedOperation(type: OperationType, request: OperationRequest): Operation {
-  const draft: Draft = { type, key: keyOf(request) };
-  for (const field of layoutOf(type).clientFields) draft[field.name] = valueOf(field, request);
-  return operationOf(draft, DIALECT);
+  const unchecked: UncheckedOperation = { type, key: keyOf(request) };
+  for (const field of layoutOf(type).clientFields) unchecked[field.name] = valueOf(field, request);
+  return operationOf(unchecked, DIALECT);
 }
 
 /** Returns the response message of an operation. */

@@ -74,7 +74,7 @@ const KEPT_BUFFER = Buffer.allocUnsafeSlow(16_384);
 const EXTRA_INPUT_BYTES_MAX = 1_024;
 
 /** A procedure at the member of its connection. */
-class Steps {
+class LocalProcedure {
   readonly steps: readonly Step[];
   readonly length: number;
 
@@ -100,13 +100,15 @@ export function payloadOf(steps: readonly Step[]): Payload {
     for (const { bytes } of step.requests)
       if (bytes !== input) inputBytes += (input = bytes).length;
   }
-  const payload = new Steps(steps, length);
+  const payload = new LocalProcedure(steps, length);
   return inputBytes > length + EXTRA_INPUT_BYTES_MAX ? payload.encode() : payload;
 }
 
 /** The iteration throws a CommandError or a ProtocolError at a malformed step. */
 export function stepsOf(procedure: Payload): Iterable<Step> {
-  return procedure instanceof Steps ? procedure.steps : decodedSteps(encodingOf(procedure));
+  return procedure instanceof LocalProcedure
+    ? procedure.steps
+    : decodedSteps(encodingOf(procedure));
 }
 
 function* decodedSteps(bytes: Uint8Array): Generator<Step> {

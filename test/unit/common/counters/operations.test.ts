@@ -18,7 +18,7 @@ import {
   type OperationType,
 } from '../../../../common/counters/operations/table.ts';
 import { DONE } from '../../../../common/counters/results.ts';
-import { operationOf, type Draft } from '../../../../common/counters/validation.ts';
+import { operationOf, type UncheckedOperation } from '../../../../common/counters/validation.ts';
 import { FILE_DESCRIPTORS } from '../../../../proto/gen/descriptors.ts';
 import { DIALECT, responseOf } from '../../../../server/ports/grpc/counters/messages.ts';
 import type { Client } from '../../../../server/ports/resp/commands/command.ts';
@@ -64,9 +64,10 @@ function methodOf(type: OperationType): string {
 
 /** Some properties of a result appear only with an optional field. */
 function withAllFields(type: OperationType): Operation {
-  const draft: Draft = { type, key: 'a' };
-  for (const { name, kind } of layoutOf(type).clientFields) draft[name] = kind === 'boolean' || 1;
-  return operationOf(draft, DIALECT);
+  const unchecked: UncheckedOperation = { type, key: 'a' };
+  for (const { name, kind } of layoutOf(type).clientFields)
+    unchecked[name] = kind === 'boolean' || 1;
+  return operationOf(unchecked, DIALECT);
 }
 
 describe('the table of operations', () => {

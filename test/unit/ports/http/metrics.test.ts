@@ -11,10 +11,10 @@ import { openDefault } from '../../../support/counters/default-keyspace.ts';
 import { MEMORY_FULL } from '../../../../common/counters/results.ts';
 import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { STOPPING } from '../../../../common/counters/failure.ts';
-import { allSteps } from '../../../support/counters/all-steps.ts';
+import { withoutPauses } from '../../../support/counters/without-pauses.ts';
 
 const state = new AtomicState();
-allSteps(state.configure({ low: 1, high: 2 }, DEFAULT_SETTINGS));
+withoutPauses(state.configure({ low: 1, high: 2 }, DEFAULT_SETTINGS));
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5].map((host) => peerId(`10.0.0.${String(host)}:8100`)) as [
   ...[PeerId, PeerId, PeerId, PeerId, PeerId],

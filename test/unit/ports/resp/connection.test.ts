@@ -18,7 +18,7 @@ import { TurnQueue, TurnQueues } from '../../../../common/scheduling/turn-queue.
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
 import { defaultOf, inDefault } from '../../../support/counters/default-keyspace.ts';
-import { allSteps } from '../../../support/counters/all-steps.ts';
+import { withoutPauses } from '../../../support/counters/without-pauses.ts';
 
 const BARRIER = 'write get';
 const SETTINGS = {
@@ -39,7 +39,7 @@ class Server {
 
   constructor(batchBytesMax = Infinity) {
     const { clock } = this;
-    allSteps(this.#state.configure({ low: 1, high: 2 }, SETTINGS));
+    withoutPauses(this.#state.configure({ low: 1, high: 2 }, SETTINGS));
     const service: Partial<CounterService> = {
       write: (call) => this.calls.push({ ...call, kind: 'write', rows: call.batch.rows }),
       read: (call) => this.calls.push({ ...call, kind: 'read' }),
@@ -77,7 +77,7 @@ class Server {
   async commit(): Promise<void> {
     const { rows, succeeded } = this.#oldest();
     const results = new Results(rows.count);
-    allSteps(this.#state.applyWrites(inDefault([{ rows }]), 1, results));
+    withoutPauses(this.#state.applyWrites(inDefault([{ rows }]), 1, results));
     succeeded(results);
     await settled();
   }
