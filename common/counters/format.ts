@@ -27,6 +27,8 @@ export const FORMAT_OF = {
   recordedFormat: 7,
   /** RENAME moves a bucket with its rate. */
   movedRates: 7,
+  /** A read can report the size of a key's record. */
+  memoryUsage: 7,
 } as const;
 
 export type Feature = keyof typeof FORMAT_OF;

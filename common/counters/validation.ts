@@ -57,7 +57,7 @@ export function operationOf<Type extends RowType>(
   if (ordered !== undefined && (bits & ordered.low.bit) !== 0)
     checkOrder(unchecked, ordered, dialect);
   checkCombination(unchecked, dialect);
-  // The unchecked now has the fields from which this type is derived.
+  // The object now has the fields from which this type is derived.
   return unchecked as unknown as Extract<RowOperation, { type: Type }>;
 }
 

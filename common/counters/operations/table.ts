@@ -6,6 +6,7 @@ import { exchange } from './exchange.ts';
 import { expire } from './expire.ts';
 import { get } from './get.ts';
 import type { Layout } from './layout.ts';
+import { memoryUsage } from './memory-usage.ts';
 import { extend, hold, reserve, settle, settlement } from './reservation-rows.ts';
 import { setRate } from './set-rate.ts';
 import { throttle } from './throttle.ts';
@@ -42,6 +43,7 @@ export const OPERATIONS = {
   settlement,
   extend,
   setRate,
+  memoryUsage,
 };
 
 export type OperationType = keyof typeof CLIENT_OPERATIONS;

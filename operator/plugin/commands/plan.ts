@@ -5,7 +5,7 @@ import { PluginError } from '../io/failure.ts';
 import { observeCluster, type Goal, type ClusterObservation } from '../observe/observe-cluster.ts';
 import { canI, missingPermissionText } from '../kube/permissions.ts';
 import { tableText, type Column } from '../render/text.ts';
-import { whatIf, type PredictedAction, type WhatIf } from '../what-if/what-if.ts';
+import { whatIf, type WhatIfStep, type WhatIf } from '../what-if/what-if.ts';
 
 export type PlanFlags = Goal & { readonly output: 'text' | 'json' };
 
@@ -76,7 +76,7 @@ function notesOf({
   ];
 }
 
-type Row = PredictedAction & { readonly number: number | undefined };
+type Row = WhatIfStep & { readonly number: number | undefined };
 
 const COLUMNS: readonly Column<Row>[] = [
   { name: 'STEP', cell: ({ number }) => number ?? 'wait', right: true },
@@ -89,7 +89,7 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 /** Formats the fault tolerance during the step and, if it differs, after the step. */
-function toleranceText({ tolerance, toleranceDuringStep }: PredictedAction): string | undefined {
+function toleranceText({ tolerance, toleranceDuringStep }: WhatIfStep): string | undefined {
   if (tolerance === undefined) return undefined;
   if (toleranceDuringStep === undefined || toleranceDuringStep === tolerance)
     return String(tolerance);

@@ -13,7 +13,7 @@ const JUST_SEEN: Fact = { heldMs: 0, observations: 1 };
 const HELD_LONG: Fact = { heldMs: Number.MAX_SAFE_INTEGER, observations: 1_000 };
 
 /** One action that the operator would take, or one wait. */
-export type PredictedAction = {
+export type WhatIfStep = {
   /** A wait ends by itself once the observed facts have held for long enough. */
   readonly type: 'act' | 'wait';
   readonly operation: OperationType | undefined;
@@ -29,7 +29,7 @@ export type PredictedAction = {
 
 /** The steps to the desired state, or up to the point where the operator is blocked. */
 export type WhatIf = {
-  readonly steps: readonly PredictedAction[];
+  readonly steps: readonly WhatIfStep[];
   /** What the operator would wait for indefinitely; undefined if it reaches the desired state. */
   readonly blockedBy: string | undefined;
   /** The simulated state after the last step. */
@@ -41,7 +41,7 @@ export type WhatIf = {
  * changes. Facts count as first observed now, and as continuing to hold.
  */
 export function whatIf(start: Observed): WhatIf {
-  const steps: PredictedAction[] = [];
+  const steps: WhatIfStep[] = [];
   let state = start;
   if (state.group?.stable === false) {
     const message = 'a membership change is in progress';
@@ -81,12 +81,12 @@ function reasonOf({ action, stalled, operation }: Plan): string | undefined {
   return action?.type ?? stalled?.message ?? operation?.message;
 }
 
-function waitOf(state: Observed, now: Plan): PredictedAction {
+function waitOf(state: Observed, now: Plan): WhatIfStep {
   const message = now.stalled?.message ?? now.operation?.message ?? 'waiting';
   return { ...stepOf(state, now), type: 'wait', message };
 }
 
-function stepOf(state: Observed, { action, operation }: Plan, before = state): PredictedAction {
+function stepOf(state: Observed, { action, operation }: Plan, before = state): WhatIfStep {
   const { group, name } = state;
   const leader = group?.leader === undefined ? undefined : `${name}-${group.leader}`;
   return {

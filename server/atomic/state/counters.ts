@@ -26,7 +26,7 @@ import { Settlements } from './reservations/settlements.ts';
 import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
 import { writeSequence } from './sequences/sequence-writes.ts';
-import { compareExchange, exchange, expire, remove } from './values/any-kind.ts';
+import { compareExchange, exchange, expire, remove, reportBytes } from './values/any-kind.ts';
 import { rateOf, reportDebt, setRate, throttle } from './values/bucket.ts';
 import { add } from './values/counter.ts';
 import type { Kind } from './values/kind.ts';
@@ -293,7 +293,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return status;
   }
 
-  #apply(type: OperationType | 'count' | 'setRate', row: RowReader): number {
+  #apply(type: OperationType | 'count' | 'setRate' | 'memoryUsage', row: RowReader): number {
     const current = this.#current;
     switch (type) {
       case 'get':
@@ -312,6 +312,8 @@ export class Counters<Table extends RecordTable = KeyTable> {
         return throttle(current, row);
       case 'setRate':
         return setRate(current, row);
+      case 'memoryUsage':
+        return reportBytes(current);
       case 'count':
         return this.#count(row);
     }

@@ -88,6 +88,10 @@ const ROW_CASES = [
     result: /code 14 is unknown/,
     shapes: ['batch'],
   }),
+  operations('memoryUsage', () => [{ type: 'memoryUsage', key: 0n }], {
+    result: /code 15 is unknown/,
+    shapes: ['batch'],
+  }),
   operations('reserve', (n) => reserve(idOf(n + 1), HELD_KEYS), ROOMY),
   operations('reserve one key', (n) => reserve(idOf(n + 1), [shortKey(n)]), ROOMY),
   operations('reserve again', () => reserve(idOf(0), HELD_KEYS)),

@@ -220,7 +220,9 @@ export class KeysModel {
     if (row.type === 'hold' || row.type === 'settlement') {
       throw new Error(`a ${row.type} row is not part of an operation`);
     }
-    if (row.type === 'setRate') throw new Error('the simulator renames no keys');
+    if (row.type === 'setRate' || row.type === 'memoryUsage') {
+      throw new Error(`the simulator sends no ${row.type}`);
+    }
     if (row.type === 'count') {
       const size = this.sizeOf(databaseAt(placeOf(row)));
       return [this.#resultOf(DONE, { value: BigInt(size), expiresAt: Infinity })];

@@ -18,6 +18,7 @@ const EXPIRE = { type: 'expire', key: 'a', ttlMs: 9 } as const;
 /** One row for each member-only addition, by name. */
 export const MEMBER_ONLY_ROWS = {
   count: { type: 'count', key: 0n },
+  memoryUsage: { type: 'memoryUsage', key: 'a' },
   setRate: { type: 'setRate', key: 'a', ticksPerMs: 1n, ticksPerToken: 1n },
   'exchange if it exists': { ...EXCHANGE, modifiers: IF_EXISTS },
   'exchange that replaces the TTL': { ...EXCHANGE, modifiers: REPLACE_TTL },

@@ -1,4 +1,4 @@
-// The operations that replace, delete or expire the current key, whatever it holds. Each returns its status.
+// The operations that apply to the current key whatever it holds. Each returns its status.
 import type { Field } from '../../../../common/counters/operations/layout.ts';
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import { DONE, MEMORY_FULL, NOT_APPLIED } from '../../../../common/counters/results.ts';
@@ -61,6 +61,13 @@ export function expire(current: CounterCursor, row: RowReader): number {
   if (expiresAt === NEVER && current.expiresAt === NEVER) return DONE;
   current.storeExpiry(expiresAt);
   current.expiresAt = expiresAt;
+  return DONE;
+}
+
+/** Reports the key's memory usage in place of its value. */
+export function reportBytes(current: CounterCursor): number {
+  current.low = current.exists ? current.bytes : 0;
+  current.high = 0;
   return DONE;
 }
 

@@ -13,5 +13,5 @@ export function acceptsText(row: RowReader): boolean {
   if (type === 'exchange') return row.hasField(EXCHANGE.text) || row.has(IF_EXISTS | REPLACE_TTL);
   if (type === 'compareExchange') return row.hasField(COMPARE_EXCHANGE.expectedText);
   if (type === 'delete') return !row.hasField(DELETE.expectedValue);
-  return type === 'expire' || type === 'count';
+  return type === 'expire' || type === 'count' || type === 'memoryUsage';
 }

@@ -1,9 +1,11 @@
 // Commands that read or delete keys.
+import { supports } from '../../../../common/counters/format.ts';
 import type { ResultReader } from '../../../../common/counters/result-reader.ts';
 import { count } from '../../../../common/counters/operations/count.ts';
 import { deletion } from '../../../../common/counters/operations/delete.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
 import type { Layout } from '../../../../common/counters/operations/layout.ts';
+import { memoryUsage } from '../../../../common/counters/operations/memory-usage.ts';
 import { syntaxError } from '../protocol/errors.ts';
 import { bulk, encoded, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
@@ -108,8 +110,11 @@ function decodeSize(_request: Request, { rows }: CommandContext): RowsReply {
   return sizeReply;
 }
 
-/** Reports what the key counts towards the memory budget, which the result of a get does not tell. */
-const MEMORY_USAGE: LeaderPart = {
+const memoryUsageReply: RowsReply = (results, protocol) =>
+  results.exists() ? results.value() : nil(protocol);
+
+/** For a group that is being upgraded. Unlike a read, it can fail while the group rejects writes. */
+const MEMORY_USAGE_AT_LEADER: LeaderPart = {
   type: 'leader',
   run: (request, leader) => {
     beginRow(leader.rows, get.layout, request, 2);
@@ -118,9 +123,14 @@ const MEMORY_USAGE: LeaderPart = {
   },
 };
 
-function decodeMemoryUsage(request: Request): LeaderPart {
+function decodeMemoryUsage(
+  request: Request,
+  { rows, server }: CommandContext,
+): RowsReply | LeaderPart {
   for (let at = 3; at < request.length; at += 2) {
     if (request.word(at) !== 'samples' || integerAt(request, at + 1) < 0) throw syntaxError();
   }
-  return MEMORY_USAGE;
+  if (!supports(server.format(), 'memoryUsage')) return MEMORY_USAGE_AT_LEADER;
+  beginRow(rows, memoryUsage.layout, request, 2);
+  return memoryUsageReply;
 }

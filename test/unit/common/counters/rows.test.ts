@@ -37,7 +37,8 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 const valid = operation.filter((each) => problemOf(each) === undefined);
 
 function isMemberOnly(row: RowOperation): boolean {
-  if (row.type === 'count' || row.type === 'setRate' || row.modifiers !== undefined) return true;
+  if (['count', 'setRate', 'memoryUsage'].includes(row.type) || row.modifiers !== undefined)
+    return true;
   if (row.type === 'compareExchange') return row.ttlMs !== undefined;
   if (row.type === 'expire' && row.marginMs !== undefined) return true;
   return 'ttlMs' in row && row.ttlMs === 0;

@@ -1,7 +1,7 @@
 // Every command on every kind of value. A new kind does not compile until the table has a column for
 // it, and a new command with a key fails the first test until it has a row.
 import { describe, expect, it } from '@jest/globals';
-import { FORMAT_OF, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
+import { FORMAT_OF, NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 import { raiseCounters } from '../../../../server/atomic/state/raise.ts';
@@ -204,10 +204,15 @@ describe.each(KINDS)('the kind %s', (kind) => {
     }
   });
 
-  it('has the MEMORY USAGE that it counts towards the budget', () => {
-    const session = sessionWith(kind);
-    expect(call(session, 'MEMORY USAGE k')).toBe(String(session.counters.table.logicalBytes));
-  });
+  it.each([FORMAT_OF.texts, NEWEST_FORMAT])(
+    'reports its part of the budget in format %i',
+    (format) => {
+      const session = sessionWith(kind);
+      session.state.sequences.format = format;
+      expect(call(session, 'MEMORY USAGE j')).toBe('nil');
+      expect(call(session, 'MEMORY USAGE k')).toBe(String(session.counters.table.logicalBytes));
+    },
+  );
 
   it('is raised only if it counts something', () => {
     const values: Cells = { ...all('V'), counter: ['75'], held: ['75'] };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
-import { whatIf, type PredictedAction } from '../../../../../operator/plugin/what-if/what-if.ts';
+import { whatIf, type WhatIfStep } from '../../../../../operator/plugin/what-if/what-if.ts';
 import {
   brokenPod,
   claim,
@@ -20,7 +20,7 @@ const scaled = (members: number, replicas: number, more: Partial<Observed> = {})
 const rolled = (members: number, more: Partial<Observed> = {}): Observed =>
   observed(members, { spec: spec({ replicas: members }), templateHash: 'hash-2', ...more });
 
-function text({ type, message, voters, toleranceDuringStep, tolerance }: PredictedAction): string {
+function text({ type, message, voters, toleranceDuringStep, tolerance }: WhatIfStep): string {
   const [low, end] = [toleranceDuringStep, tolerance].map((one) => String(one ?? '-'));
   const numbers = `${String(voters ?? '-')} voters, ${low ?? ''}/${end ?? ''}`;
   return `${type === 'wait' ? 'waits: ' : ''}${message} (${numbers})`;
