@@ -47,7 +47,7 @@ function readsOf(number: number, ids: readonly bigint[]): OperationBatch {
 
 describe('atomic.v1.AtomicService', () => {
   it('gets, exchanges and compare-exchanges', async () => {
-    await using rig = await AtomicGrpc.start(22_010);
+    await using rig = await AtomicGrpc.start();
     const { atomic } = rig;
     const id = -(2n ** 63n);
     const value = 2n ** 63n - 1n;
@@ -78,7 +78,7 @@ describe('atomic.v1.AtomicService', () => {
   });
 
   it('rejects a request that lacks a field', async () => {
-    await using rig = await AtomicGrpc.start(22_011);
+    await using rig = await AtomicGrpc.start();
     const { atomic } = rig;
     const calls = [
       called((done) => atomic.get(GetRequest.create({ consistency: ANY }), done)),
@@ -94,7 +94,7 @@ describe('atomic.v1.AtomicService', () => {
   });
 
   it('names the leader and reports that nothing was proposed', async () => {
-    await using rig = await AtomicGrpc.start(22_012);
+    await using rig = await AtomicGrpc.start();
     rig.node.stepDown(OTHER);
     const { code, detail } = await failureOf(
       called((done) => rig.atomic.exchange(ExchangeRequest.create({ id: 1n, value: 1n }), done)),
@@ -108,7 +108,7 @@ describe('atomic.v1.AtomicService', () => {
   });
 
   it('reports an unknown outcome', async () => {
-    await using rig = await AtomicGrpc.start(22_013);
+    await using rig = await AtomicGrpc.start();
     rig.node.applyError = LOST;
     const { code, detail } = await failureOf(
       called((done) => rig.atomic.exchange(ExchangeRequest.create({ id: 1n, value: 1n }), done)),
@@ -118,7 +118,7 @@ describe('atomic.v1.AtomicService', () => {
   });
 
   it('serves the group named in the metadata and rejects an unknown group', async () => {
-    await using rig = await AtomicGrpc.start(22_015);
+    await using rig = await AtomicGrpc.start();
     const naming = (group: string): Metadata => {
       const metadata = new Metadata();
       metadata.set('atomic-group', group);
@@ -145,7 +145,7 @@ describe('atomic.v1.AtomicService', () => {
   });
 
   it('writes exactly once in a registered session', async () => {
-    await using rig = await AtomicGrpc.start(22_014);
+    await using rig = await AtomicGrpc.start();
     const { sessionId } = await called<{ sessionId: number }>((done) =>
       rig.atomic.registerSession({}, done),
     );
@@ -161,7 +161,7 @@ describe('atomic.v1.AtomicService', () => {
 
 describe('Session', () => {
   it('combines many batches into one entry and few response messages', async () => {
-    await using rig = await AtomicGrpc.start(22_020);
+    await using rig = await AtomicGrpc.start();
     const stream = rig.atomic.session();
     const results = new Map<number, BatchResult>();
     let messages = 0;
@@ -197,7 +197,7 @@ describe('Session', () => {
   });
 
   it('rejects every batch of an oversized message and accepts the next message', async () => {
-    await using rig = await AtomicGrpc.start(22_026);
+    await using rig = await AtomicGrpc.start();
     const stream = rig.atomic.session();
     const results: BatchResult[] = [];
     const ended = new Promise((resolve) => {
@@ -219,7 +219,7 @@ describe('Session', () => {
   });
 
   it('ends with an unknown outcome on a message with too many batches while a write is in flight', async () => {
-    await using rig = await AtomicGrpc.start(22_028);
+    await using rig = await AtomicGrpc.start();
     rig.node.held = true;
     const stream = rig.atomic.session();
     const failure = failureOf(new Promise((_, reject) => stream.on('error', reject)));
@@ -265,7 +265,7 @@ describe('Session', () => {
   });
 
   it('returns all results before the stream ends', async () => {
-    await using rig = await AtomicGrpc.start(22_021);
+    await using rig = await AtomicGrpc.start();
     const stream = rig.atomic.session();
     const results: BatchResult[] = [];
     const ended = new Promise((resolve) => {
@@ -279,7 +279,7 @@ describe('Session', () => {
   });
 
   it('returns pending results when the server stops, then reports that nothing else was proposed', async () => {
-    await using rig = await AtomicGrpc.start(22_023);
+    await using rig = await AtomicGrpc.start();
     rig.node.held = true;
     const stream = rig.atomic.session();
     const results: BatchResult[] = [];
@@ -296,7 +296,7 @@ describe('Session', () => {
   });
 
   it('applies a write after its client has disconnected', async () => {
-    await using rig = await AtomicGrpc.start(22_022);
+    await using rig = await AtomicGrpc.start();
     rig.node.held = true;
     const stream = rig.atomic.session();
     const gone = new Promise((resolve) => stream.on('error', resolve));
@@ -331,7 +331,7 @@ describe('example.AtomicService', () => {
   }
 
   it('responds with the same bytes as braft', async () => {
-    await using rig = await AtomicGrpc.start(22_030);
+    await using rig = await AtomicGrpc.start();
     const call = (method: string, request: string) => raw(rig.address, method, request);
     expect(await call('get', '0805')).toBe('0801100518002000');
     expect(await call('compare_exchange', '080510011809')).toBe('0800100518002000');
@@ -340,7 +340,7 @@ describe('example.AtomicService', () => {
   });
 
   it('redirects with the leader, or without when none is known', async () => {
-    await using rig = await AtomicGrpc.start(22_031);
+    await using rig = await AtomicGrpc.start();
     const request = { id: 1n, expectedValue: 0n, newValue: 1n };
     rig.node.stepDown(OTHER);
     expect(await called((done) => rig.braft.compareExchange(request, done))).toMatchObject({
@@ -357,7 +357,7 @@ describe('example.AtomicService', () => {
   });
 
   it('rejects a request that lacks a field, and does not redirect a write with an unknown outcome', async () => {
-    await using rig = await AtomicGrpc.start(22_032);
+    await using rig = await AtomicGrpc.start();
     const { braft } = rig;
     for (const call of [
       called((done) => braft.get({}, done)),
@@ -383,7 +383,7 @@ describe('atomic.v1.MaintenanceService', () => {
       prepare: () => Promise.resolve(),
       openSnapshot: unused,
     };
-    await using rig = await AtomicGrpc.start(22_040, maintained, {
+    await using rig = await AtomicGrpc.start(maintained, {
       keyspaceLimits: () => keyspaceLimits,
     });
     const { state } = rig.machine;
@@ -414,7 +414,7 @@ describe('atomic.v1.MaintenanceService', () => {
     await writeFile(join(folder.path, 'b.bin'), '');
     let saved = 0;
     const hashes = new Map([[7, 2n ** 63n + 5n]]);
-    await using rig = await AtomicGrpc.start(22_040, {
+    await using rig = await AtomicGrpc.start({
       node: {
         status: () => LEADER_STATUS,
         readIndex: () => Promise.resolve(LogIndex(7)),
@@ -465,7 +465,7 @@ describe('atomic.v1.MaintenanceService', () => {
       savedIndex = 9;
       return Promise.resolve();
     };
-    await using rig = await AtomicGrpc.start(22_041, {
+    await using rig = await AtomicGrpc.start({
       node: {
         snapshot,
         status: () => LEADER_STATUS,

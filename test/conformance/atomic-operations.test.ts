@@ -15,7 +15,7 @@ let rig: AtomicGrpc;
 
 beforeEach(async () => {
   const settings = { ...DEFAULT_SETTINGS, memoryBudgetBytes: 200_000 };
-  rig = await AtomicGrpc.start(22_055, undefined, { settings });
+  rig = await AtomicGrpc.start(undefined, { settings });
 });
 
 afterEach(() => rig[Symbol.asyncDispose]());

@@ -21,7 +21,7 @@ const ignored = (): void => undefined;
 let rig: AtomicGrpc;
 
 beforeEach(async () => {
-  rig = await AtomicGrpc.start(22_050);
+  rig = await AtomicGrpc.start();
   rig.node.currentOrigin = { lineage: OLD, clusterId: CLUSTER, incarnation: DISK };
 });
 

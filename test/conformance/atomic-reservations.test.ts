@@ -11,7 +11,7 @@ let rig: AtomicGrpc;
 
 beforeEach(async () => {
   const settings = { ...DEFAULT_SETTINGS, memoryBudgetBytes: 5_000 };
-  rig = await AtomicGrpc.start(22_058, undefined, { settings });
+  rig = await AtomicGrpc.start(undefined, { settings });
 });
 
 afterEach(() => rig[Symbol.asyncDispose]());

@@ -18,7 +18,6 @@ export type RunOptions = {
   readonly print: (line: string) => void;
 };
 
-const FIRST_PORT = 23_000;
 const SMALL_DISK_MEBIBYTES = 32;
 const SPARES = 1;
 const MS_PER_MINUTE = 60_000;
@@ -41,7 +40,6 @@ type Setting = Pick<FaultyGroupOptions, 'consistency' | 'network' | 'disks'>;
 function clusterOf(size: number, { consistency, network, disks }: Setting): ClusterProcess {
   return new ClusterProcess({
     size,
-    firstPort: FIRST_PORT,
     resp: true,
     flags: consistency === 'lease' ? [...FLAGS, ...LEASES] : FLAGS,
     ...(network !== undefined && { hosts: network }),

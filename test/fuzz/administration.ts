@@ -34,7 +34,6 @@ export type AdministrationOptions = {
   /** Number of servers to use up. Each gets about 300 calls. */
   readonly servers: number;
   readonly seed: number;
-  readonly firstPort: number;
 };
 
 /**
@@ -43,17 +42,17 @@ export type AdministrationOptions = {
  *
  * @throws Error if a server fails, hangs, responds with an internal error or cannot start again.
  */
-export async function fuzzAdministration({ servers, seed, firstPort }: AdministrationOptions) {
+export async function fuzzAdministration({ servers, seed }: AdministrationOptions) {
   const methods = describedMethods();
   const tally = { calls: 0, succeeded: new Set<string>() };
   for (let number = 0; number < servers; number++) {
     const [start, ...steps] = SCENARIOS[number % SCENARIOS.length] ?? ['leader'];
-    await using server = await DisposableServer.start(firstPort, start);
+    await using server = await DisposableServer.start(start);
     const send = async (some: readonly DescMethod[], calls: typeof validCalls, count: number) => {
       const valid = validFields(await server.replica());
       const batch = Array.from({ length: count }).flatMap(() => {
         const parameters = { seed: seed * 1e6 + tally.calls++, numRuns: 1 };
-        const arbitrary = fc.constantFrom(...some).chain((one) => calls(firstPort, one, valid));
+        const arbitrary = fc.constantFrom(...some).chain((one) => calls(server.port, one, valid));
         return fc.sample(arbitrary, parameters);
       });
       for (const name of await server.send(batch)) tally.succeeded.add(name);
@@ -88,10 +87,10 @@ class DisposableServer implements AsyncDisposable {
     this.#cluster = cluster;
   }
 
-  static async start(firstPort: number, start: Start): Promise<DisposableServer> {
+  static async start(start: Start): Promise<DisposableServer> {
     const flags = ['--reflection=true', '--catch_up_timeout_ms=200'];
     const size = { empty: 0, leader: 1, survivor: 2 }[start];
-    const cluster = new ClusterProcess({ size, firstPort, electionTimeoutMs: 100, flags });
+    const cluster = new ClusterProcess({ size, electionTimeoutMs: 100, flags });
     const server = new DisposableServer(cluster);
     await cluster.start();
     if (start === 'empty') cluster.addServer();
@@ -103,6 +102,10 @@ class DisposableServer implements AsyncDisposable {
       });
     }
     return server;
+  }
+
+  get port(): number {
+    return this.#process.port;
   }
 
   get #process(): ServerProcess {

@@ -14,7 +14,6 @@ const INPUTS = 1_000_000;
 const ONE_IN_PORTS = 20;
 /** One server receives administrative calls for every this many inputs. */
 const INPUTS_PER_SERVER = 25_000;
-const FIRST_PORT = 28_600;
 const MIB = 2 ** 20;
 /** Allowed heap growth, which covers JIT-compiled code. */
 const GROWTH_MIB_MAX = 8;
@@ -80,9 +79,9 @@ async function fuzz(): Promise<Report> {
     const onSent = (sent: number): void => {
       bar.increment(sent);
     };
-    const held = await fuzzPorts({ inputs: toPorts, seed, firstPort: FIRST_PORT, onSent });
+    const held = await fuzzPorts({ inputs: toPorts, seed, onSent });
     const servers = Math.ceil(inputs / INPUTS_PER_SERVER);
-    const { calls } = await fuzzAdministration({ servers, seed, firstPort: FIRST_PORT });
+    const { calls } = await fuzzAdministration({ servers, seed });
     return { seed, flips, decoders, toPorts: toPorts + calls, held };
   } finally {
     bar.stop();

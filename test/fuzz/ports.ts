@@ -15,8 +15,6 @@ const GROWTH_MIB_MAX = 8;
 export type PortsOptions = {
   readonly inputs: number;
   readonly seed: number;
-  /** Start of the port range to use. */
-  readonly firstPort: number;
   readonly onSent?: (inputs: number) => void;
 };
 
@@ -27,10 +25,10 @@ export type PortsOptions = {
  * @throws Error if the server exits, hangs, returns a wrong value, or leaks connections or memory.
  */
 export async function fuzzPorts(options: PortsOptions): Promise<readonly Footprint[]> {
-  const { inputs, seed, firstPort, onSent } = options;
+  const { inputs, seed, onSent } = options;
   // This blocks the event loop, and with it the proxy, for long enough to cut the server off.
   const methods = describedMethods();
-  const { target, recordings } = await TargetServer.start(firstPort);
+  const { target, recordings } = await TargetServer.start();
   await using server = target;
   const arbitrary = fc.oneof(
     attacks(server.ports, recordings),

@@ -73,28 +73,27 @@ export class TargetServer implements AsyncDisposable {
     this.#admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf });
   }
 
-  /** Starts the servers on ports from `firstPort` upwards. */
-  static async start(
-    firstPort: number,
-  ): Promise<{ readonly target: TargetServer; readonly recordings: Recordings }> {
-    const peer = peerId(`127.0.0.1:${String(firstPort)}`);
-    const ports = {
-      peer,
-      grpc: firstPort + 50,
-      health: firstPort + 51,
-      resp: firstPort + 52,
-      http: firstPort + 100,
-    };
+  static async start(): Promise<{
+    readonly target: TargetServer;
+    readonly recordings: Recordings;
+  }> {
     const cluster: ClusterProcess = new ClusterProcess({
       size: 3,
-      firstPort,
       nodeFlags: ['--expose-gc', '--inspect=0'],
-      flagsOf: (number) => (number === 0 ? flagsOfFirst(firstPort, ports, tls) : []),
+      flagsOf: (number) => (number === 0 ? flagsOfFirst(ports, tls) : []),
     });
+    const lease = cluster.ports;
+    const ports: Ports = {
+      peer: peerId(`127.0.0.1:${String(lease.first)}`),
+      grpc: lease.at(50),
+      health: lease.at(51),
+      resp: lease.at(52),
+      http: lease.at(100),
+    };
     const tls = join(cluster.folder, 'tls');
     await writeCertificate(tls);
     const sent = new Map<Socket, Buffer>();
-    const proxy = await TcpProxy.listen(firstPort, () => ports.grpc);
+    const proxy = await TcpProxy.listen(lease.first, () => ports.grpc);
     proxy.onSent = (caller, bytes) => {
       const before = sent.get(caller) ?? Buffer.alloc(0);
       if (before.length < RECORDED_BYTES_MAX) sent.set(caller, Buffer.concat([before, bytes]));
@@ -193,12 +192,12 @@ async function writeCertificate(tls: string): Promise<void> {
   writeTlsFolder(tls, { ...(await ca.issue({ names: [SERVER_NAME] })), ca: ca.cert });
 }
 
-function flagsOfFirst(firstPort: number, ports: Ports, tls: string): readonly string[] {
+function flagsOfFirst(ports: Ports, tls: string): readonly string[] {
   return [
     `--port=${String(ports.grpc)}`,
     `--health_port=${String(ports.health)}`,
     `--resp_port=${String(ports.resp)}`,
-    `--peer=127.0.0.1:${String(firstPort)}`,
+    `--peer=${ports.peer}`,
     '--reflection=true',
     // Accept both TLS and plaintext, so that both are fuzzed.
     '--tls_mode=prefer',

@@ -1,12 +1,13 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { connect, MembershipClient, type Allowance } from '../../client/index.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
 const HOUR_MS = 3_600_000;
 const RULES = '--sequences=[{"keyspace":"default","prefix":"orders","step":60}]';
 
-const cluster = new ClusterProcess({ size: 1, firstPort: 26_510, resp: true, flags: [RULES] });
+const cluster = new ClusterProcess({ size: 1, resp: true, flags: [RULES] });
 const options = { servers: cluster.conf, timeoutMs: 120_000 };
 const client = connect(options);
 
@@ -97,7 +98,11 @@ it("returns the rest while the client's queue is full", async () => {
 });
 
 it('fails with the usual errors if no server responds', async () => {
-  await using alone = connect({ servers: '127.0.0.1:1', timeoutMs: 50, operationsWaitingMax: 2 });
+  await using alone = connect({
+    servers: `127.0.0.1:${leasePort()}`,
+    timeoutMs: 50,
+    operationsWaitingMax: 2,
+  });
   const quota = alone.allowance('unreachable', { max: 10 });
   expect(await Promise.allSettled([quota.take(), quota.take(), quota.take()])).toMatchObject(
     ['timeout', 'timeout', 'busy'].map((code) => ({ reason: { code } })),

@@ -9,7 +9,7 @@ const FIXTURES = join(import.meta.dirname, '../fixtures/braft-data');
 it.each(['log-only', 'snapshot-and-log'])(
   "opens braft's data directory %s and then serves the new operations",
   async (fixture) => {
-    const cluster = new ClusterProcess({ size: 0, firstPort: 28_150 });
+    const cluster = new ClusterProcess({ size: 0 });
     await using running = new AsyncDisposableStack();
     running.defer(() => cluster.stop());
     cpSync(join(FIXTURES, fixture), join(cluster.folder, '0'), { recursive: true });

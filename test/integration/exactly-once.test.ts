@@ -6,7 +6,7 @@ import { budget } from '../support/budget.ts';
 const KILLS = budget({ short: 2, long: 10 });
 const IDS = [1n, 2n, 3n, 4n];
 
-const cluster = new ClusterProcess({ size: 3, firstPort: 26_000, electionTimeoutMs: 500 });
+const cluster = new ClusterProcess({ size: 3, electionTimeoutMs: 500 });
 
 beforeAll(async () => {
   await cluster.start();

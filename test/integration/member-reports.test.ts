@@ -10,7 +10,7 @@ import { ClusterProcess, type ServerProcess } from '../support/processes/cluster
 const timeoutMs = 60_000;
 const RULE = { keyspace: 'shop', prefix: 'orders', step: 100 };
 const flags = [`--sequences=${JSON.stringify([RULE])}`];
-const cluster = new ClusterProcess({ size: 2, firstPort: 22_440, flags });
+const cluster = new ClusterProcess({ size: 2, flags });
 
 beforeAll(() => cluster.start());
 afterAll(() => cluster.stop());

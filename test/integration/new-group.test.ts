@@ -1,22 +1,19 @@
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { connect } from '../../client/atomic-client.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
-const FIRST_PORT = 27_640;
-const FIRST_RESP_PORT = 22_760;
+const ports = leasePorts();
 const MIB = 1 << 20;
-const CONF = [0, 1, 2].map((number) => `127.0.0.1:${FIRST_PORT + number}`).join(',');
+const CONF = [0, 1, 2].map((number) => `127.0.0.1:${ports.at(number)}`).join(',');
 
 // The third voter is in --conf, but is never started.
 const cluster = new ClusterProcess({
   size: 2,
-  firstPort: FIRST_PORT,
-  flagsOf: (number) => [
-    `--conf=${CONF}`,
-    `--memory_budget_mib=${number + 1}`,
-    `--resp_port=${FIRST_RESP_PORT + number}`,
-  ],
+  ports,
+  resp: true,
+  flagsOf: (number) => [`--conf=${CONF}`, `--memory_budget_mib=${number + 1}`],
 });
 
 async function budgetBecomes(bytes: number): Promise<void> {
@@ -36,7 +33,7 @@ describe('a new group with a voter that was never started', () => {
   it('serves operations of the newest format as its first calls', async () => {
     await cluster.start();
     const replies = cluster.servers.map(async ({ number }) => {
-      using redis = await RawClient.connect(FIRST_RESP_PORT + number);
+      using redis = await RawClient.connect(cluster.server(number).respPort);
       return await redis.call('MSET', 'a', '1', 'b', 'text');
     });
     expect(await Promise.all(replies)).toEqual(['+OK\r\n', '+OK\r\n']);

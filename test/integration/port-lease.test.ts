@@ -17,7 +17,10 @@ function canLease(first: number): boolean {
 
 /** Another test may take a released block first, and hold it until its file ends. */
 function released(first: number): Promise<void> {
-  return until(() => canLease(first), `block ${first} is released`, { timeoutMs: 280_000 });
+  return until(() => canLease(first), `block ${first} is released`, {
+    pollMs: 100,
+    hangGuardMs: 280_000,
+  });
 }
 
 describe('a lease of ports', () => {

@@ -10,8 +10,10 @@ import {
   type StateMachine,
 } from '../../server/library/index.ts';
 import { until } from '../../scripts/until.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 
-const [A, B, C] = ['127.0.0.1:25981', '127.0.0.1:25982', '127.0.0.1:25983'] as const;
+const newAddress = (): string => `127.0.0.1:${leasePort()}`;
+const [A, B, C] = [newAddress(), newAddress(), newAddress()];
 
 let folder = '';
 const running: Node[] = [];
@@ -117,7 +119,7 @@ describe('startNode', () => {
   it('releases the data directory when the port is in use', async () => {
     await start(A);
     const dataPath = join(folder, 'other');
-    await expect(start(A, { dataPath })).rejects.toThrow(/25981/);
+    await expect(start(A, { dataPath })).rejects.toThrow(A);
     await running[0]?.shutdown();
     await start(A, { dataPath });
   });

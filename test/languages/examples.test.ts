@@ -5,14 +5,16 @@ import { STOPPING, exhausted } from '../../common/counters/failure.ts';
 import { hashPassword } from '../../common/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { WRITE_TIMED_OUT, notLeader } from '../../server/atomic/service/failures.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { AtomicGrpc } from '../support/counters/atomic-grpc.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { goPrograms, pythonPrograms, run, type Command } from './programs.ts';
 
-const PUBLIC = '127.0.0.1:27730';
+const ports = leasePorts();
+const PUBLIC = `127.0.0.1:${ports.at(0)}`;
 /** This member runs with --reflection. */
-const REFLECTING = '127.0.0.1:27731';
+const REFLECTING = `127.0.0.1:${ports.at(1)}`;
 const LOGINS = 'login allowed: true\nlogin allowed: true\nlogin allowed: false\n';
 
 const LANGUAGES = [
@@ -22,14 +24,13 @@ const LANGUAGES = [
 
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: 27_730,
+  ports,
   flagsOf: (number) => (number === 1 ? ['--reflection'] : []),
 });
 
 /** A server with TLS and users. */
 const closed: ClusterProcess = new ClusterProcess({
   size: 1,
-  firstPort: 27_737,
   flagsOf: () => [
     `--users_file=${join(closed.folder, 'users.json')}`,
     `--tls_path=${join(closed.folder, 'tls')}`,
@@ -80,7 +81,7 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
     "retries the server's rejections by the published service config",
     async () => {
       const { example } = await programs();
-      await using rig = await AtomicGrpc.start(27_735);
+      await using rig = await AtomicGrpc.start();
       const rejections = [
         notLeader(undefined),
         exhausted('EBUSY', 'busy'),
@@ -100,7 +101,7 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
 
   requires(facility)('does not retry when the memory budget is used up', async () => {
     const { example } = await programs();
-    await using rig = await AtomicGrpc.start(27_735);
+    await using rig = await AtomicGrpc.start();
     let attempts = 0;
     rig.core.write = (_keyspace, call) => {
       attempts++;

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect } from '@jest/globals';
 import { connect, type AtomicClient } from '../../client/index.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import { budget } from '../support/budget.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { GrpcProxy } from '../support/network/grpc-proxies.ts';
@@ -8,7 +9,7 @@ import { Load } from './load.ts';
 import { goPrograms, pythonPrograms } from './programs.ts';
 
 const KILLS = budget({ short: 3, long: 6 });
-const BALANCER_PORT = 27_720;
+const BALANCER_PORT = leasePort();
 const BALANCER = `127.0.0.1:${BALANCER_PORT}`;
 const CALLS_BETWEEN_KILLS = 50n;
 
@@ -16,7 +17,7 @@ let cluster: ClusterProcess;
 let client: AtomicClient;
 
 beforeEach(async () => {
-  cluster = new ClusterProcess({ size: 3, firstPort: 27_710 });
+  cluster = new ClusterProcess({ size: 3 });
   client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
   await cluster.start();
 });

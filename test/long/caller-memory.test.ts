@@ -11,13 +11,14 @@ import {
   SessionRequest,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { GreedyCallers, grpcFrame } from '../support/network/greedy-callers.ts';
 import { MemoryCgroup } from '../support/processes/memory-cgroup.ts';
 import { requires } from '../support/requires.ts';
 
 const MIB = 1 << 20;
-const PORT = 22_830;
+const ports = leasePorts();
 const LONG_NAME = 'k'.repeat(500);
 
 const authority = await TestAuthority.create('trusted');
@@ -26,11 +27,11 @@ const certify = async (name: string) => ({
   ca: authority.cert,
 });
 const app = await certify('app.test');
-const client = { port: PORT, tls: app };
-const noRole = { port: PORT, tls: await certify('other.test') };
-const redis = { port: PORT + 50, tls: app };
-const health = { port: PORT + 60 };
-const http = { port: PORT + 100 };
+const client = { port: ports.first, tls: app };
+const noRole = { port: ports.first, tls: await certify('other.test') };
+const redis = { port: ports.at(50), tls: app };
+const health = { port: ports.at(60) };
+const http = { port: ports.at(100) };
 
 const GZIP = { 'grpc-encoding': 'gzip' };
 const WATCH = '/grpc.health.v1.Health/Watch';
@@ -117,7 +118,7 @@ async function survive(loads: Loads): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const cluster: ClusterProcess = new ClusterProcess({
     size: 1,
-    firstPort: PORT,
+    ports,
     resp: true,
     hosts: cgroup.hosts,
     flags: [

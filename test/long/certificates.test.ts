@@ -1,3 +1,3 @@
 import { LONG_CLIENTS, testStockClients } from '../languages/certificates/stock-clients.ts';
 
-testStockClients(LONG_CLIENTS, 22_906);
+testStockClients(LONG_CLIENTS);

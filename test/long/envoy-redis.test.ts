@@ -1,20 +1,20 @@
 // The recipe of docs/guides/several-clusters.md, with a real Envoy and two real groups.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
+import { leasePort } from '../support/network/port-lease.ts';
 import type { ServerProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { EnvoyProxy, type EnvoyOptions } from '../support/resp/envoy-proxy.ts';
 import { elementsOf, encodeRequest, type RawClient } from '../support/resp/raw-client.ts';
 import { ServiceGroup } from '../support/resp/service-group.ts';
 
-const ENVOY_PORT = 25_829;
 const USER = { name: 'limiter', password: 'hunter2' };
 const KEYS = 32;
 const CALLERS = 8;
 const UPSTREAM_FAILURE = '-upstream failure\r\n';
 
-const a = new ServiceGroup(25_810, USER);
-const b = new ServiceGroup(25_820, USER);
+const a = new ServiceGroup(USER);
+const b = new ServiceGroup(USER);
 const test = requires('envoy');
 
 beforeAll(() => Promise.all([a.start(), b.start()]));
@@ -22,7 +22,7 @@ afterAll(() => Promise.all([a[Symbol.asyncDispose](), b[Symbol.asyncDispose]()])
 
 function startEnvoy(options: Partial<EnvoyOptions> = {}): Promise<EnvoyProxy> {
   const backendPorts = [a.servicePort, b.servicePort] as const;
-  return EnvoyProxy.start({ port: ENVOY_PORT, backendPorts, password: USER.password, ...options });
+  return EnvoyProxy.start({ port: leasePort(), backendPorts, password: USER.password, ...options });
 }
 
 const keysWith = (prefix: string) => Array.from({ length: KEYS }, (_, at) => `${prefix}:${at}`);
@@ -172,7 +172,6 @@ describe('the recipe', () => {
     const commands = keysWith('moved').map((key) => `INCR ${key}`);
     await using first = await startEnvoy();
     await using second = await startEnvoy({
-      port: ENVOY_PORT - 1,
       backendPorts: [a.memberPort, b.memberPort],
     });
     using firstClient = await first.connect();

@@ -20,7 +20,7 @@ const LITELLM: Program = {
 };
 
 // The long election timeout keeps two starting JVMs from causing an election.
-const group = new RespGroup(22_640, 3_000);
+const group = new RespGroup(3_000);
 
 beforeAll(() => group.start());
 afterAll(() => group[Symbol.asyncDispose]());
@@ -52,7 +52,7 @@ requires('python3')('two instances of LiteLLM share their spend and their budget
     const knowsSum = async () => (await (await fetch(`${url}/spend`)).text()) === '0.0015';
     await group.cluster.until(`${url} knows the spend of both instances`, knowsSum);
   }
-  using client = await RawClient.connect(group.respPortOf(deployment.leader));
+  using client = await RawClient.connect(deployment.leader.respPort);
   expect(await client.call('GET', 'provider_spend:openai:1d')).toBe('$6\r\n0.0015\r\n');
   deployment.expectStatuses(await complete(2), { 429: 2 });
 });

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { requires } from '../support/requires.ts';
 import { oldestNodeVersion, Project, run } from './project.ts';
 
@@ -34,7 +35,7 @@ describe(`the npm scripts on Node ${VERSION}`, () => {
   });
 
   it('npm start runs servers and a client that counts', async () => {
-    const flags = [`--runtime_dir=${project.folder}/runtime`, '--port=28420'];
+    const flags = [`--runtime_dir=${project.folder}/runtime`, `--port=${leasePorts().first}`];
     const start = spawn('npm', ['--silent', 'start', '--', ...flags], {
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'inherit'],

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageVersion } from '../../common/process/version.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
 import { reflect } from '../support/network/reflection.ts';
@@ -12,7 +13,7 @@ import { snippetsOf } from './snippets.ts';
 
 const CLIENT_BYTES_MAX = 20_000_000;
 const RAFT_BYTES_MAX = 25_000_000;
-const FIRST_PORT = 28_400;
+const ports = leasePorts();
 const PROGRAMS = ['atomic-server', 'atomic', 'atomic-operator', 'kubectl-atomic'];
 const OLDEST_NODE = oldestNodeVersion('package.json');
 const DOCUMENTS = [
@@ -59,7 +60,7 @@ async function withServers(
 ): Promise<void> {
   const cluster = new ClusterProcess({
     size: 3,
-    firstPort: FIRST_PORT,
+    ports,
     program: root.bin('atomic-server'),
     flags: ['--reflection'],
     env: { NODE_OPTIONS: '' },
@@ -245,7 +246,9 @@ describe.each([
 
   test('the key-value example runs, and recovers its data in a second run', async () => {
     rmSync(join(raft.folder, 'data'), { recursive: true, force: true });
-    raft.write('main.ts', readFileSync('examples/key-value/main.ts', 'utf8'));
+    const code = readFileSync('examples/key-value/main.ts', 'utf8');
+    const onTestPorts = code.replaceAll(/:710(\d)\b/g, (_, n) => `:${ports.at(Number(n))}`);
+    raft.write('main.ts', onTestPorts);
     await raft.compile(ONLY_OWN_CODE, '--noEmit', 'main.ts');
     for (const runs of ['runs=1', 'runs=2']) {
       const { stdout } = await raft.run(node, 'main.ts');
@@ -262,7 +265,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
     it(`runs the one at ${location}`, async () => {
       const project = packageName === 'atomicraft' ? root : client;
       // The documents use the ports of `npm start`, which may be running on this machine.
-      const onTestPorts = code.replaceAll(/:830(\d)\b/g, (_, n) => `:${FIRST_PORT + Number(n)}`);
+      const onTestPorts = code.replaceAll(/:830(\d)\b/g, (_, n) => `:${ports.at(Number(n))}`);
       project.write(`snippet.${extension}`, onTestPorts);
       if (extension === 'ts') await project.compile(ONLY_OWN_CODE, 'snippet.ts');
       await withServers(node, async () => {

@@ -11,12 +11,13 @@ import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.t
 import { CliServiceService as Cli } from '../../proto/gen/raft/v1/cli.ts';
 import { RaftServiceService as Raft } from '../../proto/gen/raft/v1/raft.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { grpcFrame } from '../support/network/greedy-callers.ts';
 import { GrpcCaller } from '../support/network/grpc-caller.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
 
-const PORT = 22_835;
+const ports = leasePorts();
 const SECRET = 'the secret of this group';
 const WITH_SECRET = { 'atomic-auth': SECRET };
 const groupId = 'Atomic';
@@ -30,7 +31,7 @@ const ada = await certify('ada.test');
 
 const cluster: ClusterProcess = new ClusterProcess({
   size: 1,
-  firstPort: PORT,
+  ports,
   resp: true,
   flags: ['--tls_mode=prefer', '--tls_peer_names=server.test', '--tls_admin_names=ada.test'],
   flagsOf: () => [
@@ -63,7 +64,7 @@ async function logged(message: string, containing: string, count = 1): Promise<u
 
 describe('an error that quotes its input', () => {
   it.each([Cli.getLeader, Cli.listPeers])('can cut a surrogate pair in $path', async (method) => {
-    using caller = new GrpcCaller({ port: PORT });
+    using caller = new GrpcCaller({ port: ports.first });
     const request = method.requestSerialize({ groupId, peerId: `${'a'.repeat(99)}😀` });
     expect(await caller.call(method.path, request)).toMatchObject({
       code: status.INVALID_ARGUMENT,
@@ -72,7 +73,7 @@ describe('an error that quotes its input', () => {
   });
 
   it('is short enough for any client', async () => {
-    using caller = new GrpcCaller({ port: PORT });
+    using caller = new GrpcCaller({ port: ports.first });
     const request = Cli.getLeader.requestSerialize({ groupId: '😀'.repeat(4_000) });
     const { code, details } = await caller.call(Cli.getLeader.path, request);
     expect(code).toBe(status.NOT_FOUND);
@@ -86,14 +87,14 @@ describe('a caller without the secret', () => {
     .filter((path) => path !== Cli.getLeader.path && path !== Cli.listPeers.path);
 
   it('is denied every method of administrators and peers before it sends a message', async () => {
-    using caller = new GrpcCaller({ port: PORT });
+    using caller = new GrpcCaller({ port: ports.first });
     for (const path of restricted) {
       expect([path, (await caller.call(path)).code]).toEqual([path, status.PERMISSION_DENIED]);
     }
   });
 
   it('is logged at a limited rate', async () => {
-    using caller = new GrpcCaller({ port: PORT, tls: await certify('mallory.test') });
+    using caller = new GrpcCaller({ port: ports.first, tls: await certify('mallory.test') });
     for (let count = 0; count < 200; count++) await caller.call(Raft.streamFrames.path);
     await cluster.until('the denial is logged', async () => {
       await caller.call(Raft.streamFrames.path);
@@ -108,17 +109,17 @@ describe('a caller without the secret', () => {
     using callers = new DisposableStack();
     for (let count = 0; count < 40; count++) {
       await callers
-        .use(new GrpcCaller({ port: PORT }))
+        .use(new GrpcCaller({ port: ports.first }))
         .call(Raft.streamFrames.path)
         .catch(() => undefined);
     }
-    using admin = new GrpcCaller({ port: PORT });
+    using admin = new GrpcCaller({ port: ports.first });
     const request = Cli.getReplica.requestSerialize({ groupId, peerId: '', verify: false });
     expect(await admin.call(Cli.getReplica.path, request, WITH_SECRET)).toMatchObject({ code: 0 });
   });
 
   it('loses its connection after a few guesses', async () => {
-    using caller = new GrpcCaller({ port: PORT });
+    using caller = new GrpcCaller({ port: ports.first });
     const guess = (secret: string) =>
       caller.call(Cli.snapshot.path, undefined, { 'atomic-auth': secret });
     const closed = once(caller.session, 'close');
@@ -149,7 +150,7 @@ describe('a Redis client without the password', () => {
 
 describe('the audit log', () => {
   it('has a line for every administrative call, however many there are', async () => {
-    using admin = new GrpcCaller({ port: PORT, tls: ada });
+    using admin = new GrpcCaller({ port: ports.first, tls: ada });
     const readonly = Cli.setReadonly.requestSerialize({ groupId, peerId: '', readonly: false });
     for (let count = 0; count < 50; count++)
       await admin.call(Cli.setReadonly.path, readonly, WITH_SECRET);
@@ -179,14 +180,14 @@ describe('the audit log', () => {
   });
 
   it('has the result of a call whose response is never read', async () => {
-    using admin = new GrpcCaller({ port: PORT, tls: ada }, { initialWindowSize: 0 });
+    using admin = new GrpcCaller({ port: ports.first, tls: ada }, { initialWindowSize: 0 });
     const request = Cli.getReplica.requestSerialize({ groupId, peerId: '', verify: true });
     admin.begin(Cli.getReplica.path, WITH_SECRET).end(grpcFrame(request));
     expect(await logged('administrative call', 'verify\\":true')).toMatchObject([{ result: 'OK' }]);
   });
 
   it('combines repeated status queries', async () => {
-    using admin = new GrpcCaller({ port: PORT, tls: ada });
+    using admin = new GrpcCaller({ port: ports.first, tls: ada });
     const request = Cli.getStatus.requestSerialize({ groupId, peerId: '', linearizable: false });
     for (let count = 0; count < 5; count++)
       await admin.call(Cli.getStatus.path, request, WITH_SECRET);
@@ -204,10 +205,10 @@ describe('backups that are not read', () => {
     );
     await client.close();
     const request = Maintenance.backup.requestSerialize({ group: groupId, allowStale: false });
-    using other = new GrpcCaller({ port: PORT });
+    using other = new GrpcCaller({ port: ports.first });
     const backUp = () => other.call(Maintenance.backup.path, request, WITH_SECRET);
     {
-      using stalled = new GrpcCaller({ port: PORT }, { initialWindowSize: 0 });
+      using stalled = new GrpcCaller({ port: ports.first }, { initialWindowSize: 0 });
       for (let count = 0; count < 2; count++) {
         await once(
           stalled.begin(Maintenance.backup.path, WITH_SECRET).end(grpcFrame(request)),
@@ -227,7 +228,7 @@ describe('the list of keyspaces', () => {
     ['app.test', status.PERMISSION_DENIED],
   ])('ends for %s, who has the secret, with the status %d', async (name, code) => {
     await cluster.leader();
-    using caller = new GrpcCaller({ port: PORT, tls: await certify(name) });
+    using caller = new GrpcCaller({ port: ports.first, tls: await certify(name) });
     const { path, requestSerialize } = Maintenance.listKeyspaces;
     const request = requestSerialize({ group: groupId });
     expect(await caller.call(path, request, WITH_SECRET)).toMatchObject({ code });

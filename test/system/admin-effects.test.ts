@@ -5,11 +5,7 @@ import { ClusterProcess, type ServerProcess } from '../support/processes/cluster
 
 const CALL_MS = 60_000;
 
-const cluster = new ClusterProcess({
-  size: 3,
-  firstPort: 31_510,
-  flags: ['--snapshot_interval=0'],
-});
+const cluster = new ClusterProcess({ size: 3, flags: ['--snapshot_interval=0'] });
 const members = new MembershipClient({ group: 'Atomic', conf: cluster.conf, maxRetry: 20 });
 const client = connect({ servers: cluster.conf, timeoutMs: CALL_MS });
 

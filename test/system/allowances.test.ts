@@ -21,7 +21,7 @@ const AMOUNT_BETWEEN_KILLS = 2_000;
 
 type Taker = { readonly name: string; readonly child: ChildProcess };
 
-const cluster = new ClusterProcess({ size: 3, firstPort: 23_830 });
+const cluster = new ClusterProcess({ size: 3 });
 const { conf: servers, folder } = cluster;
 const client = connect({ servers, timeoutMs: 120_000 });
 const takers: Taker[] = [];
@@ -115,7 +115,7 @@ it('never exceeds a bound while processes and leaders are killed, and loses only
 it('needs nothing that a server of 0.2.0 lacks', async () => {
   const { old } = await oldAndNewBuilds();
   await using running = new AsyncDisposableStack();
-  const released = new ClusterProcess({ size: 1, firstPort: 23_835, program: old.server });
+  const released = new ClusterProcess({ size: 1, program: old.server });
   running.defer(() => released.stop());
   await released.start();
   const own = running.use(connect({ servers: released.conf, timeoutMs: 120_000 }));

@@ -23,6 +23,7 @@ import { readText, type BackupFolder, type ByteStream } from '../../server/cli/b
 import { connect } from '../../client/index.ts';
 import { jobResultSchema, type JobResult } from '../../common/backup/job-result.ts';
 import { TestAuthority, type Pem } from '../../scripts/certificate-authority.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import {
   bytesOf,
   sampleSource,
@@ -33,10 +34,7 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { S3Server } from '../support/backup/s3-server.ts';
 
-const S3_PORT = 30_800;
-const PROXY_PORT = 30_810;
-const CLUSTER_PORT = 30_820;
-const RESTORED_PORT = 30_830;
+const PROXY_PORT = leasePort();
 const MIB = 1 << 20;
 const Bucket = 'backups';
 
@@ -48,7 +46,7 @@ const cleanups: (() => unknown)[] = [];
 /** Declares a test that uses the shared S3 server, with its variables in the environment. */
 function it(name: string, test: () => Promise<void>): void {
   requires('weed')(name, async () => {
-    server = await (starting ??= S3Server.start({ port: S3_PORT }));
+    server = await (starting ??= S3Server.start());
     for (const variable of Object.keys(env))
       if (variable.startsWith('AWS_')) Reflect.deleteProperty(env, variable);
     Object.assign(env, server.env);
@@ -356,9 +354,9 @@ describe('a destination in S3', () => {
 });
 
 describe('the commands', () => {
-  function newCluster(firstPort: number, clusterId: string): ClusterProcess {
+  function newCluster(clusterId: string): ClusterProcess {
     const flags = [`--cluster_id=${clusterId}`];
-    const cluster = new ClusterProcess({ size: 1, firstPort, electionTimeoutMs: 500, flags });
+    const cluster = new ClusterProcess({ size: 1, electionTimeoutMs: 500, flags });
     cleanups.push(() => cluster.stop());
     return cluster;
   }
@@ -376,7 +374,7 @@ describe('the commands', () => {
   }
 
   it('back up into a bucket, apply retention and restore the newest backup from it alone', async () => {
-    const cluster = newCluster(CLUSTER_PORT, 'first');
+    const cluster = newCluster('first');
     await cluster.start();
     const into = ['backup', `--conf=${cluster.conf}`, '--into=s3://backups/jobs', '--keep=1'];
     expect(await startJob(cluster, ...into).result).toMatchObject({ ok: true });
@@ -414,7 +412,7 @@ describe('the commands', () => {
     });
 
     Object.assign(env, server.readOnlyCredentials, { AWS_ENDPOINT_URL: '' });
-    const restored = newCluster(RESTORED_PORT, 'second');
+    const restored = newCluster('second');
     const dataPath = join(restored.folder, '0');
     const restore = [
       'restore',
@@ -458,27 +456,27 @@ describe('the commands', () => {
       return value;
     };
 
-    const first = newCluster(CLUSTER_PORT, 'a');
+    const first = newCluster('a');
     expect(await startJob(first, ...check).result).toMatchObject({ ok: true, empty: true });
     // An attempt was killed before the destination was emptied.
     mkdirSync(join(first.folder, '0/restore'), { recursive: true });
     expect(await rebuild(first, 'a')).toMatchObject({ ok: true, empty: true });
     expect(await serve(first)).toBe(1n);
 
-    const lost = await rebuild(newCluster(CLUSTER_PORT, 'b'), 'b');
+    const lost = await rebuild(newCluster('b'), 'b');
     expect(lost).toMatchObject({
       location: expect.stringContaining(`${destination}/a/`),
       raised: { counters: 1, location: expect.stringContaining(`${destination}/b/`) },
       warnings: [],
     });
-    const second = newCluster(CLUSTER_PORT, 'b');
+    const second = newCluster('b');
     expect(await rebuild(second, 'b')).toEqual(lost);
     expect(await serve(second)).toBe(1_002n);
 
     // This cluster never starts, but its raise counts.
     const volume = `--from-data-path=${second.server(0).dataPath}`;
-    expect(await rebuild(newCluster(CLUSTER_PORT, 'c'), 'c', volume)).toMatchObject({ ok: true });
-    const third = newCluster(CLUSTER_PORT, 'd');
+    expect(await rebuild(newCluster('c'), 'c', volume)).toMatchObject({ ok: true });
+    const third = newCluster('d');
     expect(await rebuild(third, 'd')).toMatchObject({ ok: true });
     expect(await serve(third)).toBe(3_003n);
 
@@ -495,7 +493,7 @@ describe('the commands', () => {
 
   it('keep other clusters out of a destination until they take it over', async () => {
     const destination = 's3://backups/owned';
-    const cluster = newCluster(CLUSTER_PORT, 'first');
+    const cluster = newCluster('first');
     await cluster.start();
     const run = (...args: string[]) => startJob(cluster, ...args).result;
     const backup = ['backup', `--conf=${cluster.conf}`, `--into=${destination}`];
@@ -538,7 +536,7 @@ describe('the commands', () => {
   });
 
   it('report a shared destination until the backups of the other cluster are gone', async () => {
-    const cluster = newCluster(CLUSTER_PORT, 'first');
+    const cluster = newCluster('first');
     await cluster.start();
     const flags = [`--conf=${cluster.conf}`, '--into=s3://backups/shared', '--owner=shop/c'];
     const backUp = () => startJob(cluster, 'backup', ...flags, '--writer-id=1').result;
@@ -569,7 +567,7 @@ describe('the commands', () => {
       if (reason === 'Corrupt') await destination.child('a').child(name).deleteFile('data');
       else await saveSample(destination.child('b'), '2026-03-02T12:00:00Z', { clusterId: 'b' });
       const keys = await keysIn(reason);
-      const cluster = newCluster(CLUSTER_PORT, 'first');
+      const cluster = newCluster('first');
       const target = [
         `--data-path=${join(cluster.folder, '0')}`,
         '--restore-id=r',
@@ -585,7 +583,7 @@ describe('the commands', () => {
   }
 
   it('discard a backup whose destination gets another owner during the transfer', async () => {
-    const cluster = newCluster(CLUSTER_PORT, 'first');
+    const cluster = newCluster('first');
     await cluster.start();
     const destination = await open('late');
     const endpoint = await proxy((call, from, to) => {
@@ -602,7 +600,7 @@ describe('the commands', () => {
 
   it('explain a line break in the credentials, as `echo | base64` leaves in a Secret', async () => {
     env['AWS_ACCESS_KEY_ID'] = 'admin\n';
-    const job = startJob(newCluster(CLUSTER_PORT, 'first'), 'backup', '--to=s3://backups/a');
+    const job = startJob(newCluster('first'), 'backup', '--to=s3://backups/a');
     expect(await job.result).toMatchObject({
       reason: 'AccessDenied',
       message: expect.stringContaining('remove the line break'),
@@ -610,7 +608,7 @@ describe('the commands', () => {
   });
 
   it('trust a private CA only if NODE_EXTRA_CA_CERTS names it', async () => {
-    const cluster = newCluster(CLUSTER_PORT, 'first');
+    const cluster = newCluster('first');
     await cluster.start();
     const authority = await TestAuthority.create('storage');
     const endpoint = await proxy(() => false, await authority.issue({ names: ['127.0.0.1'] }));
@@ -628,7 +626,7 @@ describe('the commands', () => {
   });
 
   it('remove what they have uploaded on SIGTERM', async () => {
-    const cluster = newCluster(CLUSTER_PORT, 'first');
+    const cluster = newCluster('first');
     await cluster.start();
     const endpoint = await proxy(
       (call) =>

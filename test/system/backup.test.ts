@@ -3,16 +3,18 @@ import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs
 import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { connect } from '../../client/index.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const OPTIONS = { electionTimeoutMs: 500, flags: ['--snapshot_interval=0'] };
-const RESTORED_PORT = 31_650;
+/** All restored groups have the same addresses. */
+const restoredPorts = leasePorts();
 
 let cluster: ClusterProcess;
 const restored: ClusterProcess[] = [];
 
 beforeAll(async () => {
-  cluster = new ClusterProcess({ ...OPTIONS, size: 3, firstPort: 31_640 });
+  cluster = new ClusterProcess({ ...OPTIONS, size: 3 });
   await cluster.start();
 });
 
@@ -39,7 +41,7 @@ async function read({ conf }: ClusterProcess): Promise<bigint> {
 
 /** Prepares the directories of a new group from a backup. */
 async function restore(name: string, { size = 1, id = 'first-restore' } = {}) {
-  const group = new ClusterProcess({ ...OPTIONS, size, firstPort: RESTORED_PORT });
+  const group = new ClusterProcess({ ...OPTIONS, size, ports: restoredPorts });
   restored.push(group);
   const first = join(group.folder, '0');
   const flags = [`--from=${folder(name)}`, `--data-path=${first}`, `--restore-id=${id}`];

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { leasePort } from '../support/network/port-lease.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 
 let folder: string;
@@ -9,7 +10,7 @@ let running: ClusterProcess;
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'atomicraft-bad-'));
-  running = new ClusterProcess({ size: 1, firstPort: 24_300 });
+  running = new ClusterProcess({ size: 1 });
   await running.start();
 });
 
@@ -47,22 +48,27 @@ describe('a server that cannot start exits with a one-line error', () => {
     const result = await server(
       `--data_path=${dataPath}`,
       `--peer=127.0.0.1:${String(port)}`,
-      '--port=24350',
+      `--port=${leasePort()}`,
     );
     expect(result.code).toBe(78);
     expect(firstLine(result.stderr)).toMatch(/is in use by process \d+/);
   });
 
   it('a data directory of another group or peer, which is left unchanged', async () => {
-    const own = new ClusterProcess({ size: 1, firstPort: 24_310 });
+    const own = new ClusterProcess({ size: 1 });
     await own.start();
     const { dataPath, port } = own.server(0);
     await own.kill(own.server(0), 'SIGTERM');
     const peer = `--peer=127.0.0.1:${String(port)}`;
-    const group = await server(`--data_path=${dataPath}`, peer, '--group=Other', '--port=24351');
+    const group = await server(
+      `--data_path=${dataPath}`,
+      peer,
+      '--group=Other',
+      `--port=${leasePort()}`,
+    );
     expect(group.code).toBe(78);
     expect(firstLine(group.stderr)).toMatch(/belongs to group Atomic, not Other/);
-    const other = await server(`--data_path=${dataPath}`, '--port=24352');
+    const other = await server(`--data_path=${dataPath}`, `--port=${leasePort()}`);
     expect(other.code).toBe(78);
     expect(firstLine(other.stderr)).toMatch(/belongs to peer/);
     own.restart(own.server(0));
@@ -73,7 +79,7 @@ describe('a server that cannot start exits with a one-line error', () => {
   it('a data path that is a file', async () => {
     const path = join(folder, 'file');
     writeFileSync(path, '');
-    const result = await server(`--data_path=${path}`, '--port=24353');
+    const result = await server(`--data_path=${path}`, `--port=${leasePort()}`);
     expect(result.code).toBe(74);
     expect(firstLine(result.stderr)).toContain(path);
   });

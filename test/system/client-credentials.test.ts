@@ -9,12 +9,13 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { AtomicError, connect } from '../../client/index.ts';
 import { hashPassword, parseUsersFile, verifyPassword } from '../../common/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess, type ProgramEnd } from '../support/processes/cluster-process.ts';
 import { HANG_MS, errorOf } from '../support/client/fake-servers.ts';
 import { programFile } from '../support/processes/programs.ts';
 
 const PASSWORD = 'hunter2 @:/?#%,é';
-const FIRST_PORT = 29_730;
+const ports = leasePorts();
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-credentials-'));
 const files = {
@@ -25,7 +26,7 @@ const files = {
 };
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: FIRST_PORT,
+  ports,
   flags: [
     `--users_file=${files.users}`,
     `--auth_secret_file=${files.secret}`,
@@ -36,7 +37,7 @@ const cluster = new ClusterProcess({
 
 /** What the operator sets in a member's container. */
 const POD = {
-  ATOMIC_CONF: `127.0.0.1:${FIRST_PORT}`,
+  ATOMIC_CONF: `127.0.0.1:${ports.first}`,
   ATOMIC_AUTH_SECRET_FILE: files.secret,
   ATOMIC_TLS_PATH: files.tls,
   ATOMIC_TLS_SERVER_NAMES: 'server.test',
@@ -135,7 +136,7 @@ describe('the client', () => {
   });
 
   it("names the certificate's hosts if it has dialed another one", async () => {
-    const url = urlOf('shop', PASSWORD, `localhost:${FIRST_PORT}`).replace(/&serverNames=.*/, '');
+    const url = urlOf('shop', PASSWORD, `localhost:${ports.first}`).replace(/&serverNames=.*/, '');
     await using client = connect(url, { timeoutMs: 500 });
     await cluster.until('the error names the remedy', async () =>
       /DNS:server\.test.*serverNames/.test((await errorOf(client.get('a'))).message),

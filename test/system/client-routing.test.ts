@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import type { AtomicClient } from '../../client/index.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import {
   FakeState,
   notProposed,
@@ -16,7 +17,7 @@ import { until } from '../../scripts/until.ts';
 
 const ORIGIN = { lineage: 'a1' };
 
-const { serve, clientOf, own, nextPort } = fakeServers(23_400);
+const { serve, clientOf, own } = fakeServers();
 
 /** Starts a follower that forwards calls and advertises the leader at `address`. */
 async function followerOf(address: string, state = new FakeState(), incarnation = address) {
@@ -28,7 +29,7 @@ async function followerOf(address: string, state = new FakeState(), incarnation 
 }
 
 async function proxyTo({ port: target }: FakeAtomicServer) {
-  const port = nextPort();
+  const port = leasePort();
   return { address: `127.0.0.1:${port}`, proxy: own(await TcpProxy.listen(port, () => target)) };
 }
 
@@ -63,7 +64,8 @@ describe('a client that knows only a follower', () => {
     expect([client.server, client.leader]).toEqual([follower.address, leader.peerId]);
   });
 
-  it.each(['127.0.0.1:1', 'nowhere.invalid:8100'])('works if the leader is at %s', async (at) => {
+  it.each(['127.0.0.1', 'nowhere.invalid'])('works if the leader is at %s', async (host) => {
+    const at = `${host}:${leasePort()}`;
     const follower = await followerOf(at);
     const client = clientOf([follower]);
     await addUntil(client, () => follower.leaderQueries >= 3);

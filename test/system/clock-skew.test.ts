@@ -8,7 +8,6 @@ const TTL_S = 1_800;
 
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: 22_330,
   resp: true,
   electionTimeoutMs: 3_000,
   nodeFlags: ['--import=./test/faults/jumping-clock.ts'],

@@ -8,7 +8,7 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 let cluster: ClusterProcess;
 
 beforeEach(async () => {
-  cluster = new ClusterProcess({ size: 3, firstPort: 24_000 });
+  cluster = new ClusterProcess({ size: 3 });
   await cluster.start();
 });
 

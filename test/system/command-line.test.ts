@@ -7,14 +7,17 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
 import type { BackupResponse } from '../../proto/gen/atomic/v1/atomic.ts';
 import { checksumText, crc32c } from '../../common/files/crc32c.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import { FakeAtomicServer } from '../support/client/fake-atomic-server.ts';
 import { programFile } from '../support/processes/programs.ts';
 
 const MAIN = programFile('server/cli/main.ts');
-const PORT = 23_500;
+const PORT = leasePort();
+const NEW_PEER_PORT = leasePort();
+const CLOSED_PORT = leasePort();
 const CONF = `--conf=127.0.0.1:${PORT}`;
 /** An address on which no server listens. */
-const UNREACHABLE_CONF = '--conf=127.0.0.1:23990';
+const UNREACHABLE_CONF = `--conf=127.0.0.1:${CLOSED_PORT}`;
 /** The first call of a load includes the connection, which is slow on a busy machine. */
 const PATIENT = '--timeout_ms=60000';
 
@@ -238,7 +241,9 @@ describe('count', () => {
     });
     expect(code).toBe(0);
     expect(stdout).toMatch(
-      /^Sending Request to Atomic \(127\.0\.0\.1:23500\) at qps=\d+ latency=\d+ p50=\d+ p90=\d+ p99=\d+ max=\d+ us\n/,
+      new RegExp(
+        String.raw`^Sending Request to Atomic \(127\.0\.0\.1:${PORT}\) at qps=\d+ latency=\d+ p50=\d+ p90=\d+ p99=\d+ max=\d+ us\n`,
+      ),
     );
     expect(stdout).toMatch(/Counter client is going to quit: successes=\d+ unknown=0 failures=0/);
   });
@@ -246,7 +251,9 @@ describe('count', () => {
   it('prints each response with --log_each_request', async () => {
     const exit = await atomicUntil(1, 'count', CONF, '--log_each_request');
     expect(exit.stdout).toMatch(
-      /^Received response from 127\.0\.0\.1:23500:0:0 old_value=0 new_value=1 latency=\d+\nCounter client/,
+      new RegExp(
+        String.raw`^Received response from 127\.0\.0\.1:${PORT}:0:0 old_value=0 new_value=1 latency=\d+\nCounter client`,
+      ),
     );
   });
 
@@ -311,14 +318,14 @@ describe('bench', () => {
 
 describe('status', () => {
   it('shows all members, including those that only the leader lists', async () => {
-    server.peers = () => [server.peerId, '127.0.0.1:23990:0:0'];
+    server.peers = () => [server.peerId, `127.0.0.1:${CLOSED_PORT}:0:0`];
     const exit = await atomic('status', CONF);
     server.peers = () => [server.peerId];
     expect(exit.code).toBe(0);
     const [head, first, second] = exit.stdout.split('\n');
     expect(head).toMatch(/^PEER +STATE +TERM +LEADER/);
-    expect(first).toMatch(/^127\.0\.0\.1:23500:0:0 +LEADER +3 /);
-    expect(second).toMatch(/^127\.0\.0\.1:23990:0:0 +UNREACHABLE/);
+    expect(first).toMatch(new RegExp(String.raw`^127\.0\.0\.1:${PORT}:0:0 +LEADER +3 `));
+    expect(second).toMatch(new RegExp(String.raw`^127\.0\.0\.1:${CLOSED_PORT}:0:0 +UNREACHABLE`));
   });
 
   it('lists problems and the voters that cannot acknowledge writes', async () => {
@@ -370,11 +377,11 @@ describe('status', () => {
 });
 
 describe('admin', () => {
-  const PEER = '127.0.0.1:23501:0:0';
+  const PEER = `127.0.0.1:${NEW_PEER_PORT}:0:0`;
 
   it.each([
-    ['add_peer', ['--peer=127.0.0.1:23501'], { peerId: PEER }],
-    ['remove-peer', ['--peer=127.0.0.1:23501'], { peerId: PEER }],
+    ['add_peer', [`--peer=127.0.0.1:${NEW_PEER_PORT}`], { peerId: PEER }],
+    ['remove-peer', [`--peer=127.0.0.1:${NEW_PEER_PORT}`], { peerId: PEER }],
     [
       'change_peers',
       ['--new_peers', `${PEER},127.0.0.1:${PORT}`],
@@ -434,9 +441,9 @@ describe('admin', () => {
       { newPeers: [`127.0.0.1:${PORT}:0:0`] },
     ],
     ['snapshot', [`--peer=127.0.0.1:${PORT}`], {}],
-    ['add_learner', ['--peer=127.0.0.1:23501', CONF], { peerId: PEER }],
-    ['remove_learner', ['--peer=127.0.0.1:23501', CONF], { peerId: PEER }],
-    ['promote_learner', ['--peer=127.0.0.1:23501', CONF], { peerId: PEER }],
+    ['add_learner', [`--peer=127.0.0.1:${NEW_PEER_PORT}`, CONF], { peerId: PEER }],
+    ['remove_learner', [`--peer=127.0.0.1:${NEW_PEER_PORT}`, CONF], { peerId: PEER }],
+    ['promote_learner', [`--peer=127.0.0.1:${NEW_PEER_PORT}`, CONF], { peerId: PEER }],
     ['vote', [`--peer=127.0.0.1:${PORT}`], {}],
     ['readonly', [`--peer=127.0.0.1:${PORT}`, '--mode=on'], { readonly: true }],
   ])('%s prints nothing on success', async (command, args, request) => {
@@ -481,7 +488,13 @@ describe('admin', () => {
     server.adminReplies.set('addPeer', () => ({
       error: { code: 'EBUSY', number: 16, message: 'another change is in progress' },
     }));
-    const exit = await atomic('admin', 'add_peer', '--group=G', CONF, '--peer=127.0.0.1:23501');
+    const exit = await atomic(
+      'admin',
+      'add_peer',
+      '--group=G',
+      CONF,
+      `--peer=127.0.0.1:${NEW_PEER_PORT}`,
+    );
     expect(exit.code).toBe(255);
     expect(exit.stderr).toBe('atomic: Fail to add_peer : another change is in progress');
     expect(server.adminCalls).toHaveLength(1);
@@ -491,7 +504,7 @@ describe('admin', () => {
     server.adminReplies.set('addPeer', () => ({
       error: { code: 'EPERM', number: 1, message: 'not the leader' },
     }));
-    const args = ['--group=G', CONF, '--peer=127.0.0.1:23501', '--max_retry=2'];
+    const args = ['--group=G', CONF, `--peer=127.0.0.1:${NEW_PEER_PORT}`, '--max_retry=2'];
     expect((await atomic('admin', 'add_peer', ...args)).code).toBe(255);
     expect(server.adminCalls).toHaveLength(3);
   });
@@ -600,8 +613,8 @@ describe('backup and restore', () => {
     ['an unreachable group', ['backup', UNREACHABLE_CONF], 'no member knows a leader'],
     [
       'an unreachable member',
-      ['backup', UNREACHABLE_CONF, '--peer=127.0.0.1:23990'],
-      '127.0.0.1:23990',
+      ['backup', UNREACHABLE_CONF, `--peer=127.0.0.1:${CLOSED_PORT}`],
+      `127.0.0.1:${CLOSED_PORT}`,
     ],
     ['no target', ['backup', CONF, '--to='], 'give a directory or s3://BUCKET/PREFIX'],
     ['no restore ID', ['restore', '--from=x', '--data-path=y'], 'use --restore-id=20'],

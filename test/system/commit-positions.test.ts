@@ -10,7 +10,6 @@ const LOST = { code: 'historyLost', outcome: 'notProposed' };
 
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: 31_500,
   electionTimeoutMs: 500,
   flags: ['--snapshot_interval=0'],
 });

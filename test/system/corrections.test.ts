@@ -27,8 +27,8 @@ type Interface = {
 // An election would fail commands that these tests do not repeat.
 const flags = ['--snapshot_interval=0', '--memory_budget_mib=1', '--request_window_s=3600'];
 const options = { resp: true, electionTimeoutMs: 3_000, flags };
-const cluster = new ClusterProcess({ ...options, size: 3, firstPort: 26_520 });
-const restored = new ClusterProcess({ ...options, size: 1, firstPort: 26_530 });
+const cluster = new ClusterProcess({ ...options, size: 3 });
+const restored = new ClusterProcess({ ...options, size: 1 });
 const client = connect({ servers: cluster.conf, timeoutMs: TIMEOUT_MS });
 let follower: ServerProcess;
 

@@ -12,7 +12,6 @@ const VALUE = 0x5eed_c0den;
 const preloads = ['flip-memory.ts', 'frequent-self-checks.ts'];
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: 31_070,
   flags: ['--snapshot_interval=0'],
   nodeFlags: preloads.flatMap((name) => [
     '--import',

@@ -25,7 +25,6 @@ const NEIGHBOURS = times(9, (at) => `neighbour-${at}`);
 const probe = new LoopProbe();
 const cluster: ClusterProcess = new ClusterProcess({
   size: 3,
-  firstPort: 32_310,
   resp: true,
   // A busy machine must not cause an election, which would empty the leader's caches.
   electionTimeoutMs: 5_000,

@@ -4,7 +4,7 @@ import { connect } from '../../client/index.ts';
 import { INT64_MAX } from '../../common/counters/operation.ts';
 import { ClusterProcess, type ProgramEnd } from '../support/processes/cluster-process.ts';
 
-const cluster = new ClusterProcess({ size: 3, firstPort: 29_660 });
+const cluster = new ClusterProcess({ size: 3 });
 const client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
 let follower = '';
 

@@ -3,20 +3,20 @@ import { readFileSync } from 'node:fs';
 import { connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
 import { connect } from '../../client/index.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 
 const FILES_MAX = 256;
-const HEALTH_PORT = 30_475;
+const healthPorts = leasePorts();
 const test = requires('linux');
 
 /** Returns a cluster whose servers are started by a shell script, as "$@". */
-function startedBy(script: string, firstPort: number, size: number): ClusterProcess {
+function startedBy(script: string, size: number): ClusterProcess {
   return new ClusterProcess({
     size,
-    firstPort,
     flags: ['--snapshot_interval=0'],
-    flagsOf: (number) => (size > 1 ? [`--health_port=${HEALTH_PORT + number}`] : []),
+    flagsOf: (number) => (size > 1 ? [`--health_port=${healthPorts.at(number)}`] : []),
     hosts: {
       addressOf: () => '127.0.0.1',
       commandOn: (_number, command) => ['bash', '-c', script, 'bash', ...command],
@@ -40,7 +40,7 @@ describe('a server whose log output fails', () => {
     ['a full file', 'exec "$@" --log_applied_task=true >/dev/full 2>&-'],
   ] as const) {
     test(`serves, counts the dropped lines and stops cleanly with ${what}`, async () => {
-      const cluster = startedBy(script, 30_480, 1);
+      const cluster = startedBy(script, 1);
       try {
         await cluster.start();
         const server = cluster.server(0);
@@ -77,7 +77,7 @@ async function crowd({ port, httpPort, number }: ServerProcess, open: Disposable
         else session.ping(resolve);
       });
     });
-    for (const other of [port, httpPort, HEALTH_PORT + number]) {
+    for (const other of [port, httpPort, healthPorts.at(number)]) {
       const silent = connectTcp(other, '127.0.0.1').on('error', () => undefined);
       open.defer(() => silent.resume().destroy());
     }
@@ -85,7 +85,7 @@ async function crowd({ port, httpPort, number }: ServerProcess, open: Disposable
 }
 
 describe('servers with more clients than file descriptors', () => {
-  const cluster = startedBy(`ulimit -n ${FILES_MAX}; exec "$@"`, 30_470, 3);
+  const cluster = startedBy(`ulimit -n ${FILES_MAX}; exec "$@"`, 3);
   beforeAll(() => cluster.start());
   afterAll(() => cluster.stop());
 

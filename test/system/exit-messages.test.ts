@@ -15,14 +15,15 @@ import {
 } from '../../operator/observation/pods/pod-causes.ts';
 import { jobResultSchema } from '../../common/backup/job-result.ts';
 import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../common/counters/format.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { SmallDisk } from '../support/disk/small-disk.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 import { oldAndNewBuilds } from '../support/releases/builds.ts';
 import { fixturesOf } from '../support/releases/fixtures.ts';
 import { requires } from '../support/requires.ts';
 
-const PORT = 21_930;
-const PEER = `127.0.0.1:${PORT}`;
+const ports = leasePorts();
+const PEER = `127.0.0.1:${ports.first}`;
 const TIMEOUT_MS = 120_000;
 /** Kubernetes takes the termination message from the end of the log, and keeps this much of it. */
 const LOG_TAIL_BYTES = 2_048;
@@ -31,7 +32,7 @@ const builds = await oldAndNewBuilds();
 const fixtures = fixturesOf('0.2.0');
 const future = new ClusterProcess({
   size: 1,
-  firstPort: PORT,
+  ports,
   program: 'test/support/processes/next-format-server.ts',
   flags: ['--snapshot_interval=0'],
 });
@@ -77,7 +78,7 @@ describe.each([
   { version: 'this build', build: builds.new, format: NEWEST_FORMAT },
 ])('the operator recognizes from $version', ({ build, format }) => {
   const server = (dataPath: string, ...flags: readonly string[]): Promise<string> => {
-    const common = [`--port=${PORT}`, `--peer=${PEER}`, `--stop_with_parent=${process.pid}`];
+    const common = [`--port=${ports.first}`, `--peer=${PEER}`, `--stop_with_parent=${process.pid}`];
     return messageOf(build.server, [...common, `--data_path=${dataPath}`, ...flags]);
   };
   const job = (...args: readonly string[]): Promise<string> => {

@@ -9,7 +9,7 @@ import { requires } from '../support/requires.ts';
 
 /** Snapshots are disabled because they also sync files. */
 const flags = ['--snapshot_interval=0'];
-const cluster = new ClusterProcess({ size: 1, firstPort: 27_800, flags });
+const cluster = new ClusterProcess({ size: 1, flags });
 const traceFile = join(cluster.folder, 'syncs');
 
 beforeAll(async () => {

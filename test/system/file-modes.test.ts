@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { MembershipClient } from '../../client/index.ts';
 import { startNode } from '../../server/library/index.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
-const FIRST_PORT = 22_700;
-const cluster = new ClusterProcess({ size: 3, firstPort: FIRST_PORT, electionTimeoutMs: 500 });
-const restored = new ClusterProcess({ size: 1, firstPort: FIRST_PORT + 5 });
+const cluster = new ClusterProcess({ size: 3, electionTimeoutMs: 500 });
+const restored = new ClusterProcess({ size: 1 });
 let umask: number;
 
 beforeAll(async () => {
@@ -91,7 +91,7 @@ it('keeps other users out of quarantined data and of an offline backup', async (
 
 it("keeps other users out of the library's data directory", async () => {
   const dataPath = join(cluster.folder, 'library');
-  const peer = `127.0.0.1:${String(FIRST_PORT + 8)}`;
+  const peer = `127.0.0.1:${String(leasePort())}`;
   const stateMachine = { onApply: () => undefined };
   const node = await startNode({ dataPath, peer, voters: [peer], bootstrap: true, stateMachine });
   await node.shutdown();

@@ -121,7 +121,7 @@ async function metric(
 }
 
 describe('a group in which any member serves', () => {
-  const cluster = new ClusterProcess({ size: 3, firstPort: 29_400 });
+  const cluster = new ClusterProcess({ size: 3 });
   const admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf, maxRetry: 100 });
   const after = (server: ServerProcess) => cluster.server((server.number + 1) % 3);
   const loads: Load[] = [];
@@ -274,7 +274,7 @@ describe('forwarding with TLS and a shared secret', () => {
     '--tls_admin_names=admin.test',
     `--auth_secret_file=${join(folder, 'secret')}`,
   ];
-  const cluster = new ClusterProcess({ size: 3, firstPort: 29_420, flags });
+  const cluster = new ClusterProcess({ size: 3, flags });
   const as = (role: string) => new TlsCredentials(dialingFrom({ folder: join(folder, role) }));
 
   function withSecret(secret: string): Metadata {

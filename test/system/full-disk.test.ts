@@ -24,7 +24,6 @@ async function setUp(leader: number) {
   disk = small;
   const servers = new ClusterProcess({
     size: 3,
-    firstPort: 27_000,
     flags: ['--raft_max_segment_size=262144', '--snapshot_interval=0', '--snapshot_log_bytes=0'],
     dataPathOf: (number) => (number === 0 ? join(small.path, 'data') : undefined),
   });

@@ -24,7 +24,6 @@ async function start(): Promise<ClusterProcess> {
   const pathOn = (number: number, name: string): string => join(disks[number]?.path ?? '', name);
   cluster = new ClusterProcess({
     size: 3,
-    firstPort: 31_370,
     flags: ['--snapshot_interval=0', '--snapshot_log_bytes=0'],
     flagsOf: (number) => [`--pid_file=${pathOn(number, 'pid')}`],
     dataPathOf: (number) => pathOn(number, 'data'),

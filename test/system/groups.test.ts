@@ -3,11 +3,7 @@ import { connect } from '../../client/atomic-client.ts';
 import { join } from 'node:path';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
-const cluster = new ClusterProcess({
-  size: 3,
-  firstPort: 25_400,
-  flags: ['--group=Red', '--group=Blue'],
-});
+const cluster = new ClusterProcess({ size: 3, flags: ['--group=Red', '--group=Blue'] });
 const inGroup = async (group: string, ...args: readonly string[]): Promise<string> => {
   const flags = [`--conf=${cluster.conf}`, `--group=${group}`, '--timeout-ms=5000'];
   const { code, stdout, stderr } = await cluster.atomic(...args, ...flags);
@@ -62,7 +58,7 @@ describe('two groups in three processes', () => {
 
 describe('two groups of a server that is killed', () => {
   let flags = ['--group=Red', '--group=Blue'];
-  const alone = new ClusterProcess({ size: 1, firstPort: 25_420, flagsOf: () => flags });
+  const alone = new ClusterProcess({ size: 1, flagsOf: () => flags });
 
   afterAll(async () => {
     await alone.stop();

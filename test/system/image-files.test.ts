@@ -6,11 +6,12 @@ import { join } from 'node:path';
 import { execPath } from 'node:process';
 import { writeImageFiles } from '../../scripts/image-files.ts';
 import { packageVersion } from '../../common/process/version.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { HealthClient } from '../support/network/health-client.ts';
 import { reflect } from '../support/network/reflection.ts';
 
-const FIRST_PORT = 28_020;
+const ports = leasePorts();
 
 // Outside the project, so that the programs cannot find its node_modules.
 const root = mkdtempSync(join(tmpdir(), 'atomicraft-image-files-'));
@@ -54,7 +55,7 @@ describe("the image's files", () => {
 describe("a server that runs from the image's files", () => {
   const cluster = new ClusterProcess({
     size: 1,
-    firstPort: FIRST_PORT,
+    ports,
     program: join(root, 'app/dist/atomic-server/main.cjs'),
     flags: ['--reflection'],
   });
@@ -76,7 +77,7 @@ describe("a server that runs from the image's files", () => {
   );
 
   it('serves gRPC health and reflection', async () => {
-    const address = `127.0.0.1:${String(FIRST_PORT)}`;
+    const address = `127.0.0.1:${String(ports.first)}`;
     using health = new HealthClient(address);
     await cluster.until(
       'the server is healthy',

@@ -4,6 +4,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } fr
 import { basename, join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { connect } from '../../client/index.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import {
   ClusterProcess,
   runProgram,
@@ -11,8 +12,7 @@ import {
 } from '../support/processes/cluster-process.ts';
 import { HealthClient } from '../support/network/health-client.ts';
 
-const FIRST_PORT = 27_400;
-const HEALTH_PORT = 27_450;
+const healthPorts = leasePorts();
 
 type Report = {
   readonly group: string;
@@ -25,10 +25,9 @@ type Report = {
 
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: FIRST_PORT,
   electionTimeoutMs: 3_000,
   flags: ['--raft_max_segment_size=4096', '--snapshot_interval=0'],
-  flagsOf: (number) => [`--health_port=${String(HEALTH_PORT + number)}`],
+  flagsOf: (number) => [`--health_port=${String(healthPorts.at(number))}`],
 });
 const admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf, timeoutMs: 20_000 });
 /** The follower whose disk the tests corrupt. */
@@ -108,7 +107,7 @@ const CORRUPTIONS: Readonly<Record<string, () => string>> = {
 };
 
 async function health(service: string): Promise<string> {
-  using client = new HealthClient(`127.0.0.1:${String(HEALTH_PORT + target.number)}`);
+  using client = new HealthClient(`127.0.0.1:${String(healthPorts.at(target.number))}`);
   return await client.check(service);
 }
 

@@ -2,6 +2,7 @@ import { afterEach, describe, expect } from '@jest/globals';
 import { HealthServer } from '../../operator/controller/health-server.ts';
 import { createControllerMetrics } from '../../operator/controller/metrics.ts';
 import { silentLogger } from '../../common/logging/logger.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import {
   ClusterProcess,
   type ClusterProcessOptions,
@@ -9,14 +10,13 @@ import {
 import { HealthClient } from '../support/network/health-client.ts';
 import { requires } from '../support/requires.ts';
 
-const PORT = 28_710;
-const HEALTH_PORT = 28_720;
+const HEALTH_PORT = leasePort();
 const HANG_GUARD_MS = 180_000;
 
 let cluster: ClusterProcess | undefined;
 
-async function start(options: Omit<ClusterProcessOptions, 'firstPort'>): Promise<ClusterProcess> {
-  cluster = new ClusterProcess({ firstPort: PORT, ...options });
+async function start(options: ClusterProcessOptions): Promise<ClusterProcess> {
+  cluster = new ClusterProcess(options);
   await cluster.start();
   return cluster;
 }
@@ -47,7 +47,9 @@ describe('servers', () => {
         using probes = new HealthClient(`${host}:${HEALTH_PORT}`);
         expect(await probes.check('liveness')).toBe('SERVING');
         expect((await fetch(`http://${host}:${group.server(0).httpPort}/readyz`)).status).toBe(200);
-        expect(await group.atomic('get', '1', `--conf=${host}:${PORT}`)).toMatchObject({ code: 0 });
+        expect(
+          await group.atomic('get', '1', `--conf=${host}:${group.server(0).port}`),
+        ).toMatchObject({ code: 0 });
       }
     },
     HANG_GUARD_MS,

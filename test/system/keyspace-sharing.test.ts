@@ -13,7 +13,6 @@ const INCREMENT = "return redis.call('INCR', KEYS[1])";
 
 const cluster: ClusterProcess = new ClusterProcess({
   size: 3,
-  firstPort: 21_780,
   resp: true,
   flagsOf: () => [`--users_file=${usersFile}`, `--auth_secret_file=${secretFile}`],
 });

@@ -6,7 +6,7 @@ import { budget } from '../support/budget.ts';
 
 const ROUNDS = budget({ short: 2, long: 10 });
 
-const cluster = new ClusterProcess({ size: 3, firstPort: 26_400, electionTimeoutMs: 300 });
+const cluster = new ClusterProcess({ size: 3, electionTimeoutMs: 300 });
 
 beforeAll(async () => {
   await cluster.start();

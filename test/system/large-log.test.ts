@@ -15,7 +15,6 @@ const ENTRIES_PER_WRITE = 10_000;
 
 const cluster = new ClusterProcess({
   size: 1,
-  firstPort: 26_800,
   electionTimeoutMs: 300,
   // The heap is too small for all entries, so the server must release the applied ones.
   nodeFlags: ['--max-old-space-size=80'],

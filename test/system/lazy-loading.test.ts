@@ -4,7 +4,6 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { HealthClient } from '../support/network/health-client.ts';
 import { programFile } from '../support/processes/programs.ts';
 
-const FIRST_PORT = 28_030;
 /** Parts of the paths or function names of code that only some servers need. */
 const LAZY = [
   '@grpc/reflection/',
@@ -16,7 +15,6 @@ const LAZY = [
 
 const cluster = new ClusterProcess({
   size: 1,
-  firstPort: FIRST_PORT,
   resp: true,
   nodeFlags: ['--import=./test/support/preloads/report-loaded-code.ts'],
 });

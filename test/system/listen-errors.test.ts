@@ -2,10 +2,11 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { leasePort } from '../support/network/port-lease.ts';
 import { SilentListener } from '../support/network/silent-listener.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
 
-const PORT = 31_880;
+const PORT = leasePort();
 /** Reserved for documentation (RFC 5737), so no machine has it. */
 const FOREIGN = '192.0.2.1';
 /** A label of more than 63 characters cannot be encoded, so no name server is asked. */
@@ -53,14 +54,14 @@ describe.each([
 
   it.each(ports)('if --%s is in use', (flag) =>
     expectExit(
-      [`--http_port=${PORT + 1}`, `--${flag}=${taken.port}`],
+      [`--http_port=${leasePort()}`, `--${flag}=${taken.port}`],
       new RegExp(`the port is in use.* --${flag}`),
     ),
   );
 
   it.each([
     ['listen_address', FOREIGN, []],
-    ['listen_address', FOREIGN, [`--health_port=${PORT + 2}`]],
+    ['listen_address', FOREIGN, [`--health_port=${leasePort()}`]],
     ['listen_address', UNRESOLVABLE, []],
     ['http_address', FOREIGN, []],
     ['http_address', UNRESOLVABLE, []],

@@ -5,9 +5,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 
-const PORT = 28_550;
-const HTTP_PORT = PORT + 1;
+const PORT = leasePort();
+const HTTP_PORT = leasePort();
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-parent-'));
 
 /** Shell parents that print their server's PID and log to $0. Their stdin closes when they exit. */

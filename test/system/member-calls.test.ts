@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { CliServiceClient, CliServiceService } from '../../proto/gen/raft/v1/cli.ts';
 import { RELAY_METADATA, unaryCall } from '../../common/grpc/unary-call.ts';
 import type { ClusterView } from '../../server/ports/http/view.ts';
+import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { proxyVariables, SilentListener } from '../support/network/silent-listener.ts';
 import { TcpProxy } from '../support/network/tcp-proxy.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
@@ -31,14 +32,14 @@ async function relayStatus(through: ServerProcess, to: ServerProcess): Promise<s
 
 it.concurrent('members ignore the proxy variables', async () => {
   await using running = new AsyncDisposableStack();
-  const proxy = running.use(await TcpProxy.listen(31_809, () => 0));
+  const proxyPort = leasePort();
+  const proxy = running.use(await TcpProxy.listen(proxyPort, () => 0));
   proxy.cut();
   const cluster = new ClusterProcess({
     size: 3,
-    firstPort: 31_800,
     flags: ['--memory_budget_mib=200'],
     nodeFlags: preload('frequent-self-checks.ts'),
-    env: proxyVariables(31_809),
+    env: proxyVariables(proxyPort),
   });
   running.defer(() => cluster.stop());
   await cluster.start();
@@ -72,7 +73,7 @@ it.concurrent('members ignore the proxy variables', async () => {
 });
 
 it.concurrent("a follower closes its sockets if the leader's address never responds", async () => {
-  const firstPort = 31_840;
+  using ports = leasePorts();
   await using running = new AsyncDisposableStack();
   const silent = running.use(await SilentListener.start());
   const proxies = new Map<string, TcpProxy>();
@@ -80,13 +81,13 @@ it.concurrent("a follower closes its sockets if the leader's address never respo
   for (const from of [0, 1, 2]) {
     for (const to of [0, 1, 2]) {
       const route = `${from} ${to}`;
-      const target = () => (route === silenced ? silent.port : firstPort + to);
-      const proxy = await TcpProxy.listen(firstPort + 10 * (from + 1) + to, target);
+      const target = () => (route === silenced ? silent.port : ports.at(to));
+      const proxy = await TcpProxy.listen(ports.at(10 * (from + 1) + to), target);
       proxies.set(route, running.use(proxy));
     }
   }
   const nodeFlags = preload('dial-through-proxies.ts');
-  const cluster = new ClusterProcess({ size: 3, firstPort, nodeFlags, electionTimeoutMs: 3_000 });
+  const cluster = new ClusterProcess({ size: 3, ports, nodeFlags, electionTimeoutMs: 3_000 });
   running.defer(() => cluster.stop());
   await cluster.start();
   const leader = await cluster.leader();

@@ -1,12 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
+import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
-const FIRST_PORT = 26_600;
+const ports = leasePorts();
 /** Addresses of all servers that are members at some point in the test. */
-const CONF = `--conf=${[0, 1, 2, 3, 4].map((n) => `127.0.0.1:${String(FIRST_PORT + n)}`).join(',')}`;
+const CONF = `--conf=${[0, 1, 2, 3, 4].map((n) => `127.0.0.1:${String(ports.at(n))}`).join(',')}`;
 
-const cluster = new ClusterProcess({ size: 1, firstPort: FIRST_PORT });
+const cluster = new ClusterProcess({ size: 1, ports });
 
 beforeAll(async () => {
   await cluster.start();
@@ -138,7 +139,7 @@ async function rejectsInvalidChanges(): Promise<void> {
   const expectedConfigurationIndex = configurationIndex - 1;
   const change = client.addLearner(peer(0), { expectedConfigurationIndex });
   await expect(change).rejects.toMatchObject({ code: 'ESTALE', outcome: 'notProposed' });
-  const rejected = await admin('add_peer', '--peer=127.0.0.1:1', '--timeout_ms=3000');
+  const rejected = await admin('add_peer', `--peer=127.0.0.1:${leasePort()}`, '--timeout_ms=3000');
   expect(rejected).toContain('exit 255: atomic: Fail to add_peer');
   expect(await members()).toEqual([peer(1), peer(3), peer(4)]);
 }

@@ -115,7 +115,7 @@ describe('a group that is upgraded under load', () => {
 
   beforeAll(async () => {
     // An unplanned election would fail some cases, such as WATCH.
-    const options = { size: 3, firstPort: 21_910, resp: true, electionTimeoutMs: 3_000 };
+    const options = { size: 3, resp: true, electionTimeoutMs: 3_000 };
     const afterChange = async (): Promise<void> => {
       await clients.old.add('changes');
     };
@@ -349,7 +349,7 @@ describe.each([
   let count = 0n;
 
   beforeAll(async () => {
-    group = resources.use(new UpgradingGroup({ ...common, size: 0, firstPort: 21_920 }));
+    group = resources.use(new UpgradingGroup({ ...common, size: 0 }));
     const { cluster } = group;
     // The founder is old, so that the group keeps its format while the follower is no member.
     const [founder, leader, follower] = [addServer('old'), addServer(leads), addServer(follows)];

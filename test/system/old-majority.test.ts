@@ -17,9 +17,11 @@ import {
   AtomicServiceClient,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceClient as BraftServiceClient } from '../../proto/gen/example/atomic.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { called } from '../support/counters/atomic-grpc.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
+const ports = leasePorts();
 const OLD_SECRET = 'the initial secret of all members';
 const NEW_SECRET = 'the secret of the survivor';
 const PLAN = 'c0ffee0123456789';
@@ -31,7 +33,7 @@ const folder = mkdtempSync(join(tmpdir(), 'atomicraft-secrets-'));
 const secretOf = (number: number): string => join(folder, String(number));
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: 28_400,
+  ports,
   flagsOf: (number) => [`--auth_secret_file=${secretOf(number)}`],
 });
 const clients: AtomicClient[] = [];
@@ -50,7 +52,7 @@ afterAll(async () => {
 
 const survivor = (): ServerProcess => cluster.server(0);
 const others = (): readonly ServerProcess[] => [cluster.server(1), cluster.server(2)];
-const OTHERS = '127.0.0.1:28401,127.0.0.1:28402';
+const OTHERS = `127.0.0.1:${ports.at(1)},127.0.0.1:${ports.at(2)}`;
 
 function clientOf(servers: string, lineage?: string): AtomicClient {
   const client = connect({
@@ -75,7 +77,7 @@ async function expectRejection(call: () => Promise<unknown>): Promise<void> {
 
 const replicaOf = (number: number, authSecret: string): ReplicaClient =>
   new ReplicaClient({
-    address: `127.0.0.1:${String(28_400 + number)}`,
+    address: `127.0.0.1:${String(ports.at(number))}`,
     group: 'Atomic',
     authSecret: () => authSecret,
   });
@@ -118,7 +120,7 @@ describe('an old majority that keeps running after the group was recovered witho
       });
       if (state === 'LEADER') return true;
       if (leaderId === '') return false;
-      using leader = replicaOf(Number(leaderId.split(':')[1]) - 28_400, OLD_SECRET);
+      using leader = replicaOf(Number(leaderId.split(':')[1]) - ports.first, OLD_SECRET);
       await leader.transferLeader(peerId, CALL_MS).catch(() => undefined);
       return false;
     });
@@ -170,7 +172,7 @@ describe('an old majority that keeps running after the group was recovered witho
     expect(byFlag).toMatchObject({ code: 3, stdout: '' });
     expect(byFlag.stderr).toContain('has a superseded lineage');
     expect(await clientOf(OTHERS).get(1n)).toBe(3n);
-    const everywhere = `${OTHERS},127.0.0.1:28400`;
+    const everywhere = `${OTHERS},127.0.0.1:${ports.first}`;
     expect(await clientOf(everywhere, lineage).get(1n)).toBe(10n);
   });
 
@@ -181,7 +183,7 @@ describe('an old majority that keeps running after the group was recovered witho
       cluster.restart(server);
     }
     for (const { port } of others()) {
-      using replica = replicaOf(port - 28_400, NEW_SECRET);
+      using replica = replicaOf(port - ports.first, NEW_SECRET);
       await cluster.until('the old member is superseded', async () => {
         const report = await replica
           .replica({ verify: false, timeoutMs: CALL_MS })

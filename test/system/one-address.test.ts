@@ -5,6 +5,7 @@ import { Metadata, credentials, status, type ServiceError } from '@grpc/grpc-js'
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
 import { RELAY_METADATA } from '../../common/grpc/unary-call.ts';
 import { SECRET_METADATA } from '../../common/security/secret-file.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import {
   ClusterProcess,
   runProgram,
@@ -12,13 +13,11 @@ import {
 } from '../support/processes/cluster-process.ts';
 import { TcpProxy } from '../support/network/tcp-proxy.ts';
 
-const FIRST_PORT = 29_200;
-const PROXY_PORT = 29_250;
+const PROXY_PORT = leasePort();
 const SECRET = 'a-secret-of-sufficient-length-for-the-test';
 
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: FIRST_PORT,
   // A periodic snapshot would hide which member a backup came from.
   flags: ['--snapshot_interval=0'],
   flagsOf: () => [`--auth_secret_file=${secretFile}`],
@@ -32,7 +31,7 @@ let follower: ServerProcess;
 const ONLY_THE_PROXY = `
   import net from 'node:net';
   const { connect } = net;
-  net.connect = (to, ...rest) => connect(to.port === ${PROXY_PORT} ? to : { ...to, port: 1 }, ...rest);`;
+  net.connect = (to, ...rest) => connect(to.port === ${PROXY_PORT} ? to : { ...to, port: ${leasePort()} }, ...rest);`;
 
 /** Runs the command line client, which can reach only `follower`, and only through the proxy. */
 function atomic(...args: readonly string[]) {

@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
+import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { HealthClient } from '../support/network/health-client.ts';
 import {
   ClusterProcess,
@@ -11,8 +12,8 @@ import {
   type ServerProcess,
 } from '../support/processes/cluster-process.ts';
 
-const FIRST_PORT = 27_200;
-const HEALTH_PORT = 27_250;
+const ports = leasePorts();
+const healthPorts = leasePorts();
 const OLD_SECRET = 'a secret of the cluster';
 const NEW_SECRET = 'another one for later on';
 
@@ -21,13 +22,13 @@ const secretFile = join(folder, 'secret');
 writeFileSync(secretFile, OLD_SECRET);
 const cluster = new ClusterProcess({
   size: 0,
-  firstPort: FIRST_PORT,
+  ports,
   flags: [`--auth_secret_file=${secretFile}`],
-  flagsOf: (number) => [`--health_port=${String(HEALTH_PORT + number)}`],
+  flagsOf: (number) => [`--health_port=${String(healthPorts.at(number))}`],
 });
 /** The default of one second is too short for a busy machine. */
 const TIMEOUT = '--timeout_ms=60000';
-const CONF = [0, 1, 2].map((n) => `127.0.0.1:${String(FIRST_PORT + n)}`).join(',');
+const CONF = [0, 1, 2].map((n) => `127.0.0.1:${String(ports.at(n))}`).join(',');
 const peer = (number: number): string => cluster.server(number).peer;
 const admin = new MembershipClient({
   group: 'Atomic',
@@ -47,7 +48,7 @@ afterAll(async () => {
 });
 
 const health = async (number: number, service: string): Promise<string> => {
-  using client = new HealthClient(`127.0.0.1:${String(HEALTH_PORT + number)}`);
+  using client = new HealthClient(`127.0.0.1:${String(healthPorts.at(number))}`);
   return await client.check(service);
 };
 
@@ -199,7 +200,11 @@ describe('servers managed through the admin API, as by the operator', () => {
 
 describe('a server with an unusable secret file or health port', () => {
   const start = (...flags: readonly string[]) =>
-    runProgram('server/main.ts', ['--port=27270', `--data_path=${join(folder, 'x')}`, ...flags]);
+    runProgram('server/main.ts', [
+      `--port=${leasePort()}`,
+      `--data_path=${join(folder, 'x')}`,
+      ...flags,
+    ]);
 
   it.each([
     ['is missing', undefined, 'it does not exist'],
@@ -216,7 +221,7 @@ describe('a server with an unusable secret file or health port', () => {
   });
 
   it('does not start when its health port is taken', async () => {
-    const { code, stderr } = await start(`--health_port=${String(HEALTH_PORT)}`);
+    const { code, stderr } = await start(`--health_port=${String(healthPorts.at(0))}`);
     expect(stderr).toContain('--health_port');
     expect(stderr.trim().split('\n')).toHaveLength(1);
     // The health port is opened before the data directory is created.

@@ -18,7 +18,6 @@ const { cert, key } = await authority.issue({ names: [MEMBER_NAMES, '127.0.0.1']
 const rig = new UsersRig();
 const cluster: ClusterProcess = new ClusterProcess({
   size: 3,
-  firstPort: 24_860,
   resp: true,
   flagsOf: () => [
     `--users_file=${path('c0-users', 'users.json')}`,

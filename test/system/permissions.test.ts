@@ -40,7 +40,6 @@ const DENIED = /^-(?:NOAUTH|NOPERM|WRONGPASS)/;
 
 const cluster: ClusterProcess = new ClusterProcess({
   size: 2,
-  firstPort: 24_610,
   resp: true,
   electionTimeoutMs: 5_000,
   flagsOf: () => [

@@ -4,6 +4,7 @@ import net from 'node:net';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { runLoad } from '../../server/cli/load/load.ts';
 import { checkHistory } from '../../server/cli/linearizability/verdict.ts';
+import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { GrpcProxy, type ProxyName } from '../support/network/grpc-proxies.ts';
 import { requires } from '../support/requires.ts';
@@ -18,10 +19,7 @@ const ROUNDS = 20;
 const TIMEOUT_MS = 60_000;
 const HANG_GUARD_MS = 300_000;
 
-const PROXIES: readonly { readonly name: ProxyName; readonly firstPort: number }[] = [
-  { name: 'nginx', firstPort: 30_600 },
-  { name: 'haproxy', firstPort: 30_610 },
-];
+const PROXIES: readonly ProxyName[] = ['nginx', 'haproxy'];
 
 async function termOf(cluster: ClusterProcess, server: ServerProcess): Promise<number> {
   let term: string | undefined;
@@ -41,22 +39,21 @@ async function writeRound(client: AtomicClient, round: number): Promise<void> {
   expect(new Set(await Promise.all(writes))).toEqual(new Set([BigInt(round - 1)]));
 }
 
-describe.each(PROXIES)('three servers that reach each other only through $name', (proxied) => {
-  const { name, firstPort } = proxied;
-
+describe.each(PROXIES)('three servers that reach each other only through %s', (name) => {
   requires(name)(
     'keep their leader when streams are cut, and stay linearizable when it is killed',
     async () => {
-      const backendPort = (number: number): number => firstPort + BACKEND_OFFSET + number;
+      using ports = leasePorts();
+      const backendPort = (number: number): number => ports.at(BACKEND_OFFSET + number);
       const routes = Array.from({ length: SIZE }, (_, number) => ({
-        port: firstPort + number,
+        port: ports.at(number),
         backendPort: backendPort(number),
       }));
       await using proxy = await GrpcProxy.start(name, routes);
       await using running = new AsyncDisposableStack();
       const cluster = new ClusterProcess({
         size: SIZE,
-        firstPort,
+        ports,
         electionTimeoutMs: 2_000,
         flagsOf: (number) => [`--port=${backendPort(number)}`],
       });
@@ -108,12 +105,13 @@ describe.each(PROXIES)('three servers that reach each other only through $name',
 });
 
 /** Starts three servers, and makes their own ports unreachable for this process's gRPC clients. */
-async function startHidden(firstPort: number, running: AsyncDisposableStack) {
-  const cluster = new ClusterProcess({ size: SIZE, firstPort, electionTimeoutMs: 2_000 });
+async function startHidden(running: AsyncDisposableStack) {
+  const cluster = new ClusterProcess({ size: SIZE, electionTimeoutMs: 2_000 });
   running.defer(() => cluster.stop());
   await cluster.start();
   const leader = await cluster.leader();
   const hidden = new Set(cluster.servers.map(({ port }) => port));
+  const closedPort = leasePort();
   // grpc-js dials through the module object. Named imports, as in TcpProxy, are not affected.
   const dial = net.connect;
   const spy = jest
@@ -121,7 +119,7 @@ async function startHidden(firstPort: number, running: AsyncDisposableStack) {
     .mockImplementation((target: unknown, listener: unknown) => {
       const options = target as net.TcpNetConnectOpts;
       const isHidden = hidden.has(options.port);
-      return dial(isHidden ? { ...options, port: 1 } : options, listener as () => void);
+      return dial(isHidden ? { ...options, port: closedPort } : options, listener as () => void);
     });
   running.defer(() => {
     spy.mockRestore();
@@ -147,9 +145,10 @@ describe('a client that can reach only one follower', () => {
     'counts exactly through a TCP forwarder while connections break and the leader is killed',
     async () => {
       await using running = new AsyncDisposableStack();
-      const { cluster, leader, follower } = await startHidden(30_620, running);
-      await using proxy = await TcpProxy.listen(30_629, () => follower.port);
-      await using client = connect({ servers: '127.0.0.1:30629', timeoutMs: TIMEOUT_MS });
+      const { cluster, leader, follower } = await startHidden(running);
+      const port = leasePort();
+      await using proxy = await TcpProxy.listen(port, () => follower.port);
+      await using client = connect({ servers: `127.0.0.1:${port}`, timeoutMs: TIMEOUT_MS });
       await addConcurrently(client, 'views', 20);
       const adding = addConcurrently(client, 'views', 200);
       await client.add('other');
@@ -157,7 +156,7 @@ describe('a client that can reach only one follower', () => {
       await client.add('other');
       await cluster.kill(leader);
       await adding;
-      expect(client.server).toBe('127.0.0.1:30629');
+      expect(client.server).toBe(`127.0.0.1:${port}`);
       const counters: Record<string, bigint> = {};
       for await (const { name, value } of client.list()) counters[name] = value;
       expect(counters).toEqual({ views: 64n * 220n, other: 2n });
@@ -169,22 +168,23 @@ describe('a client that can reach only one follower', () => {
     'sends 4 MiB through nginx with no write in doubt, and survives a reload',
     async () => {
       await using running = new AsyncDisposableStack();
-      const { follower } = await startHidden(30_630, running);
-      const route = { port: 30_639, backendPort: follower.port };
+      const { follower } = await startHidden(running);
+      const port = leasePort();
+      const route = { port, backendPort: follower.port };
       await using proxy = await GrpcProxy.start('nginx', [route]);
       // Without a session, a cut stream would fail the writes in flight.
       await using client = connect({
-        servers: '127.0.0.1:30639',
+        servers: `127.0.0.1:${port}`,
         timeoutMs: TIMEOUT_MS,
         exactlyOnce: false,
       });
       await addConcurrently(client, 'k'.repeat(512), 128);
-      await using retrying = connect({ servers: '127.0.0.1:30639', timeoutMs: TIMEOUT_MS });
+      await using retrying = connect({ servers: `127.0.0.1:${port}`, timeoutMs: TIMEOUT_MS });
       const adding = addConcurrently(retrying, 'k'.repeat(512), 64);
       await retrying.add('other');
       await proxy.reload();
       await adding;
-      expect(retrying.server).toBe('127.0.0.1:30639');
+      expect(retrying.server).toBe(`127.0.0.1:${port}`);
     },
     HANG_GUARD_MS,
   );
@@ -194,11 +194,12 @@ it(
   'moves a client from a forwarded port to the leader if it can reach it',
   async () => {
     await using running = new AsyncDisposableStack();
-    const cluster = new ClusterProcess({ size: SIZE, firstPort: 30_640 });
+    const cluster = new ClusterProcess({ size: SIZE });
     running.defer(() => cluster.stop());
     await cluster.start();
-    running.use(await TcpProxy.listen(30_649, () => cluster.server(0).port));
-    await using client = connect({ servers: '127.0.0.1:30649', timeoutMs: TIMEOUT_MS });
+    const port = leasePort();
+    running.use(await TcpProxy.listen(port, () => cluster.server(0).port));
+    await using client = connect({ servers: `127.0.0.1:${port}`, timeoutMs: TIMEOUT_MS });
     await cluster.until('the client uses the address of the leader', async () => {
       await addConcurrently(client, 'views', 5);
       return client.server === `127.0.0.1:${(await cluster.leader()).port}`;

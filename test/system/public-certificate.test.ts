@@ -11,12 +11,13 @@ import { accessOf } from '../../client/connection/access.ts';
 import { handshakeFailure } from '../../client/connection/peer-certificate.ts';
 import { identityFrom } from '../../client/index.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { chainOf, purposes } from '../support/network/certificate-chains.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { runRecipe } from '../support/documents/recipes.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
 
-const FIRST_PORT = 22_900;
+const ports = leasePorts();
 const MEMBER = 'member.test';
 const TIMEOUT_MS = 60_000;
 
@@ -35,7 +36,7 @@ await writeUsersFile(path('users.json'), [{ name: 'default', password: 'secret' 
 
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: FIRST_PORT,
+  ports,
   resp: true,
   flags: [
     `--tls_path=${path('tls')}`,
@@ -140,23 +141,23 @@ describe('a group with a public certificate', () => {
   });
 
   it("lets our client verify a member's own address with the name in its URL", async () => {
-    const url = `atomicrafts://localhost:${FIRST_PORT}?ca=${path('public-ca.crt')}`;
+    const url = `atomicrafts://localhost:${ports.first}?ca=${path('public-ca.crt')}`;
     using pool = accessOf({ url }).pool;
-    const isReached = () => pool.reachable(`127.0.0.1:${FIRST_PORT + 1}`, TIMEOUT_MS);
+    const isReached = () => pool.reachable(`127.0.0.1:${ports.at(1)}`, TIMEOUT_MS);
     await cluster.until('the second member is reached', isReached);
   });
 
   it('never presents it to a member, the operator or a Job', async () => {
     const identity = identityFrom(member, MEMBER);
     const tls = { identity: { current: () => identity }, serverNames: MEMBER };
-    expect(await handshakeFailure(`localhost:${FIRST_PORT}`, tls, TIMEOUT_MS)).toBeUndefined();
+    expect(await handshakeFailure(`localhost:${ports.first}`, tls, TIMEOUT_MS)).toBeUndefined();
     const job = [
       `--tls-path=${path('tls')}`,
       `--tls-server-names=${MEMBER}`,
       `--timeout-ms=${TIMEOUT_MS}`,
     ];
     expect(
-      await cluster.atomic('get', 'n', `--conf=localhost:${FIRST_PORT}`, ...job),
+      await cluster.atomic('get', 'n', `--conf=localhost:${ports.first}`, ...job),
     ).toMatchObject({ code: 0 });
   });
 
@@ -179,6 +180,6 @@ describe('a group with a public certificate', () => {
     expect(await ping(await authority.issue({ names: ['default'] }))).toBe('+PONG\r\n');
     const identity = identityFrom({ ...renewed, ca: other.cert + authority.cert }, MEMBER);
     const tls = { identity: { current: () => identity }, serverNames: MEMBER };
-    expect(await handshakeFailure(`127.0.0.1:${FIRST_PORT}`, tls, TIMEOUT_MS)).toBeDefined();
+    expect(await handshakeFailure(`127.0.0.1:${ports.first}`, tls, TIMEOUT_MS)).toBeDefined();
   });
 });

@@ -5,6 +5,7 @@ import { connect } from 'node:http2';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { holdSyncs } from '../support/disk/hold-syncs.ts';
 import { requires } from '../support/requires.ts';
@@ -68,10 +69,10 @@ async function rolesOf(cluster: ClusterProcess) {
 }
 
 describe('a group with connections that fail in one direction', () => {
-  const FIRST_PORT = 20_400;
+  const ports = leasePorts();
   const cluster = new ClusterProcess({
     size: 3,
-    firstPort: FIRST_PORT,
+    ports,
     resp: true,
     nodeFlags: [
       '--import',
@@ -89,8 +90,8 @@ describe('a group with connections that fail in one direction', () => {
   beforeAll(async () => {
     for (const from of [0, 1, 2]) {
       for (const to of [0, 1, 2]) {
-        const port = FIRST_PORT + 10 * (from + 1) + to;
-        proxies.set(`${from} ${to}`, await TcpProxy.listen(port, () => FIRST_PORT + to));
+        const port = ports.at(10 * (from + 1) + to);
+        proxies.set(`${from} ${to}`, await TcpProxy.listen(port, () => ports.at(to)));
       }
     }
     await cluster.start();
@@ -180,7 +181,7 @@ describe('a follower whose forwarded calls are denied', () => {
     writeFileSync(join(folder, 'shared'), 'the-secret-of-the-group\n');
     writeFileSync(join(folder, 'ahead'), 'the-next-secret-of-the-group\nthe-secret-of-the-group\n');
     const flags = [`--auth_secret_file=${join(folder, 'shared')}`];
-    const cluster = new ClusterProcess({ size: 3, firstPort: 23_640, resp: true, flags });
+    const cluster = new ClusterProcess({ size: 3, resp: true, flags });
     running.defer(() => cluster.stop());
     await cluster.start();
     const { follower } = await rolesOf(cluster);
@@ -199,7 +200,7 @@ describe('a server that has left its second group', () => {
   it('keeps its Redis clients, which use the first group', async () => {
     await using running = new AsyncDisposableStack();
     const flags = ['--group=Atomic', '--group=Second'];
-    const cluster = new ClusterProcess({ size: 2, firstPort: 23_680, resp: true, flags });
+    const cluster = new ClusterProcess({ size: 2, resp: true, flags });
     running.defer(() => cluster.stop());
     await cluster.start();
     const server = cluster.server(0);
@@ -222,7 +223,6 @@ describe('a follower that cannot store entries', () => {
     });
     const cluster = new ClusterProcess({
       size: 3,
-      firstPort: 23_660,
       resp: true,
       // A read that first waited this long at the follower would exceed the timeout of a command.
       electionTimeoutMs: 3_000,

@@ -3,7 +3,7 @@ import { connect } from '../../client/index.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
 
-const cluster = new ClusterProcess({ size: 3, firstPort: 29_640 });
+const cluster = new ClusterProcess({ size: 3 });
 const client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
 
 beforeAll(() => cluster.start());

@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000;
 
 // An election would make the members resend their batches, which then go through the log.
 const flags = ['--election_timeout_ms=3000'];
-const cluster = new ClusterProcess({ size: 3, firstPort: 22_560, resp: true, flags });
+const cluster = new ClusterProcess({ size: 3, resp: true, flags });
 
 beforeAll(() => cluster.start());
 afterAll(() => cluster.stop());

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, MembershipClient, type Hold } from '../../client/index.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import { ClusterProcess, type ProgramEnd } from '../support/processes/cluster-process.ts';
 import { runRecipe } from '../support/documents/recipes.ts';
 
@@ -12,7 +13,6 @@ const LONG = { ttlMs: HOUR_MS };
 const secretFile = (): string => join(cluster.folder, 'secret');
 const cluster: ClusterProcess = new ClusterProcess({
   size: 3,
-  firstPort: 29_685,
   flagsOf: () => [`--auth_secret_file=${secretFile()}`, '--memory_budget_mib=1'],
 });
 const newClient = () => connect({ servers: cluster.conf, timeoutMs: 60_000 });
@@ -147,7 +147,7 @@ describe('the client', () => {
     await expect(other).rejects.toMatchObject(invalid(/^id: /));
     await using admin = new MembershipClient({
       group: 'Atomic',
-      conf: `127.0.0.1:1,${cluster.conf}`,
+      conf: `127.0.0.1:${leasePort()},${cluster.conf}`,
       authSecretFile: secretFile(),
     });
     const ttlsMs = [];

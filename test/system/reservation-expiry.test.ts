@@ -35,7 +35,6 @@ let cluster: ClusterProcess;
 beforeEach(() => {
   cluster = new ClusterProcess({
     size: 3,
-    firstPort: 23_820,
     resp: true,
     electionTimeoutMs: ELECTION_TIMEOUT_MS,
     flags: ['--memory_budget_mib=512'],

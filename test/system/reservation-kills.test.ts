@@ -18,7 +18,6 @@ const KEYS_PER_READ = 500;
 
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: 23_810,
   resp: true,
   // A restarted member then loads reservations from a snapshot as well as from the log.
   flags: ['--snapshot_interval=3'],

@@ -21,23 +21,15 @@ import { RawClient, elementsOf, encodeRequest } from '../support/resp/raw-client
 import { SLEEP, recordedSequences, type Step } from '../support/resp/recorded-replies.ts';
 import { ReferenceServer } from '../support/resp/reference-server.ts';
 
-const FIRST_PORT = 21_700;
-const FIRST_RESP_PORT = 21_710;
-const REFERENCE_PORT = 21_720;
 /** The long search uses a new seed each time, which fast-check prints after a failure. */
 const SEED = budget({ short: { seed: 1 }, long: {} });
 
-const cluster = new ClusterProcess({
-  size: 3,
-  firstPort: FIRST_PORT,
-  electionTimeoutMs: 3_000,
-  flagsOf: (number) => [`--resp_port=${FIRST_RESP_PORT + number}`],
-});
+const cluster = new ClusterProcess({ size: 3, electionTimeoutMs: 3_000, resp: true });
 let ourPort = 0;
 
 beforeAll(async () => {
   await cluster.start();
-  ourPort = FIRST_RESP_PORT + (((await cluster.leader()).number + 1) % 3);
+  ourPort = cluster.server(((await cluster.leader()).number + 1) % 3).respPort;
   using client = await RawClient.connect(ourPort);
   await cluster.until(
     'the follower serves commands',
@@ -135,18 +127,18 @@ describe('random command sequences', () => {
   }
 
   requires('valkey')('get the replies of Valkey', async () => {
-    await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
+    await using valkey = await ReferenceServer.start('valkey');
     await compare(valkey.port, valkeySequences, budget({ short: 150, long: 500 }));
   });
 
   requires('redis')('with INCREX get the replies of Redis', async () => {
-    await using redis = await ReferenceServer.start('redis', REFERENCE_PORT);
+    await using redis = await ReferenceServer.start('redis');
     await compare(redis.port, increxSequences, budget({ short: 50, long: 150 }));
   });
 });
 
 requires('valkey')('a full SCAN returns the same keys as in Valkey', async () => {
-  await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
+  await using valkey = await ReferenceServer.start('valkey');
   using ours = await connectToEmpty(ourPort);
   using theirs = await connectToEmpty(valkey.port);
   const letters = ['a', 'b', 'z', '1', '-', '^', ']', '[', '\\', '*', utf8Bytes('é')];
@@ -183,7 +175,7 @@ requires('valkey')('a full SCAN returns the same keys as in Valkey', async () =>
 requires('valkey')(
   'malformed input gets the error of Valkey and closes only its connection',
   async () => {
-    await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
+    await using valkey = await ReferenceServer.start('valkey');
     using bystander = await connectToEmpty(ourPort);
     const inputs = [
       ...['*x\r\n', '*+1\r\n', '*01\r\n', '*\r\n', '*1\r\n:1\r\n', '*1\r\nPING\r\n'],
@@ -215,7 +207,7 @@ requires('valkey')(
 );
 
 requires('valkey')('COMMAND gives the arity and key positions that Valkey gives', async () => {
-  await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
+  await using valkey = await ReferenceServer.start('valkey');
   using ours = await RawClient.connect(ourPort);
   using theirs = await RawClient.connect(valkey.port);
   const all = elementsOf(await ours.call('COMMAND'));
@@ -240,7 +232,7 @@ describe('the differences from Valkey', () => {
   });
 
   requires('valkey')('all still exist', async () => {
-    await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
+    await using valkey = await ReferenceServer.start('valkey');
     for (const { example } of DIFFERENCES) {
       const [ours, theirs] = await Promise.all(
         [ourPort, valkey.port].map(async (port) => {
@@ -339,7 +331,7 @@ describe('the counters behind the keys', () => {
 
 // test/system/transaction-limits.test.ts expects the same reply from our server.
 requires('valkey')('Valkey discards a queued transaction once its memory is full', async () => {
-  await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
+  await using valkey = await ReferenceServer.start('valkey');
   using client = await RawClient.connect(valkey.port);
   using admin = await RawClient.connect(valkey.port);
   await client.call('MULTI');

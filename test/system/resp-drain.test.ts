@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
-const cluster = new ClusterProcess({ size: 3, firstPort: 21_500, resp: true });
+const cluster = new ClusterProcess({ size: 3, resp: true });
 const CALLERS = 8;
 const PIPELINE = 20;
 

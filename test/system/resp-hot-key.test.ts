@@ -15,12 +15,7 @@ const NEXT_VALUE = encodeRequest([
   'hot',
 ]);
 
-const cluster = new ClusterProcess({
-  size: 3,
-  firstPort: 21_740,
-  resp: true,
-  electionTimeoutMs: 3_000,
-});
+const cluster = new ClusterProcess({ size: 3, resp: true, electionTimeoutMs: 3_000 });
 
 beforeAll(() => cluster.start());
 afterAll(() => cluster.stop());

@@ -1,14 +1,15 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 import { TcpProxy } from '../support/network/tcp-proxy.ts';
 
-const FIRST_PORT = 21_520;
+const ports = leasePorts();
 /** The members reach each other through proxies, which have the ports of the peer addresses. */
-const listeningPort = (number: number): number => FIRST_PORT + 10 + number;
+const listeningPort = (number: number): number => ports.at(10 + number);
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: FIRST_PORT,
+  ports,
   resp: true,
   flagsOf: (number) => [`--port=${listeningPort(number)}`],
 });
@@ -16,7 +17,7 @@ const proxies: TcpProxy[] = [];
 
 beforeAll(async () => {
   for (const number of [0, 1, 2]) {
-    proxies.push(await TcpProxy.listen(FIRST_PORT + number, () => listeningPort(number)));
+    proxies.push(await TcpProxy.listen(ports.at(number), () => listeningPort(number)));
   }
   await cluster.start();
 });

@@ -7,7 +7,7 @@ import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
 
-const cluster = new ClusterProcess({ size: 3, firstPort: 21_580, resp: true });
+const cluster = new ClusterProcess({ size: 3, resp: true });
 
 const INCREMENT = `
   local next = (tonumber(redis.call('GET', KEYS[1])) or 0) + 1

@@ -11,11 +11,12 @@ import { Redis } from 'ioredis';
 import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
 import { hashPassword } from '../../common/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
+import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 import { GrpcCaller } from '../support/network/grpc-caller.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
 
-const FIRST_PORT = 21_300;
+const ports = leasePorts();
 const PASSWORD = ' ä b ';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-resp-'));
@@ -33,7 +34,7 @@ await writeUsersFile(usersFile, [{ name: 'default', password: PASSWORD }]);
 
 const cluster = new ClusterProcess({
   size: 1,
-  firstPort: FIRST_PORT,
+  ports,
   resp: true,
   flags: [
     `--tls_path=${join(folder, 'tls')}`,
@@ -135,7 +136,7 @@ describe('both ports without --tls_client_names', () => {
 
   /** Returns the name of the status of a call that needs a keyspace. */
   async function list(tls: { readonly ca: string }, headers: object = {}) {
-    using caller = new GrpcCaller({ port: FIRST_PORT, tls });
+    using caller = new GrpcCaller({ port: ports.first, tls });
     const { code } = await caller.call(AtomicServiceService.list.path, new Uint8Array(), headers);
     return status[code];
   }
@@ -166,7 +167,7 @@ describe('both ports without --tls_client_names', () => {
 describe('a server with an unusable RESP setting', () => {
   const start = () =>
     runProgram('server/main.ts', [
-      `--port=${FIRST_PORT + 10}`,
+      `--port=${leasePort()}`,
       `--data_path=${join(folder, 'data')}`,
       `--resp_port=${cluster.server(0).respPort}`,
     ]);

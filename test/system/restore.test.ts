@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from '../../client/index.ts';
 import { FOREIGN_DATA } from '../../operator/observation/pods/pod-causes.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 import { programFile } from '../support/processes/programs.ts';
 import { requires } from '../support/requires.ts';
@@ -36,7 +37,7 @@ function newFolder(): string {
 
 /** Backs up a single-member group in which counters 1 to 50 hold their own IDs. */
 async function backup(): Promise<string> {
-  const cluster = new ClusterProcess({ size: 1, firstPort: 25_000 });
+  const cluster = new ClusterProcess({ size: 1 });
   clusters.push(cluster);
   await cluster.start();
   await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
@@ -51,7 +52,7 @@ async function backup(): Promise<string> {
 describe('a backup', () => {
   it('boostrapWithSnapshot: is restored as a new group of three, with all values', async () => {
     const from = await backup();
-    const restored = new ClusterProcess({ size: 3, firstPort: 25_010 });
+    const restored = new ClusterProcess({ size: 3 });
     clusters.push(restored);
     for (const number of [0, 1, 2]) {
       const dataPath = join(restored.folder, String(number));
@@ -80,7 +81,8 @@ describe('a backup', () => {
     const bytes = readFileSync(file);
     bytes[20] = (bytes[20] ?? 0) ^ 1;
     writeFileSync(file, bytes);
-    const flags = ['--port=25050', '--conf=127.0.0.1:25050', `--data_path=${dataPath}`];
+    const port = leasePort();
+    const flags = [`--port=${port}`, `--conf=127.0.0.1:${port}`, `--data_path=${dataPath}`];
     const started = await runProgram('server/main.ts', flags);
     expect(started.code).toBe(74);
     expect(started.stderr).toContain('size or checksum differ');
@@ -90,7 +92,7 @@ describe('a backup', () => {
 
 describe('the data directory of another server', () => {
   it('is moved aside and restored for a server without --conf, and a repetition changes nothing', async () => {
-    const old = new ClusterProcess({ size: 1, firstPort: 30_850 });
+    const old = new ClusterProcess({ size: 1 });
     clusters.push(old);
     await old.start();
     await using writer = connect({ servers: old.conf, timeoutMs: 60_000 });
@@ -98,8 +100,9 @@ describe('the data directory of another server', () => {
     await old.kill(old.server(0));
     const dataPath = join(newFolder(), 'data');
     cpSync(old.server(0).dataPath, dataPath, { recursive: true });
-    const peer = '127.0.0.1:30860';
-    const flags = ['--port=30860', `--peer=${peer}`, `--data_path=${dataPath}`];
+    const port = leasePort();
+    const peer = `127.0.0.1:${port}`;
+    const flags = [`--port=${port}`, `--peer=${peer}`, `--data_path=${dataPath}`];
     // The operator recognizes a copied volume by this message.
     expect((await runProgram('server/main.ts', flags)).stderr).toMatch(FOREIGN_DATA);
 
@@ -133,7 +136,8 @@ describe('the data directory of another server', () => {
 it('rejects an interrupted restore instead of treating it as an empty disk', async () => {
   const dataPath = newFolder();
   mkdirSync(join(dataPath, 'restore'));
-  const flags = ['--port=25050', '--conf=127.0.0.1:25050', `--data_path=${dataPath}`];
+  const port = leasePort();
+  const flags = [`--port=${port}`, `--conf=127.0.0.1:${port}`, `--data_path=${dataPath}`];
   const started = await runProgram('server/main.ts', flags);
   expect(started.code).toBe(74);
   expect(started.stderr).toContain('the preparation of a restore was interrupted');
@@ -144,7 +148,7 @@ describe('scripts/jepsen-control', () => {
     'boots a group, lets a wiped node leave and join again, and restarts',
     async () => {
       const runtime = newFolder();
-      const nodes = [1, 2, 3].map((number) => `127.0.0.1:${String(25_060 + number)}`);
+      const nodes = [1, 2, 3].map(() => `127.0.0.1:${leasePort()}`);
       const conf = nodes.join(',');
       const control = (node: number, verb: string) =>
         run('scripts/jepsen-control', [verb], {

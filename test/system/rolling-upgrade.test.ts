@@ -21,7 +21,6 @@ const resources = new AsyncDisposableStack();
 
 const group = new UpgradingGroup({
   size: MEMBERS.length,
-  firstPort: 28_140,
   programs: { old: programFile('server/main.ts'), new: NEXT_SERVER },
   afterChange: writesContinue,
 });

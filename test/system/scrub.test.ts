@@ -4,11 +4,7 @@ import { join } from 'node:path';
 import { connect } from '../../client/index.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
-const cluster = new ClusterProcess({
-  size: 3,
-  firstPort: 31_290,
-  flags: ['--snapshot_interval=0'],
-});
+const cluster = new ClusterProcess({ size: 3, flags: ['--snapshot_interval=0'] });
 
 beforeAll(() => cluster.start());
 afterAll(() => cluster.stop());

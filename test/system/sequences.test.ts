@@ -15,9 +15,6 @@ import { oldAndNewBuilds } from '../support/releases/builds.ts';
 import { requires } from '../support/requires.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
-const S3_PORT = 30_360;
-const FIRST_PORT = 30_320;
-const SECOND_PORT = 30_340;
 const timeoutMs = 60_000;
 const RULES = '--sequences=[{"keyspace":"default","prefix":"orders","step":100}]';
 const EXHAUSTED = /^-ERR not applied: the sequence has no numbers left/;
@@ -28,7 +25,7 @@ let resources = new AsyncDisposableStack();
 
 function it(name: string, test: () => Promise<void>): void {
   requires('weed')(name, async () => {
-    Object.assign(env, (await (starting ??= S3Server.start({ port: S3_PORT }))).env);
+    Object.assign(env, (await (starting ??= S3Server.start())).env);
     await test();
   });
 }
@@ -40,9 +37,9 @@ afterEach(async () => {
 
 afterAll(async () => (await starting)?.stop());
 
-function newCluster(size: number, firstPort: number, clusterId: string): ClusterProcess {
+function newCluster(size: number, clusterId: string): ClusterProcess {
   const flags = [RULES, `--cluster_id=${clusterId}`];
-  const cluster = new ClusterProcess({ size, firstPort, resp: true, flags });
+  const cluster = new ClusterProcess({ size, resp: true, flags });
   resources.defer(() => cluster.stop());
   return cluster;
 }
@@ -60,7 +57,7 @@ async function redisAt(cluster: ClusterProcess, number: number): Promise<RawClie
 }
 
 it('rejects writes with their reasons on both ports, and leaves no trace of them', async () => {
-  const cluster = newCluster(3, FIRST_PORT, 'ports');
+  const cluster = newCluster(3, 'ports');
   await cluster.start();
   const redis = await redisAt(cluster, ((await cluster.leader()).number + 1) % 3);
   // The leader loads Lua for its first script, which can miss its deadline on a busy machine.
@@ -104,7 +101,10 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
   // It would otherwise resolve with the last number again.
   const released = resources.use(builds.old.client.connect(options));
   await expect(released.add('orders')).rejects.toMatchObject({ outcome: 'notProposed' });
-  const stock = new AtomicServiceClient(`127.0.0.1:${FIRST_PORT}`, credentials.createInsecure());
+  const stock = new AtomicServiceClient(
+    `127.0.0.1:${cluster.server(0).port}`,
+    credentials.createInsecure(),
+  );
   resources.defer(() => {
     stock.close();
   });
@@ -130,14 +130,14 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
 });
 
 it('continues above the ranges of its source when it is restored into another destination', async () => {
-  const first = newCluster(1, FIRST_PORT, 'first');
+  const first = newCluster(1, 'first');
   await first.start();
   await take(first, 'source');
   const [location] = (await admin(first, 'backup', '--into=s3://backups/source')).split(': ');
   await (await redisAt(first, 0)).call('INCRBY', 'orders', '50');
   expect(await take(first, 'source')).toContain('Granted 101 to 200');
 
-  const second = newCluster(1, SECOND_PORT, 'second');
+  const second = newCluster(1, 'second');
   const target = [`--data-path=${join(second.folder, '0')}`, '--restore-id=r'];
   expect(await admin(second, 'restore', `--from=${location ?? ''}`, ...target)).toContain('ready');
   await second.start();
@@ -153,7 +153,7 @@ it('continues above the ranges of its source when it is restored into another de
 });
 
 it('closes its rules after a reset, and raises counters before the first write', async () => {
-  const cluster = newCluster(3, FIRST_PORT, 'reset');
+  const cluster = newCluster(3, 'reset');
   await cluster.start();
   await take(cluster, 'reset');
   const survivor = await cluster.leader();
@@ -208,7 +208,7 @@ it('closes its rules after a reset, and raises counters before the first write',
 });
 
 it('gives different ranges to commands that race', async () => {
-  const clusters = [newCluster(1, FIRST_PORT, 'one'), newCluster(1, SECOND_PORT, 'other')];
+  const clusters = [newCluster(1, 'one'), newCluster(1, 'other')];
   await Promise.all(clusters.map((cluster) => cluster.start()));
   const outputs = await Promise.all(
     [...clusters, ...clusters].map((cluster) => take(cluster, 'race')),
@@ -222,9 +222,7 @@ it('starts only after the last member of 0.2.0 is upgraded', async () => {
   const programs = { old: builds.old.server, new: builds.new.server };
   const upgraded = new Set<number>();
   const flagsOf = (member: number): string[] => (upgraded.has(member) ? [RULES] : []);
-  const group = resources.use(
-    new UpgradingGroup({ programs, size: 3, firstPort: FIRST_PORT, flagsOf }),
-  );
+  const group = resources.use(new UpgradingGroup({ programs, size: 3, flagsOf }));
   const { cluster } = group;
   await cluster.start();
   const client = resources.use(connect({ servers: cluster.conf, timeoutMs }));
@@ -256,7 +254,6 @@ it('accepts no write in a new group that has rules and a member of 0.2.0', async
     member === 2 ? ['--election_timeout_ms=60000'] : [RULES];
   const cluster = new ClusterProcess({
     size: 3,
-    firstPort: FIRST_PORT,
     resp: true,
     programOf,
     flagsOf,

@@ -5,16 +5,9 @@ import { bundleProgram } from '../../scripts/bundle-programs.ts';
 import { packageVersion } from '../../common/process/version.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
-const FIRST_PORT = 28_000;
-
 it('serves counters, the status page and metrics from the bundled server', async () => {
   const program = await bundleProgram('atomic-server');
-  const cluster = new ClusterProcess({
-    size: 1,
-    firstPort: FIRST_PORT,
-    program,
-    flags: ['--reflection'],
-  });
+  const cluster = new ClusterProcess({ size: 1, program, flags: ['--reflection'] });
   try {
     await cluster.start();
     expect(

@@ -6,7 +6,7 @@ import type { GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const flags = ['--snapshot_interval=0'];
-const cluster = new ClusterProcess({ size: 3, firstPort: 30_200, flags });
+const cluster = new ClusterProcess({ size: 3, flags });
 const admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf });
 
 beforeAll(async () => {

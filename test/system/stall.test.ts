@@ -50,7 +50,7 @@ describe('a process that is paused for three seconds', () => {
     ],
     ['5 s (the default), pausing a follower and then the leader', 5_000, [oneFollower, theLeader]],
   ])('causes no election at an election timeout of %s', async (_, electionTimeoutMs, choices) => {
-    cluster = new ClusterProcess({ size: 3, firstPort: 26_200, electionTimeoutMs });
+    cluster = new ClusterProcess({ size: 3, electionTimeoutMs });
     await cluster.start();
     // Exactly-once, because the stall may break a connection with a write in flight.
     await using client = connect({ servers: cluster.conf, timeoutMs: 30_000, exactlyOnce: true });

@@ -6,7 +6,7 @@ import { holdSyncs } from '../support/disk/hold-syncs.ts';
 import { requires } from '../support/requires.ts';
 
 const flags = ['--snapshot_interval=0'];
-const cluster = new ClusterProcess({ size: 3, firstPort: 30_210, flags });
+const cluster = new ClusterProcess({ size: 3, flags });
 
 beforeAll(async () => {
   await cluster.start();

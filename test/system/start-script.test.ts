@@ -8,12 +8,13 @@ import { SERVER_ASSIGNMENTS } from '../../scripts/server-environment.ts';
 import { Redis } from 'ioredis';
 import { connect } from '../../client/index.ts';
 import { INT64_MAX } from '../../common/counters/operation.ts';
+import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
 
 const HANG_GUARD_MS = 120_000;
-const PORT = 24_700;
+const ports = leasePorts();
 
 let runtime: string;
 let start: ChildProcess | undefined;
@@ -30,7 +31,7 @@ afterEach(async () => {
   rmSync(runtime, { recursive: true, force: true });
 });
 
-const flags = (): string[] => [`--runtime_dir=${runtime}`, `--port=${String(PORT)}`];
+const flags = (): string[] => [`--runtime_dir=${runtime}`, `--port=${String(ports.first)}`];
 
 /** Adds the script's output to a failure. */
 async function waitFor(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
@@ -64,7 +65,7 @@ describe('npm start', () => {
     'counts, prints the status page URLs, rejects a second start, and stops its servers on SIGTERM',
     async () => {
       const child = await startAndCount();
-      expect(printed).toContain(`status page http://127.0.0.1:${String(PORT + 100)}/`);
+      expect(printed).toContain(`status page http://127.0.0.1:${String(ports.at(100))}/`);
       const respPort = Number(/valkey-cli -p (\d+)/.exec(printed)?.[1]);
       const redis = new Redis(respPort, '127.0.0.1');
       expect(await redis.incr('page-views')).toBe(1);
@@ -86,7 +87,7 @@ describe('npm start', () => {
 
   it('keeps counting whatever other clients do to its counter', async () => {
     const child = await startAndCount();
-    const servers = `127.0.0.1:${String(PORT)}`;
+    const servers = `127.0.0.1:${String(ports.first)}`;
     await using client = connect({ servers, timeoutMs: HANG_GUARD_MS });
     const commands = [
       ['exchange', '1', '5'],
@@ -115,12 +116,12 @@ describe('npm start', () => {
     await waitFor('the restart command is printed', () =>
       printed.includes(`${SERVER_ASSIGNMENTS.join(' ')} npm run -s atomic-server -- --config=`),
     );
-    expect(printed).toContain('server 1 (127.0.0.1:24701:0) was killed');
+    expect(printed).toContain(`server 1 (127.0.0.1:${ports.at(1)}:0) was killed`);
     // The printed command uses a path relative to the project directory.
     const config = relative(process.cwd(), join(runtime, '1', 'server.yaml'));
     const again = spawn(process.execPath, ['server/main.ts', `--config=${config}`]);
     await waitFor('the server is ready again', async () => {
-      const url = `http://127.0.0.1:${String(PORT + 101)}/readyz`;
+      const url = `http://127.0.0.1:${String(ports.at(101))}/readyz`;
       return fetch(url).then(
         (response) => response.ok,
         () => false,
@@ -160,7 +161,7 @@ describe('npm run stop', () => {
 
 describe('the counting client', () => {
   it('exits cleanly when its output is closed', async () => {
-    const args = ['server/cli/main.ts', 'count', '--conf=127.0.0.1:1', '--json'];
+    const args = ['server/cli/main.ts', 'count', `--conf=127.0.0.1:${leasePort()}`, '--json'];
     const client = spawn(process.execPath, args);
     let stderr = '';
     client.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()));

@@ -18,7 +18,7 @@ const CHROMIUM_FLAGS = [
 let cluster: ClusterProcess;
 
 beforeAll(async () => {
-  cluster = new ClusterProcess({ size: 3, firstPort: 24_500 });
+  cluster = new ClusterProcess({ size: 3 });
   await cluster.start();
 });
 

@@ -11,8 +11,8 @@ const TIMEOUT_MS = 60_000;
 
 // An election would fail commands that these tests do not repeat.
 const options = { resp: true, electionTimeoutMs: 3_000, flags: [RULES, '--snapshot_interval=0'] };
-const source = new ClusterProcess({ ...options, size: 3, firstPort: 26_330 });
-const restored = new ClusterProcess({ ...options, size: 1, firstPort: 26_340 });
+const source = new ClusterProcess({ ...options, size: 3 });
+const restored = new ClusterProcess({ ...options, size: 1 });
 
 beforeAll(() => source.start());
 afterAll(() => Promise.all([source.stop(), restored.stop()]));

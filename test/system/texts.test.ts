@@ -16,12 +16,7 @@ const HOUR = { seconds: 3_600n, nanos: 0 };
 const HOLDS_TEXT = /the key holds a text, which gRPC can only list, expire and delete/;
 
 // An election would fail commands that these tests do not repeat.
-const cluster = new ClusterProcess({
-  size: 3,
-  firstPort: 26_310,
-  resp: true,
-  electionTimeoutMs: 3_000,
-});
+const cluster = new ClusterProcess({ size: 3, resp: true, electionTimeoutMs: 3_000 });
 let leader: ServerProcess;
 let follower: ServerProcess;
 
@@ -220,7 +215,7 @@ describe('a new group that has no leader yet', () => {
     { size: 1, commands: ['SELECT 1'] },
     { size: 1, commands: ['INCRBYFLOAT spend 0.5'] },
   ])('accepts $commands as the first commands with $size members', async ({ size, commands }) => {
-    const group = new ClusterProcess({ size, firstPort: 26_320, resp: true });
+    const group = new ClusterProcess({ size, resp: true });
     await using resources = new AsyncDisposableStack();
     resources.defer(() => group.stop());
     const started = group.start();

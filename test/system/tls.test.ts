@@ -11,9 +11,9 @@ import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { dialingFrom } from '../../client/connection/tls.ts';
 import { TlsCredentials } from '../../common/security/tls-credentials.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 
-const FIRST_PORT = 27_600;
 const SERVER_NAME = 'server.tls.test';
 /** Long enough for a busy machine. */
 const TIMEOUT_FLAG = '--timeout-ms=60000';
@@ -48,8 +48,8 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-function clusterFrom(firstPort: number, flags: readonly string[]): ClusterProcess {
-  const cluster = new ClusterProcess({ size: 3, firstPort, flags });
+function clusterWith(flags: readonly string[]): ClusterProcess {
+  const cluster = new ClusterProcess({ size: 3, flags });
   clusters.push(cluster);
   return cluster;
 }
@@ -75,9 +75,9 @@ async function fingerprintAt(port: number): Promise<string | undefined> {
 }
 
 describe('a group with certificates', () => {
-  const cluster = clusterFrom(FIRST_PORT, FLAGS);
+  const cluster = clusterWith(FLAGS);
   const conf = `--conf=${cluster.conf}`;
-  const peer = `127.0.0.1:${FIRST_PORT}`;
+  const peer = `127.0.0.1:${cluster.ports.first}`;
 
   it('authorizes calls by the role of the certificate', async () => {
     await cluster.start();
@@ -102,7 +102,7 @@ describe('a group with certificates', () => {
   });
 
   it('keeps its certificate if the renewal lacks clientAuth, so a member can rejoin', async () => {
-    const before = await fingerprintAt(FIRST_PORT);
+    const before = await fingerprintAt(cluster.ports.first);
     const renewed = await firstCa.issue({ names: [SERVER_NAME], usages: ['serverAuth'] });
     writeTlsFolder(asServer, { ...renewed, ca: firstCa.cert });
     for (const { port, log } of cluster.servers) {
@@ -154,7 +154,7 @@ describe('a group with certificates', () => {
 
 describe('a group without certificates', () => {
   it('migrates to TLS without client failures', async () => {
-    const cluster = clusterFrom(FIRST_PORT + 10, []);
+    const cluster = clusterWith([]);
     await cluster.start();
     const load = cluster.inBackground(
       'bench',
@@ -193,7 +193,11 @@ describe('a server', () => {
     writeTlsFolder(path, { ...(await firstCa.issue({ names, ...life })), ca: firstCa.cert });
     const flags = [`--tls_path=${path}`, `--tls_peer_names=${SERVER_NAME}`];
     const data = `--data_path=${join(folder, 'data')}`;
-    const { code, stderr } = await runProgram('server/main.ts', ['--port=27650', data, ...flags]);
+    const { code, stderr } = await runProgram('server/main.ts', [
+      `--port=${leasePort()}`,
+      data,
+      ...flags,
+    ]);
     expect(stderr).toContain(reason);
     expect(stderr.trim().split('\n')).toHaveLength(1);
     expect(code).toBe(64);

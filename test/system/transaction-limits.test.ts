@@ -12,7 +12,6 @@ const TRANSFER = ['MULTI', 'DECRBY alice 30', 'INCRBY bob 30'];
 
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: 22_310,
   resp: true,
   electionTimeoutMs: 3_000,
   flags: ['--memory_budget_mib=1'],

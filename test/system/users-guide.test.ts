@@ -4,12 +4,15 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from '@jest/globals';
+import { leasePort } from '../support/network/port-lease.ts';
 import { programFile } from '../support/processes/programs.ts';
 import { requires } from '../support/requires.ts';
 
+const PORT = leasePort();
+const RESP_PORT = leasePort();
 const GUIDE = readFileSync('docs/guides/users.md', 'utf8')
-  .replaceAll('8300', '29720')
-  .replaceAll('6379', '29721');
+  .replaceAll(/\b8300\b/g, String(PORT))
+  .replaceAll(/\b6379\b/g, String(RESP_PORT));
 
 function blocksOf(language: string): string[] {
   const blocks = GUIDE.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\`$`, 'gm'));
@@ -33,7 +36,7 @@ requires('valkey')('the guide to users shows what its commands print', async () 
     createFiles,
     `${startServer.trimEnd()} &`,
     "trap 'kill $!; wait' EXIT",
-    'until atomic admin get_leader --conf=127.0.0.1:29720 &>/dev/null; do kill -0 $!; done',
+    `until atomic admin get_leader --conf=127.0.0.1:${PORT} &>/dev/null; do kill -0 $!; done`,
     ...lines.filter((line) => line.startsWith('$ ')).map((line) => line.slice(2)),
   ].join('\n');
   const { stdout } = await promisify(execFile)('bash', ['-ec', script], { cwd, env: process.env });

@@ -9,13 +9,14 @@ import { CliServiceService } from '../../proto/gen/raft/v1/cli.ts';
 import { KEYSPACE_METADATA } from '../../common/model/keyspace.ts';
 import { SECRET_METADATA } from '../../common/security/secret-file.ts';
 import { hashPassword } from '../../common/security/users-file.ts';
+import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 import { grpcFrame } from '../support/network/greedy-callers.ts';
 import { GrpcCaller, endingOf } from '../support/network/grpc-caller.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 import { writeUsersFile, type TestUser } from '../support/processes/users.ts';
 
-const PORT = 24_620;
+const ports = leasePorts();
 const ADMINISTRATOR = { [SECRET_METADATA]: 'the secret of this group' };
 const COUNTERS = api.AtomicServiceService;
 const OK = '+OK\r\n';
@@ -25,7 +26,7 @@ const AS_SHOP = { authorization: 'Bearer shop:hunter2' };
 
 const cluster: ClusterProcess = new ClusterProcess({
   size: 1,
-  firstPort: PORT,
+  ports,
   resp: true,
   flagsOf: () => [
     `--auth_secret_file=${secretFile}`,
@@ -36,7 +37,7 @@ const cluster: ClusterProcess = new ClusterProcess({
 const secretFile = join(cluster.folder, 'secret');
 const usersFile = join(cluster.folder, 'users.json');
 
-const newCaller = () => new GrpcCaller({ port: PORT });
+const newCaller = () => new GrpcCaller({ port: ports.first });
 const newClient = () => RawClient.connect(cluster.server(0).respPort);
 const log = () => readFileSync(cluster.server(0).log, 'utf8');
 
@@ -320,7 +321,7 @@ describe('a server with an unusable users file', () => {
     ],
     [[`--users_file=${usersFile}`], /--users_file: .*also give --auth_secret_file/],
   ])('exits with 64 (%#)', async (flags, message) => {
-    const usual = [`--port=${PORT + 5}`, `--data_path=${join(cluster.folder, 'unused')}`];
+    const usual = [`--port=${leasePort()}`, `--data_path=${join(cluster.folder, 'unused')}`];
     const end = await runProgram('server/main.ts', [...usual, ...flags]);
     expect(end).toMatchObject({ code: 64, stderr: expect.stringMatching(message) });
   });

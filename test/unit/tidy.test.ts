@@ -87,32 +87,6 @@ describe('the core', () => {
   });
 });
 
-describe('integration and system tests', () => {
-  it('use different ports in each file, because files run in parallel', () => {
-    const portsOf = (file: string): number[] => {
-      const text = readFileSync(file, 'utf8');
-      const ranges = (pattern: RegExp, length: number): number[] =>
-        [...text.matchAll(pattern)].flatMap(([, digits = '']) =>
-          Array.from({ length }, (_, at) => Number(digits.replace('_', '')) + at),
-        );
-      // A cluster's Redis ports are 50 higher than its gRPC ports, and its HTTP ports 100.
-      const offsets = text.includes('resp: true') ? [0, 50, 100] : [0, 100];
-      const grpcPorts = ranges(/port\w*(?:: | = |=)([23]\d_?\d{3})\b/gi, 5);
-      return [
-        ...offsets.flatMap((offset) => grpcPorts.map((port) => port + offset)),
-        ...ranges(/fakeServers\(([\d_]+)/g, 90),
-      ];
-    };
-    const uses = globSync('test/{integration,system}/*.test.ts').flatMap((file) =>
-      [...new Set(portsOf(file))].map((port) => ({ port, file })),
-    );
-    const shared = uses.filter((use) =>
-      uses.some((other) => other !== use && other.port === use.port),
-    );
-    expect(shared).toEqual([]);
-  });
-});
-
 describe('golden transcripts', () => {
   it('contain a script and its expected output', () => {
     const transcript = /^(?!----$).+[^]*^----$[^]+/m;

@@ -7,15 +7,17 @@ import { join } from 'node:path';
 import { clientCommand } from '../../../scripts/local-kubernetes/clients.ts';
 import { packBaseImage } from '../../../scripts/local-kubernetes/images.ts';
 import { ADMIN_KUBECONFIG } from '../../../scripts/local-kubernetes/paths.ts';
+import { leasePort } from '../../support/network/port-lease.ts';
 import { readmeBlock, shell } from '../../support/documents/readme-commands.ts';
 import { requires } from '../../support/requires.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';
 import { kubectl } from '../support/kubectl.ts';
-import { REGISTRY_HOST, startLocalRegistry } from '../support/local-registry.ts';
+import { startLocalRegistry } from '../support/local-registry.ts';
 
 const SYSTEM = 'atomicraft-system';
 const TENANT = 'deploy-tenant';
+const REGISTRY_HOST = `127.0.0.1:${leasePort()}`;
 const REPOSITORY = `${REGISTRY_HOST}/team/atomicraft`;
 const CRDS = [
   'crd/atomicclusters.atomicraft.dev',
@@ -73,7 +75,7 @@ beforeAll(async () => {
   });
   prepareUser();
   await shell('scripts/install-packages.sh buildah');
-  resources.use(await startLocalRegistry(folder));
+  resources.use(await startLocalRegistry(REGISTRY_HOST, folder));
   await packBaseImage(join(folder, 'base.tar'));
   baseImage = (await asUser(`buildah pull --quiet oci-archive:${folder}/base.tar`)).trim();
   // Helm does not adopt the CRDs that other tests have applied.

@@ -16,7 +16,6 @@ import { Workload } from './workload.ts';
 
 export const MINUTES = 60_000;
 const SECRET = 's3';
-const S3_PORT = 30_900;
 const PLUGIN = resolve(import.meta.dirname, '../../../operator/plugin/main.ts');
 
 /** Only the pods of the test cluster can reach the S3 server. */
@@ -82,8 +81,11 @@ export function plugin({ namespace }: ClusterUnderTest, ...args: string[]): Prom
 export async function startStorage(): Promise<void> {
   const authority = await TestAuthority.create('S3 CA');
   const certificate = await authority.issue({ names: [CONTROL_PLANE_IP] });
-  const gateway = await S3Gateway.start(S3_PORT, certificate);
-  started = { gateway, ca: authority.cert, server: await S3Server.start({ port: S3_PORT }) };
+  await using starting = new AsyncDisposableStack();
+  const server = starting.use(await S3Server.start());
+  const gateway = await S3Gateway.start(server.port, certificate);
+  started = { gateway, ca: authority.cert, server };
+  starting.move();
 }
 
 export async function stopStorage(): Promise<void> {

@@ -3,7 +3,6 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ATOMIC_BACKUP } from '../../../operator/api/atomic-backup.ts';
@@ -14,6 +13,7 @@ import { ApiClient } from '../../../operator/controller/api-client.ts';
 import type { ResourceType } from '../../../operator/controller/kubernetes-object.ts';
 import { findPrograms, type ProgramName } from '../../../scripts/local-kubernetes/programs.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
+import { leasePort } from '../../support/network/port-lease.ts';
 
 const PROGRAMS: readonly ProgramName[] = ['etcd', 'kube-apiserver', 'kube-controller-manager'];
 const LOOPBACK = '127.0.0.1';
@@ -96,7 +96,7 @@ export class BareApiServer implements AsyncDisposable {
   }
 
   async #start(): Promise<void> {
-    const [clients = 0, peers = 0, api = 0] = await freePorts(3);
+    const [clients, peers, api] = [leasePort(), leasePort(), leasePort()];
     this.#url = `https://${LOOPBACK}:${String(api)}`;
     const etcd = `http://${LOOPBACK}:${String(clients)}`;
     const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
@@ -220,26 +220,4 @@ function controllerFlags(folder: string, more: readonly string[]): readonly stri
     '--kube-api-burst=4000',
     '--concurrent-statefulset-syncs=20',
   ];
-}
-
-/** Returns ports that are currently unused. */
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server = createServer().listen(0, LOOPBACK);
-      await once(server, 'listening');
-      return server;
-    }),
-  );
-  const ports = servers.map((server) => {
-    const address = server.address();
-    return typeof address === 'object' && address !== null ? address.port : 0;
-  });
-  await Promise.all(
-    servers.map((server) => {
-      server.close();
-      return once(server, 'close');
-    }),
-  );
-  return ports;
 }

@@ -10,26 +10,24 @@ import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 const INSTALLER = resolve(import.meta.dirname, '../../../scripts/install-packages.sh');
 const NODES = 3;
 
-export const REGISTRY_HOST = '127.0.0.1:15000';
-
 /**
- * Serves a registry at `REGISTRY_HOST`, with its files in `folder`. The nodes cannot reach this
+ * Serves a registry at `address`, with its files in `folder`. The nodes cannot reach this
  * machine's network, so each gets its own registry process on the same files.
  */
-export async function startLocalRegistry(folder: string): Promise<AsyncDisposable> {
+export async function startLocalRegistry(
+  address: string,
+  folder: string,
+): Promise<AsyncDisposable> {
   await run(INSTALLER, ['docker-registry']);
   const configuration = join(folder, 'registry.yaml');
   const storage = { filesystem: { rootdirectory: join(folder, 'registry') } };
-  writeFileSync(
-    configuration,
-    JSON.stringify({ version: 0.1, storage, http: { addr: REGISTRY_HOST } }),
-  );
+  writeFileSync(configuration, JSON.stringify({ version: 0.1, storage, http: { addr: address } }));
   const prefixes = [[], ...nodeAddresses(NODES).map(({ namespace }) => inNamespace(namespace, []))];
   await using processes = new AsyncDisposableStack();
   for (const prefix of prefixes) {
     const args = [...prefix, 'docker-registry', 'serve', configuration];
     processes.adopt(spawn('env', args, { stdio: 'ignore' }), kill);
-    const probe = [...prefix, 'curl', '-sf', `http://${REGISTRY_HOST}/v2/`];
+    const probe = [...prefix, 'curl', '-sf', `http://${address}/v2/`];
     await eventually('the registry responds', () => succeeds('env', probe));
   }
   return processes.move();

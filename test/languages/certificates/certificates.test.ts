@@ -1,3 +1,3 @@
 import { CLIENTS, testStockClients } from './stock-clients.ts';
 
-testStockClients(CLIENTS, 22_905);
+testStockClients(CLIENTS);

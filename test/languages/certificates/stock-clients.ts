@@ -78,14 +78,14 @@ const SOURCES: readonly Source[] = [
   },
 ];
 
-/** Declares a test for each source and client. Uses `port`, `port + 50` and `port + 100`. */
-export function testStockClients(clients: readonly StockClient[], port: number): void {
+/** Declares a test for each source and client. */
+export function testStockClients(clients: readonly StockClient[]): void {
   for (const source of SOURCES) {
     for (const client of clients) {
       const isRejected = source.failsStrictClients === true && client.isStrict === true;
       const title = `${client.name} ${isRejected ? 'rejects' : 'accepts'} ${source.name}`;
       requires('openssl', ...client.facilities)(title, async () => {
-        const reply = increment(source, await client.command(), port);
+        const reply = increment(source, await client.command());
         if (isRejected) await expect(reply).rejects.toThrow('key usage');
         else expect(await reply).toBe('1\n');
       });
@@ -93,13 +93,9 @@ export function testStockClients(clients: readonly StockClient[], port: number):
   }
 }
 
-async function increment(
-  source: Source,
-  [program, ...args]: Command,
-  firstPort: number,
-): Promise<string> {
+async function increment(source: Source, [program, ...args]: Command): Promise<string> {
   const flags = ['--tls_peer_names=*.counters-peer.demo.svc'];
-  const cluster = new ClusterProcess({ size: 1, firstPort, resp: true, flags });
+  const cluster = new ClusterProcess({ size: 1, resp: true, flags });
   try {
     const [folder, users] = [join(cluster.folder, 'tls'), join(cluster.folder, 'users.json')];
     flags.push(`--tls_path=${folder}`, `--users_file=${users}`);

@@ -1,11 +1,11 @@
 import { expect } from '@jest/globals';
 import { DEADLINE_PASSED } from '../../../common/counters/failure.ts';
+import { leasePort } from '../../support/network/port-lease.ts';
 import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import type { Command } from '../programs.ts';
 import type { RespGroup } from '../redis/group.ts';
 import { WebServer } from './web-server.ts';
 
-const PORT_OFFSET = 20;
 const CALLERS = 16;
 
 export type Program = {
@@ -39,7 +39,6 @@ export class Deployment<Application extends Program> implements AsyncDisposable 
     this.#instances = instances;
   }
 
-  /** Each instance listens 20 ports above its member. */
   static async start<Application extends Program>(
     application: Application,
     group: RespGroup,
@@ -47,8 +46,8 @@ export class Deployment<Application extends Program> implements AsyncDisposable 
     const leader = await group.cluster.leader();
     const follower = group.cluster.server((leader.number + 1) % group.cluster.servers.length);
     const instanceAt = async (member: typeof leader): Promise<WebServer> => {
-      const port = member.port + PORT_OFFSET;
-      return new WebServer(await application.command(group.respPortOf(member), port), port);
+      const port = leasePort();
+      return new WebServer(await application.command(member.respPort, port), port);
     };
     const instances = [await instanceAt(leader), await instanceAt(follower)] as const;
     const deployment = new Deployment(application, leader, instances);

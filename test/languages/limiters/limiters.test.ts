@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
+import { leasePort } from '../../support/network/port-lease.ts';
 import { requires } from '../../support/requires.ts';
 import {
   envoyRateLimitService,
@@ -13,10 +14,10 @@ import { Deployment } from './deployment.ts';
 import { DAY_SECONDS, avoidMidnight, countersOf, expectSharedLimit } from './shared-limit.ts';
 import { WebServer } from './web-server.ts';
 
-const EXPORTER_PORT = 22_630;
+const EXPORTER_PORT = leasePort();
 
 // The long election timeout keeps a busy machine from causing an election.
-const group = new RespGroup(22_600, 3_000);
+const group = new RespGroup(3_000);
 
 beforeAll(async () => {
   // Downloads and compilers overlap. A failed build is reported by the test that needs it.
@@ -66,7 +67,7 @@ requires('go')('envoyproxy/ratelimit blocks a request that also has a 600-byte v
 requires('go')('redis_exporter exports the keys in --check-single-keys', async () => {
   await group.counters.add('orders', 41n);
   const flags = [
-    `--redis.addr=redis://127.0.0.1:${group.respPortOf(group.cluster.server(0))}`,
+    `--redis.addr=redis://127.0.0.1:${group.cluster.server(0).respPort}`,
     `--web.listen-address=127.0.0.1:${EXPORTER_PORT}`,
     '--check-single-keys=orders',
   ];

@@ -69,7 +69,7 @@ export async function countersOf(
 /** Reads the values for `key` in a database. gRPC sees only database 0. */
 async function valuesOf(group: RespGroup, key: string, database = 0): Promise<bigint[]> {
   if (database === 0) return (await countersOf(group, key)).map(({ value }) => value);
-  const redis = new Redis(group.respPortOf(group.cluster.server(0)), '127.0.0.1', { db: database });
+  const redis = new Redis(group.cluster.server(0).respPort, '127.0.0.1', { db: database });
   try {
     const values = [];
     for await (const names of redis.scanStream({ match: `*${key}*`, count: 1_000 })) {

@@ -6,7 +6,7 @@ import { LOCK_APPLICATIONS } from './applications.ts';
 import { expectOneHolder } from './one-holder.ts';
 
 // The long election timeout keeps a busy machine from causing an election.
-const group = new RespGroup(22_570, 3_000);
+const group = new RespGroup(3_000);
 
 beforeAll(() => group.start());
 afterAll(() => group[Symbol.asyncDispose]());
@@ -20,7 +20,7 @@ describe('a lock of two instances has one holder, also after the leader is kille
 });
 
 it('the recipe for the Redis port fences off a holder that has paused', async () => {
-  const url = `redis://127.0.0.1:${group.respPortOf(group.cluster.server(0))}`;
+  const url = `redis://127.0.0.1:${group.cluster.server(0).respPort}`;
   const command = ['env', `REDIS_URL=${url}`, process.execPath] as const;
   expect(await runRecipe([...command, 'examples/redis-lock/main.ts'], '')).toBe(FIRST_OUTPUTS.lock);
   expect(await group.counters.lookup('lock:report')).toMatchObject({ exists: false });

@@ -18,7 +18,7 @@ import { LIBRARIES } from './libraries.ts';
 /** More commands than one batch holds. */
 const LONG_PIPELINE = 2_500;
 
-const group = new RespGroup(22_100);
+const group = new RespGroup();
 
 beforeAll(async () => {
   // Idle servers would slow the builds down. A failed build is reported by the test that needs it.
@@ -29,13 +29,13 @@ afterAll(() => group[Symbol.asyncDispose]());
 
 /** Returns the port of every member, so that a test covers the leader and the followers. */
 function ports(): number[] {
-  return group.cluster.servers.map((server) => group.respPortOf(server));
+  return group.cluster.servers.map((server) => server.respPort);
 }
 
 async function followerUrl(): Promise<string> {
   const follower = group.cluster.server(0);
   await group.leaderOtherThan(follower);
-  return `redis://127.0.0.1:${group.respPortOf(follower)}`;
+  return `redis://127.0.0.1:${follower.respPort}`;
 }
 
 /** Runs one of Valkey's programs with `input` on its standard input, and returns its output. */

@@ -1,5 +1,6 @@
 // The examples next to a real Valkey.
 import { afterAll, beforeAll, expect } from '@jest/globals';
+import { leasePort } from '../../support/network/port-lease.ts';
 import { runRecipe } from '../../support/documents/recipes.ts';
 import { requires } from '../../support/requires.ts';
 import { RawClient } from '../../support/resp/raw-client.ts';
@@ -7,11 +8,11 @@ import { ReferenceServer } from '../../support/resp/reference-server.ts';
 import { djangoInterpreter } from '../programs.ts';
 import { RespGroup } from './group.ts';
 
-const VALKEY_PORT = 22_170;
+const VALKEY_PORT = leasePort();
 const VALKEY_URL = `redis://127.0.0.1:${VALKEY_PORT}`;
 const HOUR_MS = 3_600_000;
 
-const group = new RespGroup(22_150);
+const group = new RespGroup();
 
 beforeAll(() => group.start());
 afterAll(() => group[Symbol.asyncDispose]());
@@ -33,11 +34,11 @@ requires('valkey')(
     await source.call('SET', 'too-long', 'x'.repeat(1_025));
     await source.call('EVAL', "redis.call('SET', 'binary', string.char(255, 0))", '0');
     await source.call('HSET', 'hash', 'field', '1');
-    const url = `redis://127.0.0.1:${group.respPortOf(group.cluster.server(0))}`;
+    const url = `redis://127.0.0.1:${group.cluster.server(0).respPort}`;
     const { counters } = group;
 
     expect(await runExample('redis-migration', url)).toContain('7 copied, 2 skipped, 0 failed\n');
-    using target = await RawClient.connect(group.respPortOf(group.cluster.server(0)));
+    using target = await RawClient.connect(group.cluster.server(0).respPort);
     const texts = ['MGET', 'text', 'padded', 'too-large', 'binary'] as const;
     expect(await target.call(...texts)).toBe(await source.call(...texts));
     expect(await counters.get('large')).toBe(large);

@@ -6,7 +6,6 @@ import { RespGroup } from './group.ts';
 import { LIBRARIES } from './libraries.ts';
 
 const KILLS = budget({ short: 3, long: 8 });
-const FIRST_PORT = 22_300;
 /** The first timeout is the default. The second is longer than a command may wait. */
 const FREEZES = [
   { electionTimeoutMs: 1_000, mustFail: false },
@@ -20,7 +19,7 @@ const withAllLibraries = requires(...LIBRARIES.flatMap(({ facilities }) => facil
 /** Starts `group` and a client of each library at its first member. */
 async function startCounting(group: RespGroup, running: AsyncDisposableStack): Promise<Counting[]> {
   await group.start();
-  const port = group.respPortOf(group.cluster.server(0));
+  const port = group.cluster.server(0).respPort;
   const drivers = await Promise.all(
     LIBRARIES.map(async ({ name, open }) => ({ name, driver: await open(port, 'default') })),
   );
@@ -61,7 +60,7 @@ async function outcomeOf(group: RespGroup, counting: Counting) {
 describe('Redis clients with default settings at a surviving member', () => {
   withAllLibraries(`count exactly and in order through ${KILLS} leader kills`, async () => {
     await using running = new AsyncDisposableStack();
-    const group = running.use(new RespGroup(FIRST_PORT));
+    const group = running.use(new RespGroup());
     const { cluster } = group;
     const countings = await startCounting(group, running);
     for (let kill = 0; kill < KILLS; kill++) {
@@ -86,7 +85,7 @@ describe('Redis clients with default settings at a surviving member', () => {
       `never time out while the leader is frozen, with an election timeout of ${electionTimeoutMs} ms`,
       async () => {
         await using running = new AsyncDisposableStack();
-        const group = running.use(new RespGroup(FIRST_PORT, electionTimeoutMs));
+        const group = running.use(new RespGroup(electionTimeoutMs));
         const countings = await startCounting(group, running);
         await untilMore('values', group, countings);
         const leader = await group.leaderOtherThan(group.cluster.server(0));

@@ -1,22 +1,14 @@
 import { connect, type AtomicClient } from '../../../client/index.ts';
 import { ClusterProcess, type ServerProcess } from '../../support/processes/cluster-process.ts';
 
-const RESP_PORT_OFFSET = 10;
-
 /** Three servers that serve the Redis protocol. */
 export class RespGroup implements AsyncDisposable {
   readonly cluster: ClusterProcess;
   /** Reads the counters over gRPC, independently of the port under test. */
   readonly counters: AtomicClient;
 
-  /** Uses the 13 ports from `firstPort`, and 3 from `firstPort + 100`. */
-  constructor(firstPort: number, electionTimeoutMs = 1_000) {
-    this.cluster = new ClusterProcess({
-      size: 3,
-      firstPort,
-      electionTimeoutMs,
-      flagsOf: (number) => [`--resp_port=${firstPort + RESP_PORT_OFFSET + number}`],
-    });
+  constructor(electionTimeoutMs = 1_000) {
+    this.cluster = new ClusterProcess({ size: 3, resp: true, electionTimeoutMs });
     this.counters = connect({ servers: this.cluster.conf, timeoutMs: 60_000 });
   }
 
@@ -24,10 +16,6 @@ export class RespGroup implements AsyncDisposable {
   async start(): Promise<void> {
     await this.cluster.start();
     await this.counters.add('started', 1n);
-  }
-
-  respPortOf({ port }: ServerProcess): number {
-    return port + RESP_PORT_OFFSET;
   }
 
   async valueOf(key: string): Promise<number> {

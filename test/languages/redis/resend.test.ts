@@ -1,5 +1,6 @@
 // Checks the table of docs/guides/redis.md that says which clients can count an increment twice.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
+import { leasePort } from '../../support/network/port-lease.ts';
 import { requires } from '../../support/requires.ts';
 import { TcpProxy } from '../../support/network/tcp-proxy.ts';
 import { MODES, type Mode } from './driver.ts';
@@ -15,9 +16,9 @@ import {
   type Settings,
 } from './libraries.ts';
 
-const PROXY_PORT = 22_520;
+const PROXY_PORT = leasePort();
 
-const group = new RespGroup(22_500);
+const group = new RespGroup();
 
 beforeAll(() => group.start());
 afterAll(() => group[Symbol.asyncDispose]());
@@ -25,7 +26,7 @@ afterAll(() => group[Symbol.asyncDispose]());
 /** Increments a new key once, and breaks the connection after the write but before any reply. */
 async function loseReply({ name, open }: Library, settings: Settings, mode: Mode) {
   const key = `${name}/${settings}/${mode}`;
-  const port = group.respPortOf(group.cluster.server(0));
+  const port = group.cluster.server(0).respPort;
   await using proxy = await TcpProxy.listen(PROXY_PORT, () => port);
   using driver = await open(PROXY_PORT, settings);
   await driver.increment(mode, 'connected', 1);
@@ -46,7 +47,7 @@ async function loseReplyToExec({ name, open }: Library) {
   const key = `${name}/exec`;
   const leader = await group.cluster.leader();
   const followers = group.cluster.servers.filter((server) => server !== leader);
-  await using proxy = await TcpProxy.listen(PROXY_PORT, () => group.respPortOf(leader));
+  await using proxy = await TcpProxy.listen(PROXY_PORT, () => leader.respPort);
   using driver = await open(PROXY_PORT, 'default');
   await driver.increment('transaction', 'connected', 1);
   const { bytesToClient } = proxy;
@@ -112,7 +113,7 @@ describe('while a write cannot commit', () => {
       const followers = group.cluster.servers.filter((server) => server !== leader);
       const clients = [];
       for (const { name, open } of libraries) {
-        const driver = running.use(await open(group.respPortOf(leader), 'default'));
+        const driver = running.use(await open(leader.respPort, 'default'));
         await driver.increment('single', 'connected', 1);
         clients.push({ key: `${name}/late`, driver });
       }

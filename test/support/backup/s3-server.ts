@@ -10,10 +10,9 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { leasePorts } from '../network/port-lease.ts';
 
 export type S3ServerOptions = {
-  /** The port of the S3 API. The server also uses the next seven ports, on 127.0.0.1. */
-  readonly port: number;
   /** The address on which the S3 API listens. Default: 127.0.0.1. */
   readonly host?: string;
   /** The path of SeaweedFS. Default: `weed` on the PATH. */
@@ -26,7 +25,7 @@ export type S3Credentials = {
   readonly AWS_SECRET_ACCESS_KEY: string;
 };
 
-/** Each takes two ports, for HTTP and gRPC. */
+/** Each takes two ports, for HTTP and gRPC. By default, the second would be 10,000 higher. */
 const SERVICES = ['s3', 'master', 'volume', 'filer'];
 const REGION = 'us-east-1';
 const START_TIMEOUT_MS = 120_000;
@@ -39,16 +38,17 @@ export class S3Server implements AsyncDisposable {
   readonly credentials = credentialsOf('admin');
   /** May only list and read. */
   readonly readOnlyCredentials = credentialsOf('reader');
+  readonly #ports = leasePorts();
+  /** The port of the S3 API. */
+  readonly port = this.#ports.first;
   readonly endpoint: string;
   /** A client with `credentials`. */
   readonly client: S3Client;
   readonly #folder = mkdtempSync(join(tmpdir(), 'atomicraft-s3-'));
-  readonly #port: number;
   #child: ChildProcess | undefined;
 
-  private constructor({ host = '127.0.0.1', port }: S3ServerOptions) {
-    this.#port = port;
-    this.endpoint = `http://${host}:${port}`;
+  private constructor({ host = '127.0.0.1' }: S3ServerOptions) {
+    this.endpoint = `http://${host}:${this.port}`;
     this.client = new S3Client({
       endpoint: this.endpoint,
       region: REGION,
@@ -64,7 +64,7 @@ export class S3Server implements AsyncDisposable {
    * Starts a server and waits until its bucket has accepted an object. SeaweedFS delays further
    * uploads until it has run for 15 seconds, so start it early if a test measures them.
    */
-  static async start(options: S3ServerOptions): Promise<S3Server> {
+  static async start(options: S3ServerOptions = {}): Promise<S3Server> {
     const server = new S3Server(options);
     try {
       await server.#launch(options);
@@ -90,11 +90,12 @@ export class S3Server implements AsyncDisposable {
       await exited;
       for (const [number, service] of SERVICES.entries()) {
         // SeaweedFS has no flag for the location of these sockets.
-        rmSync(`/tmp/seaweedfs-${service}-grpc-${this.#port + 2 * number + 1}.sock`, {
+        rmSync(`/tmp/seaweedfs-${service}-grpc-${this.#ports.at(2 * number + 1)}.sock`, {
           force: true,
         });
       }
     }
+    this.#ports[Symbol.dispose]();
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
@@ -106,7 +107,7 @@ export class S3Server implements AsyncDisposable {
     return this.#child?.exitCode === null && this.#child.signalCode === null;
   }
 
-  async #launch({ port, host = '127.0.0.1', program = 'weed' }: S3ServerOptions): Promise<void> {
+  async #launch({ host = '127.0.0.1', program = 'weed' }: S3ServerOptions): Promise<void> {
     const folder = this.#folder;
     const identities = [
       identityOf(this.credentials, ['Admin', 'Read', 'List', 'Write']),
@@ -119,8 +120,8 @@ export class S3Server implements AsyncDisposable {
       ...['-s3', '-s3.config=s3.json', `-s3.ip.bind=${host}`, '-s3.localSocket=s3.sock'],
       ...['-s3.iam=false', '-s3.port.iceberg=0'],
       ...SERVICES.flatMap((service, number) => [
-        `-${service}.port=${port + 2 * number}`,
-        `-${service}.port.grpc=${port + 2 * number + 1}`,
+        `-${service}.port=${this.#ports.at(2 * number)}`,
+        `-${service}.port.grpc=${this.#ports.at(2 * number + 1)}`,
       ]),
     ];
     const log = openSync(join(folder, 'output'), 'w');

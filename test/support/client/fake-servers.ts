@@ -1,27 +1,25 @@
 import { afterEach } from '@jest/globals';
 import { AtomicError, connect, type ConnectOptions } from '../../../client/index.ts';
+import { leasePort } from '../network/port-lease.ts';
 import { FakeAtomicServer, type FakeServerOptions, type Reply } from './fake-atomic-server.ts';
 
 /** Guards against hangs; far longer than any test takes. */
 export const HANG_MS = 20_000;
 
 /** Returns functions that start fake servers and clients, which are closed after each test. */
-export function fakeServers(firstPort: number, defaults: Partial<ConnectOptions> = {}) {
+export function fakeServers(defaults: Partial<ConnectOptions> = {}) {
   const open: AsyncDisposable[] = [];
-  let port = firstPort;
   afterEach(async () => {
     for (const resource of open.splice(0).reverse()) await resource[Symbol.asyncDispose]();
   });
-  const nextPort = (): number => port++;
   const own = <Resource extends AsyncDisposable>(resource: Resource): Resource => {
     open.push(resource);
     return resource;
   };
   return {
-    nextPort,
     own,
     serve: async (options: Partial<FakeServerOptions> = {}) =>
-      own(await FakeAtomicServer.start({ port: nextPort(), ...options })),
+      own(await FakeAtomicServer.start({ port: leasePort(), ...options })),
     clientOf: (targets: readonly { address: string }[], options: Partial<ConnectOptions> = {}) => {
       const servers = targets.map(({ address }) => address).join(',');
       return own(connect({ servers, timeoutMs: HANG_MS, ...defaults, ...options }));

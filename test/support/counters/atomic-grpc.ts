@@ -20,6 +20,7 @@ import { addServedGroups } from '../../../server/counter-services.ts';
 import { systemClock } from '../../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../../server/ports/grpc/listener/grpc-port.ts';
 import { DEFAULT_SETTINGS } from '../../../server/atomic/service/desired-settings.ts';
+import { leasePort } from '../network/port-lease.ts';
 import { FakeAtomicNode, OffsetClock } from './atomic-node.ts';
 import { grpcErrorOf } from '../../../server/raft/transport/grpc-status.ts';
 
@@ -44,10 +45,10 @@ export class AtomicGrpc implements AsyncDisposable {
   }
 
   static async start(
-    port: number,
     maintained?: Omit<MaintainedGroup, 'service'>,
     options: Partial<AtomicServiceOptions> = {},
   ): Promise<AtomicGrpc> {
+    const port = leasePort();
     const rig = new AtomicGrpc(port, options);
     const server = rig.#server;
     const origin = new OriginMetadata(() => rig.node.origin());

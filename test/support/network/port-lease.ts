@@ -3,8 +3,8 @@
 import { randomInt } from 'node:crypto';
 import { createServer, type Server } from 'node:net';
 
-/** Above the ports of the kubelet, and below the node ports and the kernel's ephemeral ports. */
-const RANGE = { start: 10_500, end: 30_000 };
+/** Above the kubelet's ports; below the peer ID in test/fixtures, node ports and ephemeral ports. */
+const RANGE = { start: 10_500, end: 25_950 };
 /** A server and `npm start` derive ports by adding 50 and 100, so a block has three rows of 50. */
 const ROW_PORTS = 50;
 const BLOCK_PORTS = 3 * ROW_PORTS;

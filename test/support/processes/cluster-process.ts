@@ -31,7 +31,6 @@ export type ClusterProcessOptions = {
    * cluster leases its own until `stop`.
    */
   readonly ports?: PortLease;
-  readonly firstPort?: number;
   /** The servers also serve Redis clients. */
   readonly resp?: boolean;
   /** 1000 by default, as with `npm start`. */
@@ -203,7 +202,7 @@ export class ClusterProcess {
   }
 
   #addressOf(number: number): string {
-    return `${this.#hosts.addressOf(number)}:${String((this.#options.firstPort ?? this.ports.first) + number)}`;
+    return `${this.#hosts.addressOf(number)}:${String(this.ports.at(number))}`;
   }
 
   #programOf(number: number): string {
@@ -216,9 +215,9 @@ export class ClusterProcess {
   }
 
   #launch(number: number, extra: readonly string[], last: readonly string[] = []): ServerProcess {
-    const port = (this.#options.firstPort ?? this.ports.first) + number;
-    const httpPort = port + 100;
-    const respPort = port + 50;
+    const port = this.ports.at(number);
+    const httpPort = this.ports.at(100 + number);
+    const respPort = this.ports.at(50 + number);
     const dataPath = this.#options.dataPathOf?.(number) ?? join(this.folder, String(number));
     const log = join(this.folder, `${String(number)}.log`);
     const output = openSync(log, 'a');

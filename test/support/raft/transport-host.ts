@@ -19,6 +19,7 @@ import type {
   SnapshotCopySource,
 } from '../../../server/raft/transport/transport.ts';
 import { dialingTls } from '../../../server/config/credentials.ts';
+import { leasePort } from '../network/port-lease.ts';
 import { IDLE_HEARTBEAT_FIELDS } from './core-cluster.ts';
 import { until } from '../../../scripts/until.ts';
 
@@ -100,8 +101,8 @@ export class RecordingLogger implements Logger {
 }
 
 type HostOptions = {
-  /** The port to listen on. It also determines the peer id, unless `peer` names a proxy. */
-  readonly port: number;
+  /** Leased by default. It also determines the peer id, unless `peer` names a proxy. */
+  readonly port?: number;
   readonly peer?: PeerId;
   readonly limits?: Partial<TransportLimits>;
   readonly formatVersions?: readonly [number, number];
@@ -112,29 +113,31 @@ type HostOptions = {
 
 /** A real transport and gRPC server with one recording node in group `g`. */
 export class TransportHost implements AsyncDisposable {
+  readonly port: number;
   readonly peer: PeerId;
   readonly receiver = new RecordingReceiver();
   readonly logger = new RecordingLogger();
   readonly transport: NetworkTransport;
   /** Unregisters the node, and leaves the port open. */
   readonly stopNode: () => void;
-  readonly #port: GrpcPort;
+  readonly #listener: GrpcPort;
 
   private constructor(options: HostOptions) {
     const {
-      port,
+      port = leasePort(),
       limits = {},
       formatVersions = [1, 1],
       secret,
       clock = systemClock,
       tls,
     } = options;
+    this.port = port;
     this.peer = options.peer ?? peerId(`127.0.0.1:${port}`);
     const { logger } = this;
     const dialing = dialingTls(tls);
     this.transport = new NetworkTransport({ clock, logger, limits, secret, tls: dialing });
-    this.#port = new GrpcPort({ clock: systemClock, logger, tls, secret });
-    this.#port.addService(RAFT_SERVICE, raftService(this.transport), METHOD_RULES.raft);
+    this.#listener = new GrpcPort({ clock: systemClock, logger, tls, secret });
+    this.#listener.addService(RAFT_SERVICE, raftService(this.transport), METHOD_RULES.raft);
     const [formatVersionMin, formatVersionMax] = formatVersions;
     const incarnation = Incarnation(`disk-${port}`);
     const announcement = { incarnation, formatVersionMin, formatVersionMax };
@@ -144,9 +147,9 @@ export class TransportHost implements AsyncDisposable {
     );
   }
 
-  static async start(options: HostOptions): Promise<TransportHost> {
+  static async start(options: HostOptions = {}): Promise<TransportHost> {
     const host = new TransportHost(options);
-    await host.#port.listen('127.0.0.1', options.port);
+    await host.#listener.listen('127.0.0.1', host.port);
     return host;
   }
 
@@ -156,13 +159,13 @@ export class TransportHost implements AsyncDisposable {
 
   /** Stops without draining connections, like a killed process. */
   async kill(): Promise<void> {
-    await this.#port.close(0);
+    await this.#listener.close(0);
     await this.transport.close();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.transport.close();
-    await this.#port.close(2_000);
+    await this.#listener.close(2_000);
   }
 }
 

@@ -21,8 +21,11 @@ export const RULE = { keyspace: 'billing', prefix: 'invoices', step: 1_000 };
 /** The one database beside 0 that has keys. */
 export const DATABASE = '3';
 
-/** The data directories of all releases belong to a member with this port. */
-const PORT = 25_971;
+/**
+ * The data directories of all releases belong to this member. It listens on a leased port instead,
+ * where clients reach it as through a forwarded port.
+ */
+export const PEER = '127.0.0.1:25971:0:0';
 const PASSWORD = 'fixture-password';
 const TIMEOUT_MS = 60_000;
 
@@ -34,11 +37,12 @@ export class FixtureServer implements AsyncDisposable {
   constructor(nodeFlags: readonly string[] = []) {
     this.cluster = new ClusterProcess({
       size: 1,
-      firstPort: PORT,
       resp: true,
       nodeFlags,
       dataPathOf: () => this.dataPath,
       flagsOf: () => [
+        `--peer=${PEER}`,
+        `--conf=${PEER}`,
         '--cluster_id=fixture',
         `--auth_secret_file=${this.secretFile}`,
         `--users_file=${this.#usersFile}`,
@@ -85,7 +89,7 @@ export class FixtureServer implements AsyncDisposable {
   /** Returns an administrator's client, which is closed with the server at the latest. */
   client(keyspace: string): AtomicClient {
     const access = { authSecretFile: this.secretFile, keyspace, timeoutMs: TIMEOUT_MS };
-    return this.#resources.use(connect({ servers: this.cluster.conf, ...access }));
+    return this.#resources.use(connect({ servers: this.cluster.conf, direct: false, ...access }));
   }
 
   admin(keyspace = 'default'): MembershipClient {

@@ -13,7 +13,7 @@ import { readStoredEntries } from '../../../server/raft/storage/read-data.ts';
 import { packageVersion } from '../../../common/process/version.ts';
 import { fill } from './calls.ts';
 import { crdFields } from './crd-fields.ts';
-import { FixtureServer, KEYSPACES, RULE } from './fixture-server.ts';
+import { FixtureServer, KEYSPACES, PEER, RULE } from './fixture-server.ts';
 import { fixturesOf } from './fixtures.ts';
 import { procedureSamples } from './procedures.ts';
 
@@ -46,7 +46,7 @@ async function writeData(): Promise<void> {
   await server.client('removed').add('key');
   await issueNumbers(server, 'snapshot', 0);
   for (const keyspace of KEYSPACES) await fill(server, keyspace, 'snapshot');
-  await admin.snapshot(server.process.peer);
+  await admin.snapshot(PEER);
 
   // The log gets a second term, and other settings.
   await cluster.kill(server.process);
@@ -87,7 +87,7 @@ async function issueNumbers(server: FixtureServer, part: string, from: number): 
 
 /** Returns the types of the commands after the snapshot, each followed by those of its operations. */
 async function loggedTypes(server: FixtureServer): Promise<string[]> {
-  const { snapshotIndex, committedIndex } = await server.admin().getStatus(server.process.peer);
+  const { snapshotIndex, committedIndex } = await server.admin().getStatus(PEER);
   const range = { from: LogIndex(snapshotIndex + 1), to: LogIndex(committedIndex) };
   const types: string[] = [];
   for await (const entries of readStoredEntries(nodeFileSystem, server.dataPath, range)) {

@@ -2,6 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { leasePort } from '../network/port-lease.ts';
 import { REFERENCES, referenceFolder, type Reference } from './reference-programs.ts';
 
 /** A real Valkey or Redis on loopback that stores nothing on disk. Use it with `requires`. */
@@ -15,7 +16,7 @@ export class ReferenceServer implements AsyncDisposable {
   }
 
   /** @throws Error with the server's log if it exits before it accepts connections. */
-  static async start(reference: Reference, port: number): Promise<ReferenceServer> {
+  static async start(reference: Reference, port = leasePort()): Promise<ReferenceServer> {
     const program = join(referenceFolder(reference) ?? '', REFERENCES[reference].program);
     const flags = ['--bind', '127.0.0.1', '--port', String(port), '--save', ''];
     const child = spawn(program, flags, { cwd: tmpdir(), stdio: ['ignore', 'pipe', 'inherit'] });

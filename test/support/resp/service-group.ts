@@ -1,30 +1,26 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { leasePort } from '../network/port-lease.ts';
 import { ClusterProcess, type ServerProcess } from '../processes/cluster-process.ts';
 import { TcpProxy } from '../network/tcp-proxy.ts';
 import { writeUsersFile } from '../processes/users.ts';
 import { RawClient } from './raw-client.ts';
-
-const SERVICE_PORT_OFFSET = 5;
 
 export type Credentials = { readonly name: string; readonly password: string };
 
 /** Three servers with one user, behind a TCP proxy that stands for their Kubernetes Service. */
 export class ServiceGroup implements AsyncDisposable {
   readonly cluster: ClusterProcess;
-  readonly servicePort: number;
+  readonly servicePort = leasePort();
   /** The member to which the Service sends new connections. */
   endpoint = 0;
   readonly #user: Credentials;
   #service: TcpProxy | undefined;
 
-  /** Uses the ports of a `ClusterProcess` with `resp`, and `firstPort + 5`. */
-  constructor(firstPort: number, user: Credentials) {
+  constructor(user: Credentials) {
     this.#user = user;
-    this.servicePort = firstPort + SERVICE_PORT_OFFSET;
     this.cluster = new ClusterProcess({
       size: 3,
-      firstPort,
       resp: true,
       flagsOf: () => [
         `--auth_secret_file=${this.#file('secret')}`,

@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import { connect, type AtomicClient } from '../../../client/atomic-client.ts';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
+import { leasePort } from '../../support/network/port-lease.ts';
 import {
   FakeAtomicServer,
   FakeState,
@@ -16,7 +17,7 @@ import { until } from '../../../scripts/until.ts';
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
-const { serve, clientOf, own, nextPort } = fakeServers(23_100, { exactlyOnce: false });
+const { serve, clientOf, own } = fakeServers({ exactlyOnce: false });
 
 const sizeOf = (batch: OperationBatch) => operationsOf(batch).length;
 
@@ -188,7 +189,7 @@ describe('deadlines', () => {
   });
 
   it('reports a write that was never sent as notProposed', async () => {
-    const client = connect({ servers: '127.0.0.1:23999', timeoutMs: 100 });
+    const client = connect({ servers: `127.0.0.1:${leasePort()}`, timeoutMs: 100 });
     own(client);
     expect(await errorOf(client.exchange(1n, 5n))).toMatchObject({
       code: 'timeout',
@@ -211,7 +212,7 @@ describe('deadlines', () => {
   });
 
   it('finds a server that starts after an earlier call timed out', async () => {
-    const port = nextPort();
+    const port = leasePort();
     const client = connect({ servers: `127.0.0.1:${port}`, timeoutMs: 100 });
     own(client);
     await errorOf(client.get(1n));
@@ -266,7 +267,11 @@ describe('flow control', () => {
   });
 
   it('rejects operations when the queue is full', async () => {
-    const client = connect({ servers: '127.0.0.1:23999', timeoutMs: 200, operationsWaitingMax: 2 });
+    const client = connect({
+      servers: `127.0.0.1:${leasePort()}`,
+      timeoutMs: 200,
+      operationsWaitingMax: 2,
+    });
     own(client);
     const calls = [1n, 2n, 3n].map((id) => errorOf(client.exchange(id, 1n)));
     expect((await Promise.all(calls)).map(({ code }) => code)).toEqual([
@@ -360,7 +365,8 @@ describe('reads at any member', () => {
   const member = { consistency: 'member' } as const;
 
   it('sends the read to a follower with member consistency', async () => {
-    const follower = await serve({ leader: () => '127.0.0.1:1:0:0' });
+    const unreachable = `127.0.0.1:${leasePort()}:0:0`;
+    const follower = await serve({ leader: () => unreachable });
     follower.state.values.set(1n, 5n);
     const client = clientOf([follower]);
     expect(await client.get(1n, member)).toBe(5n);

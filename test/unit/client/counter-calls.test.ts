@@ -6,7 +6,7 @@ import { notProposed } from '../../support/client/fake-atomic-server.ts';
 import { errorOf, fakeServers, script } from '../../support/client/fake-servers.ts';
 import { operationsOf } from '../../support/counters/fake-state.ts';
 
-const { serve, clientOf } = fakeServers(23_200);
+const { serve, clientOf } = fakeServers();
 
 /** Passes a value that the types forbid, as a JavaScript caller can. */
 const untyped = (value: unknown) => value as never;

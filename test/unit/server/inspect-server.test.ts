@@ -6,8 +6,9 @@ import { ReplicaClient } from '../../../client/index.ts';
 import { parseServerFlags } from '../../../server/config/server-options.ts';
 import { InspectServer } from '../../../server/inspect-server.ts';
 import { RaftError, silentLogger } from '../../../server/raft/index.ts';
+import { leasePort } from '../../support/network/port-lease.ts';
 
-const PORT = 27_480;
+const PORT = leasePort();
 const TIMEOUT_MS = 30_000;
 const CAUSE = new RaftError('EIO', 'the device does not respond');
 

@@ -2,6 +2,7 @@ import process from 'node:process';
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MembershipClient, connect } from '../../../../client/index.ts';
+import { leasePort } from '../../../support/network/port-lease.ts';
 import type { FakeAtomicServer } from '../../../support/client/fake-atomic-server.ts';
 import { HANG_MS, errorOf, fakeServers, script } from '../../../support/client/fake-servers.ts';
 import { until } from '../../../../scripts/until.ts';
@@ -9,7 +10,7 @@ import { until } from '../../../../scripts/until.ts';
 const AUTHORIZATION = `Basic ${Buffer.from('shop:secret').toString('base64')}`;
 const origin = { lineage: 'l-1' };
 
-const { serve, own, nextPort } = fakeServers(29_860);
+const { serve, own } = fakeServers();
 
 const urlOf = (...servers: readonly { address: string }[]): string =>
   `atomicraft://shop:secret@${servers.map(({ address }) => address).join(',')}`;
@@ -75,7 +76,7 @@ describe('a denial', () => {
   it('fails a call although another of the servers is down', async () => {
     const server = await serve();
     server.denial = status.UNAUTHENTICATED;
-    const client = clientOf({ address: `127.0.0.1:${nextPort()}` }, server);
+    const client = clientOf({ address: `127.0.0.1:${leasePort()}` }, server);
     for (const key of ['first', 'second']) {
       expect(await errorOf(client.get(key))).toMatchObject({ code: 'unauthenticated' });
     }

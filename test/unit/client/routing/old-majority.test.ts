@@ -7,7 +7,7 @@ import { until } from '../../../../scripts/until.ts';
 const OLD = { lineage: 'a1' };
 const NEW = { lineage: 'a1.c0de' };
 
-const { serve, clientOf } = fakeServers(23_950, { exactlyOnce: false });
+const { serve, clientOf } = fakeServers({ exactlyOnce: false });
 
 /** Retries a call until its timeout message contains `why`. A short call may reach no server. */
 async function expectRejection(call: () => Promise<unknown>, why: string): Promise<void> {

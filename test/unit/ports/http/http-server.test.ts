@@ -1,13 +1,13 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { connect, createServer } from 'node:net';
+import { connect } from 'node:net';
 import { once } from 'node:events';
-import type { AddressInfo } from 'node:net';
 import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
 import { MonitoringHttpServer } from '../../../../server/ports/http/http-server.ts';
 import { monitoringRoutes, type MonitoringSource } from '../../../../server/ports/http/routes.ts';
 import type { ClusterView } from '../../../../server/ports/http/view.ts';
 import { silentLogger } from '../../../../server/raft/index.ts';
+import { leasePort } from '../../../support/network/port-lease.ts';
 
 const servers: MonitoringHttpServer[] = [];
 
@@ -27,15 +27,6 @@ const VIEW: ClusterView = {
   keyspaces: [],
 };
 
-async function freePort(): Promise<number> {
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const { port } = probe.address() as AddressInfo;
-  probe.close();
-  await once(probe, 'close');
-  return port;
-}
-
 async function serve(changes: Partial<MonitoringSource> = {}): Promise<string> {
   const source: MonitoringSource = {
     groups: () => ['A<B'],
@@ -51,7 +42,7 @@ async function serve(changes: Partial<MonitoringSource> = {}): Promise<string> {
     memory: new CallerMemory(),
     connectionsMax: 100,
   });
-  const port = await freePort();
+  const port = leasePort();
   await server.listen(port, '127.0.0.1');
   servers.push(server);
   return `http://127.0.0.1:${String(port)}`;

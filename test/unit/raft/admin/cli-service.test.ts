@@ -16,9 +16,13 @@ import { cliService, type AdministeredNode } from '../../../../server/raft/admin
 import { METHOD_RULES } from '../../../../server/ports/grpc/listener/method-rules.ts';
 import { GrpcPort } from '../../../../server/ports/grpc/listener/grpc-port.ts';
 import { raftErrorFrom } from '../../../../server/raft/transport/grpc-status.ts';
+import { leasePort } from '../../../support/network/port-lease.ts';
 import { LEADER_STATUS } from '../../../support/raft/leader-status.ts';
 import { peerId } from '../../../support/raft/transport-host.ts';
 
+const PORT = leasePort();
+const DISABLED_PORT = leasePort();
+const SECRET_PORT = leasePort();
 const A = peerId('127.0.0.1:8300');
 const A1 = peerId('127.0.0.1:8300:1');
 const B = peerId('127.0.0.1:8301');
@@ -109,12 +113,15 @@ let nodes: readonly RecordingNode[] = [];
 let node = new RecordingNode(A);
 const server = new GrpcPort({ clock: systemClock });
 const disabledServer = new GrpcPort({ clock: systemClock });
-const client = new CliServiceClient('127.0.0.1:21130', credentials.createInsecure());
-const secretClient = new CliServiceClient('127.0.0.1:21132', credentials.createInsecure());
+const client = new CliServiceClient(`127.0.0.1:${PORT}`, credentials.createInsecure());
+const secretClient = new CliServiceClient(`127.0.0.1:${SECRET_PORT}`, credentials.createInsecure());
 const SECRET = { current: () => 'open sesame 12345', accepts: (given: string) => given.length > 3 };
 const secretServer = new GrpcPort({ clock: systemClock, secret: SECRET });
 let quarantined: string[] = [];
-const disabledClient = new CliServiceClient('127.0.0.1:21131', credentials.createInsecure());
+const disabledClient = new CliServiceClient(
+  `127.0.0.1:${DISABLED_PORT}`,
+  credentials.createInsecure(),
+);
 
 beforeAll(async () => {
   const findNodes = (group: string): readonly RecordingNode[] => (group === 'g' ? nodes : []);
@@ -135,9 +142,9 @@ beforeAll(async () => {
     CliServiceService,
     cliService({ findNodes, logger: silentLogger, version: '1.2.3', disabled: true }),
   );
-  await server.listen('127.0.0.1', 21130);
-  await disabledServer.listen('127.0.0.1', 21131);
-  await secretServer.listen('127.0.0.1', 21132);
+  await server.listen('127.0.0.1', PORT);
+  await disabledServer.listen('127.0.0.1', DISABLED_PORT);
+  await secretServer.listen('127.0.0.1', SECRET_PORT);
 });
 
 beforeEach(() => {

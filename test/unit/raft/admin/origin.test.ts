@@ -6,8 +6,9 @@ import { systemClock } from '../../../../server/raft/clock/clock.ts';
 import { cliService } from '../../../../server/raft/admin/cli-service.ts';
 import { GrpcPort } from '../../../../server/ports/grpc/listener/grpc-port.ts';
 import { silentLogger } from '../../../../common/logging/logger.ts';
+import { leasePort } from '../../../support/network/port-lease.ts';
 
-const PORT = 21_134;
+const PORT = leasePort();
 const server = new GrpcPort({ clock: systemClock });
 const client = new CliServiceClient(`127.0.0.1:${PORT}`, credentials.createInsecure());
 const ignored = (): void => undefined;

@@ -1,9 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
 import { HealthPort } from '../../../../server/observability/health-port.ts';
+import { leasePort } from '../../../support/network/port-lease.ts';
 import { HealthClient } from '../../../support/network/health-client.ts';
 
-const PORT = 27_280;
+const PORT = leasePort();
 const SERVICES = ['startup', 'liveness', 'readiness', ''];
 
 async function statuses(): Promise<readonly string[]> {

@@ -12,6 +12,7 @@ import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { CallerMemory } from '../../../../../server/ports/resources/caller-memory.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import type { GrpcPortLimits } from '../../../../../server/ports/grpc/listener/port-limits.ts';
+import { leasePort } from '../../../../support/network/port-lease.ts';
 import { addEcho, EchoClient } from '../../../../support/network/echo-service.ts';
 import { grpcFrame } from '../../../../support/network/greedy-callers.ts';
 import { GrpcCaller } from '../../../../support/network/grpc-caller.ts';
@@ -111,7 +112,7 @@ afterEach(async () => {
 describe('GrpcPort', () => {
   it('reports a port that is in use, and frees it on close', async () => {
     const first = new GrpcPort({ clock: systemClock });
-    const port = await first.listen('127.0.0.1', 0);
+    const port = await first.listen('127.0.0.1', leasePort());
     const second = new GrpcPort({ clock: systemClock });
     await expect(second.listen('127.0.0.1', port)).rejects.toMatchObject({
       code: 'EBUSY',
@@ -128,7 +129,7 @@ describe('GrpcPort', () => {
 
   it('rejects an address that it cannot bind', async () => {
     const port = new GrpcPort({ clock: systemClock });
-    await expect(port.listen('203.0.113.1', 21_121)).rejects.toMatchObject({ code: 'EINVAL' });
+    await expect(port.listen('203.0.113.1', leasePort())).rejects.toMatchObject({ code: 'EINVAL' });
   });
 
   it('sends the last response before it closes a connection', async () => {

@@ -71,14 +71,16 @@ class RawCaller implements Disposable {
 
 describe('a StreamFrames call', () => {
   it('responds with a PeerFrame that the generated code can read', async () => {
-    await using host = await TransportHost.start({ port: 21087 });
-    using caller = new RawCaller(21087);
+    await using host = await TransportHost.start();
+    using caller = new RawCaller(host.port);
     caller.sendBytes(
       Buffer.from(PeerFrame.encode(PeerFrame.fromPartial({ hello: HELLO })).finish()),
     );
     const [bytes] = (await once(caller.stream, 'data')) as [Buffer];
     const { hello } = PeerFrame.decode(bytes.subarray(PREFIX_BYTES));
-    expect(hello?.nodes).toEqual([{ group: 'g', peer: host.peer, incarnation: 'disk-21087' }]);
+    expect(hello?.nodes).toEqual([
+      { group: 'g', peer: host.peer, incarnation: `disk-${host.port}` },
+    ]);
     await until(
       () => caller.session.remoteSettings.initialWindowSize === PEER_WINDOW_BYTES,
       'the flow-control window was widened',
@@ -86,8 +88,8 @@ describe('a StreamFrames call', () => {
   });
 
   it('is rejected if it does not begin with a Hello', async () => {
-    await using host = await TransportHost.start({ port: 21080 });
-    using caller = new RawCaller(21080);
+    await using host = await TransportHost.start();
+    using caller = new RawCaller(host.port);
     caller.send({ messages: [addressed(heartbeat(peerId('127.0.0.1:1'), host.peer))] });
     expect((await caller.ended).details).toContain('a stream must begin with a Hello');
     expect(host.receiver.messages).toEqual([]);
@@ -95,18 +97,17 @@ describe('a StreamFrames call', () => {
 
   it('is ended if it never sends a Hello', async () => {
     await using host = await TransportHost.start({
-      port: 21081,
       limits: { handshakeTimeoutMs: 30 },
     });
-    using caller = new RawCaller(21081);
+    using caller = new RawCaller(host.port);
     caller.send({});
     expect((await caller.ended).details).toContain('no Hello in time');
     expect(host.receiver.messages).toEqual([]);
   });
 
   it('continues after malformed frames and responses, which are dropped and counted', async () => {
-    await using host = await TransportHost.start({ port: 21082 });
-    using caller = new RawCaller(21082);
+    await using host = await TransportHost.start();
+    using caller = new RawCaller(host.port);
     const from = peerId('127.0.0.1:1');
     caller.send({ hello: HELLO });
     caller.sendBytes(Buffer.from('\x0a\xff\xff\xff\xff\x0f hostile', 'latin1'));
@@ -118,8 +119,8 @@ describe('a StreamFrames call', () => {
   });
 
   it('is ended if it announces a message above the size limit', async () => {
-    await using host = await TransportHost.start({ port: 21084 });
-    using caller = new RawCaller(21084);
+    await using host = await TransportHost.start();
+    using caller = new RawCaller(host.port);
     caller.send({ hello: HELLO });
     caller.sendBytes(Buffer.alloc(1), PEER_MESSAGE_BYTES_MAX + 1);
     expect((await caller.ended).code).toBe(status.RESOURCE_EXHAUSTED);
@@ -127,45 +128,45 @@ describe('a StreamFrames call', () => {
   });
 
   it('is rejected without the secret before any frame is read', async () => {
-    await using host = await TransportHost.start({ port: 21088, secret: SECRET });
-    using caller = new RawCaller(21088);
+    await using host = await TransportHost.start({ secret: SECRET });
+    using caller = new RawCaller(host.port);
     caller.send({ hello: HELLO });
     expect((await caller.ended).code).toBe(status.PERMISSION_DENIED);
     expect(host.transport.counts().framesReceived).toBeUndefined();
   });
 
   it('loses its connection if peers hold too many bytes of unfinished messages', async () => {
-    await using host = await TransportHost.start({ port: 21089 });
+    await using host = await TransportHost.start();
     using callers = new DisposableStack();
-    const open = Array.from({ length: 4 }, () => callers.use(new RawCaller(21089)));
+    const open = Array.from({ length: 4 }, () => callers.use(new RawCaller(host.port)));
     for (const caller of open) caller.sendBytes(Buffer.alloc(1), PEER_MESSAGE_BYTES_MAX);
     await until(() => open.some(({ session }) => session.destroyed), 'a connection was closed');
     expect(host.logger.lines).toContainEqual(expect.stringContaining('had the most'));
   });
 
   it('does not count against the stream limit before its Hello', async () => {
-    await using host = await TransportHost.start({ port: 21085, limits: { incomingMax: 2 } });
+    await using host = await TransportHost.start({ limits: { incomingMax: 2 } });
     using silent = new DisposableStack();
-    for (let count = 0; count < 5; count++) silent.use(new RawCaller(21085)).send({});
+    for (let count = 0; count < 5; count++) silent.use(new RawCaller(host.port)).send({});
     await until(() => host.transport.counts().framesReceived === 5, 'all streams are open');
-    await using server = await TransportHost.start({ port: 21086 });
+    await using server = await TransportHost.start();
     await heartbeatUntil(server, host.peer, () => host.receiver.messages.length > 0);
   });
 
   it('is rejected above the stream limit', async () => {
-    await using host = await TransportHost.start({ port: 21083, limits: { incomingMax: 2 } });
-    using first = new RawCaller(21083);
-    using second = new RawCaller(21083);
+    await using host = await TransportHost.start({ limits: { incomingMax: 2 } });
+    using first = new RawCaller(host.port);
+    using second = new RawCaller(host.port);
     for (const caller of [first, second]) caller.send({ hello: HELLO });
     await until(() => host.transport.counts().framesReceived === 2, 'two streams are open');
-    using third = new RawCaller(21083);
+    using third = new RawCaller(host.port);
     third.send({ hello: HELLO });
     expect((await third.ended).details).toContain('too many peer streams');
   });
 
   it('is independent of another caller on the same connection, as a proxy pools them', async () => {
-    await using host = await TransportHost.start({ port: 21078 });
-    using first = new RawCaller(21078);
+    await using host = await TransportHost.start();
+    using first = new RawCaller(host.port);
     using second = new RawCaller(first.session);
     const [one, two] = [peerId('127.0.0.1:1'), peerId('127.0.0.1:2')];
     first.send({ hello: HELLO, messages: [addressed(heartbeat(one, host.peer, 1))] });

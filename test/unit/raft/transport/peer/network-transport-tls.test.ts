@@ -48,8 +48,8 @@ async function sendHeartbeatsUntil(
 
 describe('NetworkTransport with TLS', () => {
   it('exchanges messages with servers of the cluster over TLS', async () => {
-    await using a = await TransportHost.start({ port: 21110, tls: await tlsOf(PEERS) });
-    await using b = await TransportHost.start({ port: 21111, tls: await tlsOf(PEERS) });
+    await using a = await TransportHost.start({ tls: await tlsOf(PEERS) });
+    await using b = await TransportHost.start({ tls: await tlsOf(PEERS) });
     await sendHeartbeatsUntil(a, b, () => b.receiver.messages.length > 0);
     await sendHeartbeatsUntil(b, a, () => a.receiver.messages.length > 0);
   });
@@ -58,8 +58,8 @@ describe('NetworkTransport with TLS', () => {
     ['with the certificate of a client', { name: 'app-1' }, /matches --tls_peer_names/],
     ['signed by another CA', { name: PEERS, signer: otherCa }, /not trusted/],
   ])('rejects a server %s and logs the reason', async (_who, { name, ...options }, why) => {
-    await using a = await TransportHost.start({ port: 21112, tls: await tlsOf(name, options) });
-    await using b = await TransportHost.start({ port: 21113, tls: await tlsOf(PEERS) });
+    await using a = await TransportHost.start({ tls: await tlsOf(name, options) });
+    await using b = await TransportHost.start({ tls: await tlsOf(PEERS) });
     await sendHeartbeatsUntil(a, b, () => a.receiver.unreachablePeers.length > 0);
     await until(() => b.logger.lines.some((line) => why.test(line)), 'the rejection is logged');
     expect(b.receiver.messages).toEqual([]);
@@ -67,16 +67,15 @@ describe('NetworkTransport with TLS', () => {
   });
 
   it('rejects a server without TLS', async () => {
-    await using a = await TransportHost.start({ port: 21114 });
-    await using b = await TransportHost.start({ port: 21115, tls: await tlsOf(PEERS) });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start({ tls: await tlsOf(PEERS) });
     await sendHeartbeatsUntil(a, b, () => a.receiver.unreachablePeers.length > 0);
     expect(b.receiver.messages).toEqual([]);
   });
 
   it('exchanges messages with servers without TLS in prefer mode', async () => {
-    await using plain = await TransportHost.start({ port: 21116 });
+    await using plain = await TransportHost.start();
     await using both = await TransportHost.start({
-      port: 21117,
       tls: await tlsOf(PEERS, { mode: 'prefer' }),
     });
     await sendHeartbeatsUntil(plain, both, () => both.receiver.messages.length > 0);

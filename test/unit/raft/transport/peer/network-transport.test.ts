@@ -5,6 +5,7 @@ import { Incarnation, MonotonicMs } from '../../../../../common/model/ids.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { NetworkTransport } from '../../../../../server/raft/transport/peer/network-transport.ts';
 import type { SharedSecret } from '../../../../../server/raft/transport/shared-secret.ts';
+import { leasePort } from '../../../../support/network/port-lease.ts';
 import { TcpProxy } from '../../../../support/network/tcp-proxy.ts';
 import {
   addressed,
@@ -29,8 +30,8 @@ const REJECTIONS = [
 
 describe('NetworkTransport between two servers', () => {
   it('announces each side to the other in the handshake', async () => {
-    await using a = await TransportHost.start({ port: 21010, formatVersions: [1, 3] });
-    await using b = await TransportHost.start({ port: 21011, formatVersions: [2, 4] });
+    await using a = await TransportHost.start({ formatVersions: [1, 3] });
+    await using b = await TransportHost.start({ formatVersions: [2, 4] });
     a.send(heartbeat(a.peer, b.peer));
     await until(
       () => a.receiver.announcements.length > 0 && b.receiver.announcements.length > 0,
@@ -39,24 +40,24 @@ describe('NetworkTransport between two servers', () => {
     expect(a.receiver.announcements).toEqual([
       {
         peer: b.peer,
-        announcement: { incarnation: 'disk-21011', formatVersionMin: 2, formatVersionMax: 4 },
+        announcement: { incarnation: `disk-${b.port}`, formatVersionMin: 2, formatVersionMax: 4 },
       },
     ]);
     expect(b.receiver.announcements[0]?.announcement).toEqual({
-      incarnation: 'disk-21010',
+      incarnation: `disk-${a.port}`,
       formatVersionMin: 1,
       formatVersionMax: 3,
     });
   });
 
   it('announces a node that registers later over the open connection', async () => {
-    await using a = await TransportHost.start({ port: 21012 });
-    await using b = await TransportHost.start({ port: 21013 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     a.send(heartbeat(a.peer, b.peer));
     await until(() => a.receiver.announcements.length > 0, 'the handshake completed');
     const late = new RecordingReceiver();
     const announcement = { incarnation: 'x' as never, formatVersionMin: 1, formatVersionMax: 1 };
-    const peer = peerId('127.0.0.1:21013:1');
+    const peer = peerId(`127.0.0.1:${b.port}:1`);
     const unregister = b.transport.register({ group: 'g', peer, announcement }, late);
     await until(
       () => a.receiver.announcements.some((each) => each.peer === peer),
@@ -66,8 +67,8 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('rejects a server without a common format version, and both sides log why', async () => {
-    await using a = await TransportHost.start({ port: 21014, formatVersions: [1, 1] });
-    await using b = await TransportHost.start({ port: 21015, formatVersions: [2, 3] });
+    await using a = await TransportHost.start({ formatVersions: [1, 1] });
+    await using b = await TransportHost.start({ formatVersions: [2, 3] });
     a.send(heartbeat(a.peer, b.peer));
     await until(() => a.receiver.unreachablePeers.length > 0, 'the connection was rejected');
     expect(b.receiver.messages).toEqual([]);
@@ -77,8 +78,8 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('delivers appends and heartbeats in order', async () => {
-    await using a = await TransportHost.start({ port: 21016 });
-    await using b = await TransportHost.start({ port: 21017 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     for (let index = 1; index <= 50; index++) {
       a.send(append(a.peer, b.peer, index, 1_000), heartbeat(a.peer, b.peer, index));
     }
@@ -90,8 +91,8 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('sends the messages of one turn in one frame', async () => {
-    await using a = await TransportHost.start({ port: 21018 });
-    await using b = await TransportHost.start({ port: 21019 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     await until(() => a.receiver.announcements.length > 0, 'the connection is open');
     const framesBefore = a.transport.counts().framesSent ?? 0;
@@ -107,8 +108,8 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('sends urgent messages at once, unless other groups could share the frame', async () => {
-    await using a = await TransportHost.start({ port: 21072 });
-    await using b = await TransportHost.start({ port: 21073 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     await until(() => a.receiver.announcements.length > 0, 'the connection is open');
     const sentAtOnce = async (): Promise<number> => {
@@ -136,8 +137,8 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('sends responses on the stream of their request', async () => {
-    await using a = await TransportHost.start({ port: 21020 });
-    await using b = await TransportHost.start({ port: 21021 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     b.receiver.onMessage = ({ message }) => {
       if (message.type !== 'heartbeatRequest') return;
       b.send(heartbeatResponse(b.peer, a.peer, message.round));
@@ -150,8 +151,8 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('reports a dead leader to its follower', async () => {
-    const a = await TransportHost.start({ port: 21027 });
-    await using b = await TransportHost.start({ port: 21028 });
+    const a = await TransportHost.start();
+    await using b = await TransportHost.start();
     await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     expect(b.receiver.disconnectedPeers).toEqual([]);
     await a.kill();
@@ -160,9 +161,10 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('reports a dead leader behind a proxy that still accepts connections', async () => {
-    const a = await TransportHost.start({ port: 21042, peer: peerId('127.0.0.1:21043') });
-    await using proxy = await TcpProxy.listen(21043, () => 21042);
-    await using b = await TransportHost.start({ port: 21044 });
+    const proxyPort = leasePort();
+    const a = await TransportHost.start({ peer: peerId(`127.0.0.1:${proxyPort}`) });
+    await using proxy = await TcpProxy.listen(proxyPort, () => a.port);
+    await using b = await TransportHost.start();
     await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     await a.kill();
     await until(() => b.receiver.disconnectedPeers.length > 0, 'the leader was reported');
@@ -171,11 +173,13 @@ describe('NetworkTransport between two servers', () => {
 
   it('does not report a leader that responds to the probe after a cut', async () => {
     const limits = { connectTimeoutMs: 20_000 };
-    await using a = await TransportHost.start({ port: 21045, peer: peerId('127.0.0.1:21046') });
-    await using toA = await TcpProxy.listen(21046, () => 21045);
-    const peer = peerId('127.0.0.1:21048');
-    await using b = await TransportHost.start({ port: 21047, peer, limits });
-    await using toB = await TcpProxy.listen(21048, () => 21047);
+    const portToA = leasePort();
+    await using a = await TransportHost.start({ peer: peerId(`127.0.0.1:${portToA}`) });
+    await using toA = await TcpProxy.listen(portToA, () => a.port);
+    const portToB = leasePort();
+    const peer = peerId(`127.0.0.1:${portToB}`);
+    await using b = await TransportHost.start({ peer, limits });
+    await using toB = await TcpProxy.listen(portToB, () => b.port);
     await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     toB.cut();
     await until(() => toA.connections === 1 && toA.openConnections === 0, 'the probe has ended');
@@ -183,11 +187,13 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('does not probe a peer that is not the leader of a local node', async () => {
-    await using a = await TransportHost.start({ port: 21074, peer: peerId('127.0.0.1:21075') });
-    await using toA = await TcpProxy.listen(21075, () => 21074);
-    const peer = peerId('127.0.0.1:21077');
-    await using b = await TransportHost.start({ port: 21076, peer });
-    await using toB = await TcpProxy.listen(21077, () => 21076);
+    const portToA = leasePort();
+    await using a = await TransportHost.start({ peer: peerId(`127.0.0.1:${portToA}`) });
+    await using toA = await TcpProxy.listen(portToA, () => a.port);
+    const portToB = leasePort();
+    const peer = peerId(`127.0.0.1:${portToB}`);
+    await using b = await TransportHost.start({ peer });
+    await using toB = await TcpProxy.listen(portToB, () => b.port);
     b.receiver.isFollower = false;
     await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     toB.reset();
@@ -196,20 +202,21 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('drops a response if there was no request', async () => {
-    await using a = await TransportHost.start({ port: 21022 });
-    await using b = await TransportHost.start({ port: 21023 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     b.send(heartbeatResponse(b.peer, a.peer));
     expect(b.transport.counts().responsesDropped).toBe(1);
     expect(a.receiver.messages).toEqual([]);
   });
 
   it('carries several groups over one connection', async () => {
-    await using a = await TransportHost.start({ port: 21024 });
-    await using b = await TransportHost.start({ port: 21025 });
-    await using proxy = await TcpProxy.listen(21026, () => 21025);
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
+    const proxyPort = leasePort();
+    await using proxy = await TcpProxy.listen(proxyPort, () => b.port);
     const other = new RecordingReceiver();
     const announcement = { incarnation: 'x' as never, formatVersionMin: 1, formatVersionMax: 1 };
-    const peer = peerId('127.0.0.1:21026');
+    const peer = peerId(`127.0.0.1:${proxyPort}`);
     b.transport.register({ group: 'other', peer, announcement }, other);
     b.transport.register({ group: 'g', peer, announcement }, b.receiver);
     a.transport.send([
@@ -222,9 +229,8 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it.each(REJECTIONS)('reports a rejection to the sender: %s', async (reason) => {
-    const port = 21030 + 2 * REJECTIONS.indexOf(reason);
-    await using a = await TransportHost.start({ port });
-    await using b = await TransportHost.start({ port: port + 1 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     b.receiver.rejection = reason;
     a.send(heartbeat(a.peer, b.peer));
     await until(() => (a.transport.counts().rejectedByPeer ?? 0) > 0, 'the rejection arrived');
@@ -233,17 +239,17 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('reports an unknown group or peer to the sender', async () => {
-    await using a = await TransportHost.start({ port: 21038 });
-    await using b = await TransportHost.start({ port: 21039 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     a.transport.send([addressed(heartbeat(a.peer, b.peer), 'elsewhere')]);
-    a.send(heartbeat(a.peer, peerId('127.0.0.1:21039:5')));
+    a.send(heartbeat(a.peer, peerId(`127.0.0.1:${b.port}:5`)));
     await until(() => (a.transport.counts().rejectedByPeer ?? 0) === 2, 'both rejections arrived');
     expect(a.logger.lines).toContain('warn a peer rejected our messages: unknownGroup');
   });
 
   it('drops the messages for a node that has stopped without a warning', async () => {
-    await using a = await TransportHost.start({ port: 21038 });
-    await using b = await TransportHost.start({ port: 21039 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     b.stopNode();
     a.send(heartbeat(a.peer, b.peer));
     // The rejection of a later message shows that the first one has arrived.
@@ -253,8 +259,8 @@ describe('NetworkTransport between two servers', () => {
   });
 
   it('logs a repeated rejection once and counts every occurrence', async () => {
-    await using a = await TransportHost.start({ port: 21040 });
-    await using b = await TransportHost.start({ port: 21041 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     b.receiver.rejection = 'lineageMismatch';
     await heartbeatUntil(a, b.peer, () => (a.transport.counts().rejectedByPeer ?? 0) >= 20);
     const lines = a.logger.lines.filter((line) => line.includes('rejected our messages'));
@@ -264,54 +270,61 @@ describe('NetworkTransport between two servers', () => {
 
 describe('NetworkTransport when the network fails', () => {
   it('reports an unreachable peer and connects once it starts', async () => {
-    await using a = await TransportHost.start({ port: 21050 });
-    const peer = peerId('127.0.0.1:21051');
+    await using a = await TransportHost.start();
+    const portOfB = leasePort();
+    const peer = peerId(`127.0.0.1:${portOfB}`);
     a.send(heartbeat(a.peer, peer));
     await until(() => a.receiver.unreachablePeers.length > 0, 'unreachable was reported');
     expect(a.receiver.unreachablePeers[0]).toBe(peer);
-    await using b = await TransportHost.start({ port: 21051 });
+    await using b = await TransportHost.start({ port: portOfB });
     await heartbeatUntil(a, peer, () => b.receiver.messages.length > 0);
   });
 
   it("rejects a different server that listens at the peer's address", async () => {
-    const port = 21_096;
-    await using a = await TransportHost.start({ port: 21_095 });
-    await using other = await TransportHost.start({ port, peer: peerId('127.0.0.1:21097') });
+    const port = leasePort();
+    await using a = await TransportHost.start();
+    const closedPort = leasePort();
+    await using other = await TransportHost.start({
+      port,
+      peer: peerId(`127.0.0.1:${closedPort}`),
+    });
     const peer = peerId(`127.0.0.1:${port}`);
     a.send(heartbeat(a.peer, peer));
     await until(() => a.receiver.unreachablePeers.includes(peer), 'the peer was reported');
     expect(a.logger.lines).toContain(
-      'warn cannot use a server: the address leads to 127.0.0.1:21097',
+      `warn cannot use a server: the address leads to 127.0.0.1:${closedPort}`,
     );
     expect(other.receiver.messages).toEqual([]);
   });
 
   it('delivers a message that was queued while disconnected', async () => {
-    await using a = await TransportHost.start({ port: 21052 });
-    const peer = peerId('127.0.0.1:21053');
+    await using a = await TransportHost.start();
+    const portOfB = leasePort();
+    const peer = peerId(`127.0.0.1:${portOfB}`);
     a.send(heartbeat(a.peer, peer, 1));
     await until(() => a.receiver.unreachablePeers.length > 0, 'unreachable was reported');
     // Sent during the backoff before the next connection attempt.
     a.send(heartbeat(a.peer, peer, 42));
-    await using b = await TransportHost.start({ port: 21053 });
+    await using b = await TransportHost.start({ port: portOfB });
     await until(() => rounds(b.receiver).includes(42), 'the queued heartbeat arrived');
   });
 
   it('reconnects after the peer was killed and restarted', async () => {
-    await using a = await TransportHost.start({ port: 21054 });
-    const first = await TransportHost.start({ port: 21055 });
+    await using a = await TransportHost.start();
+    const first = await TransportHost.start();
     await heartbeatUntil(a, first.peer, () => first.receiver.messages.length > 0);
     await first.kill();
     await until(() => a.receiver.unreachablePeers.includes(first.peer), 'the break was reported');
-    await using second = await TransportHost.start({ port: 21055 });
+    await using second = await TransportHost.start({ port: first.port });
     await heartbeatUntil(a, second.peer, () => second.receiver.messages.length > 0);
   });
 
   it('reconnects after resets, cuts and half-open connections, without leaking any', async () => {
-    await using a = await TransportHost.start({ port: 21056, limits: { silenceMaxMs: 200 } });
-    const peer = peerId('127.0.0.1:21058');
-    await using b = await TransportHost.start({ port: 21057, peer });
-    await using proxy = await TcpProxy.listen(21058, () => 21057);
+    await using a = await TransportHost.start({ limits: { silenceMaxMs: 200 } });
+    const proxyPort = leasePort();
+    const peer = peerId(`127.0.0.1:${proxyPort}`);
+    await using b = await TransportHost.start({ peer });
+    await using proxy = await TcpProxy.listen(proxyPort, () => b.port);
     const faults: (() => void)[] = [
       () => {
         proxy.reset();
@@ -345,10 +358,11 @@ describe('NetworkTransport when the network fails', () => {
   });
 
   it('times out on a server that accepts the connection but never responds', async () => {
-    await using a = await TransportHost.start({ port: 21060, limits: { connectTimeoutMs: 100 } });
-    const peer = peerId('127.0.0.1:21062');
-    await using b = await TransportHost.start({ port: 21061, peer });
-    await using proxy = await TcpProxy.listen(21062, () => 21061);
+    await using a = await TransportHost.start({ limits: { connectTimeoutMs: 100 } });
+    const proxyPort = leasePort();
+    const peer = peerId(`127.0.0.1:${proxyPort}`);
+    await using b = await TransportHost.start({ peer });
+    await using proxy = await TcpProxy.listen(proxyPort, () => b.port);
     proxy.block('toTarget', 'toClient');
     await heartbeatUntil(a, peer, () => a.receiver.unreachablePeers.length >= 2);
     expect(a.logger.lines.join()).toContain('no connection within 100 ms');
@@ -357,10 +371,11 @@ describe('NetworkTransport when the network fails', () => {
   });
 
   it('closes the socket of an attempt that has timed out', async () => {
-    await using a = await TransportHost.start({ port: 21104, limits: { connectTimeoutMs: 500 } });
+    await using a = await TransportHost.start({ limits: { connectTimeoutMs: 500 } });
     // Like a frozen process: the kernel accepts the connection, and nothing is ever sent or closed.
-    await using frozen = createServer({ allowHalfOpen: true }).listen(21105, '127.0.0.1');
-    a.send(heartbeat(a.peer, peerId('127.0.0.1:21105')));
+    const frozenPort = leasePort();
+    await using frozen = createServer({ allowHalfOpen: true }).listen(frozenPort, '127.0.0.1');
+    a.send(heartbeat(a.peer, peerId(`127.0.0.1:${frozenPort}`)));
     const [socket] = (await once(frozen, 'connection')) as [Socket];
     frozen.on('connection', (later) => later.destroy());
     socket.on('error', () => undefined).resume();
@@ -374,8 +389,8 @@ describe('NetworkTransport when the network fails', () => {
 
   it('keeps a connection on which only the transport responds', async () => {
     const limits = { silenceMaxMs: 300, echoAfterMs: 50 };
-    await using a = await TransportHost.start({ port: 21063, limits });
-    await using b = await TransportHost.start({ port: 21064, limits });
+    await using a = await TransportHost.start({ limits });
+    await using b = await TransportHost.start({ limits });
     // The receiving node accepts every message and never responds.
     const enough = (): boolean => b.receiver.messages.length >= 200;
     await heartbeatUntil(a, b.peer, enough);
@@ -384,10 +399,11 @@ describe('NetworkTransport when the network fails', () => {
 
   it('drops appends above the buffer limit, reports the peer and still delivers a heartbeat', async () => {
     const limits = { bufferedBytesMax: 300_000, frameBytesMax: 50_000 };
-    await using a = await TransportHost.start({ port: 21065, limits });
-    const peer = peerId('127.0.0.1:21067');
-    await using b = await TransportHost.start({ port: 21066, peer });
-    await using proxy = await TcpProxy.listen(21067, () => 21066);
+    await using a = await TransportHost.start({ limits });
+    const proxyPort = leasePort();
+    const peer = peerId(`127.0.0.1:${proxyPort}`);
+    await using b = await TransportHost.start({ peer });
+    await using proxy = await TcpProxy.listen(proxyPort, () => b.port);
     await heartbeatUntil(a, peer, () => b.receiver.messages.length > 0);
     proxy.delay(100);
     const appends = Array.from({ length: 40 }, (_, at) => append(a.peer, peer, at + 1, 20_000));
@@ -405,17 +421,18 @@ describe('NetworkTransport when the network fails', () => {
   });
 
   it('resolves host names', async () => {
-    await using a = await TransportHost.start({ port: 21068 });
-    const peer = peerId('localhost:21069');
-    await using b = await TransportHost.start({ port: 21069, peer });
+    await using a = await TransportHost.start();
+    const portOfB = leasePort();
+    const peer = peerId(`localhost:${portOfB}`);
+    await using b = await TransportHost.start({ port: portOfB, peer });
     await heartbeatUntil(a, peer, () => b.receiver.messages.length > 0);
-    const nowhere = peerId('no-such-host.invalid:21069');
+    const nowhere = peerId(`no-such-host.invalid:${portOfB}`);
     await heartbeatUntil(a, nowhere, () => a.receiver.unreachablePeers.includes(nowhere));
   });
 
   it('delivers the last messages before close resolves', async () => {
-    await using a = await TransportHost.start({ port: 21106 });
-    await using b = await TransportHost.start({ port: 21107 });
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start();
     a.send(heartbeat(a.peer, b.peer));
     await until(() => b.receiver.messages.length === 1, 'the stream is open');
     // The second message waits behind the pending write of the first.
@@ -429,19 +446,25 @@ describe('NetworkTransport when the network fails', () => {
     const logger = new RecordingLogger();
     const transport = new NetworkTransport({ clock: systemClock, logger });
     const receiver = new RecordingReceiver();
-    const peer = peerId('127.0.0.1:21070');
+    const peer = peerId(`127.0.0.1:${leasePort()}`);
     const announcement = { incarnation: 'x' as never, formatVersionMin: 1, formatVersionMax: 1 };
     transport.register({ group: 'g', peer, announcement }, receiver);
     // Accepts connections and never responds.
     await using silent = createServer((socket) => socket.on('error', () => undefined).resume());
-    silent.listen(21072, '127.0.0.1');
-    for (const target of ['127.0.0.1:21071', '127.0.0.1:21072', 'no-such-host.invalid:1']) {
+    const silentPort = leasePort();
+    silent.listen(silentPort, '127.0.0.1');
+    const closedPort = leasePort();
+    for (const target of [
+      `127.0.0.1:${closedPort}`,
+      `127.0.0.1:${silentPort}`,
+      'no-such-host.invalid:1',
+    ]) {
       transport.send([addressed(heartbeat(peer, peerId(target)))]);
     }
     await until(() => receiver.unreachablePeers.length > 0, 'one attempt failed');
     await transport.close();
     const reported = receiver.unreachablePeers.length;
-    transport.send([addressed(heartbeat(peer, peerId('127.0.0.1:21071')))]);
+    transport.send([addressed(heartbeat(peer, peerId(`127.0.0.1:${closedPort}`)))]);
     const before = systemClock.now();
     await until(
       () => systemClock.now() > MonotonicMs(before + 300),
@@ -461,8 +484,8 @@ describe('NetworkTransport with a secret', () => {
     ['typical length', 'new', 'old'],
     ['maximum length', 'n'.repeat(1_024), 'o'.repeat(1_024)],
   ])('accepts servers that present it, also during rotation: %s', async (_, next, old) => {
-    await using a = await TransportHost.start({ port: 21090, secret: secret(next, old) });
-    await using b = await TransportHost.start({ port: 21091, secret: secret(old, next) });
+    await using a = await TransportHost.start({ secret: secret(next, old) });
+    await using b = await TransportHost.start({ secret: secret(old, next) });
     await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     await heartbeatUntil(b, a.peer, () => a.receiver.messages.length > 0);
   });
@@ -474,11 +497,10 @@ describe('NetworkTransport with a secret', () => {
     // Speeds up the clock, so that rate limiting alone would not suppress repeated log lines.
     const clock = { ...systemClock, now: () => MonotonicMs(1_000 * performance.now()) };
     await using a = await TransportHost.start({
-      port: 21092,
       clock,
       ...(theirs !== undefined && { secret: theirs }),
     });
-    await using b = await TransportHost.start({ port: 21093, secret: secret('right') });
+    await using b = await TransportHost.start({ secret: secret('right') });
     await heartbeatUntil(a, b.peer, () => (a.transport.counts().disconnected ?? 0) > 4);
     expect(b.receiver.messages).toEqual([]);
     expect(b.receiver.announcements).toEqual([]);
@@ -491,8 +513,8 @@ describe('NetworkTransport with a secret', () => {
   });
 
   it('serves no snapshot files to a caller without it', async () => {
-    await using b = await TransportHost.start({ port: 21094, secret: secret('right') });
-    await using a = await TransportHost.start({ port: 21095 });
+    await using b = await TransportHost.start({ secret: secret('right') });
+    await using a = await TransportHost.start();
     const from = { group: 'g', local: a.peer, peer: b.peer, copyId: 'c' };
     const copy = a.transport.openCopy(from);
     const { signal } = new AbortController();
@@ -500,16 +522,17 @@ describe('NetworkTransport with a secret', () => {
     const read = copy.read('file', 0, { bytesMax: 10, signal });
     await expect(read).rejects.toMatchObject({ code: 'EACCES' });
     copy.close();
-    await using c = await TransportHost.start({ port: 21096, secret: secret('right') });
+    await using c = await TransportHost.start({ secret: secret('right') });
     const authenticated = c.transport.openCopy({ ...from, local: c.peer });
     await expect(authenticated.list(signal)).rejects.toMatchObject({ code: 'ENOENT' });
     authenticated.close();
   });
 
   it("falls back to a peer's source address while its name does not resolve", async () => {
-    const peer = peerId('moved.invalid:21098');
-    await using a = await TransportHost.start({ port: 21097, secret: secret('right') });
-    await using b = await TransportHost.start({ port: 21098, peer, secret: secret('right') });
+    const portOfB = leasePort();
+    const peer = peerId(`moved.invalid:${portOfB}`);
+    await using a = await TransportHost.start({ secret: secret('right') });
+    await using b = await TransportHost.start({ port: portOfB, peer, secret: secret('right') });
     await heartbeatUntil(a, b.peer, () => (a.transport.counts().disconnected ?? 0) > 0);
     expect(b.receiver.messages).toEqual([]);
     await heartbeatUntil(b, a.peer, () => a.receiver.messages.length > 0);
@@ -517,9 +540,10 @@ describe('NetworkTransport with a secret', () => {
   });
 
   it('does not trust the source address of a peer without a shared secret', async () => {
-    const peer = peerId('moved.invalid:21100');
-    await using a = await TransportHost.start({ port: 21099 });
-    await using b = await TransportHost.start({ port: 21100, peer });
+    const portOfB = leasePort();
+    const peer = peerId(`moved.invalid:${portOfB}`);
+    await using a = await TransportHost.start();
+    await using b = await TransportHost.start({ port: portOfB, peer });
     await heartbeatUntil(b, a.peer, () => a.receiver.messages.length > 0);
     await heartbeatUntil(a, b.peer, () => (a.transport.counts().disconnected ?? 0) > 2);
     expect(b.receiver.messages).toEqual([]);

@@ -15,6 +15,7 @@ import type {
   SnapshotCopyClient,
   SnapshotCopySource,
 } from '../../../../../server/raft/transport/transport.ts';
+import { leasePort } from '../../../../support/network/port-lease.ts';
 import { TcpProxy } from '../../../../support/network/tcp-proxy.ts';
 import { peerId, TransportHost } from '../../../../support/raft/transport-host.ts';
 import { until } from '../../../../../scripts/until.ts';
@@ -206,10 +207,11 @@ describe('listSnapshotFiles', () => {
 describe('a snapshot copied over gRPC', () => {
   it('arrives intact despite connection resets', async () => {
     const content = patterned(24 * 1_048_576);
-    const peer = peerId('127.0.0.1:21151');
-    await using leader = await TransportHost.start({ port: 21150, peer });
-    await using follower = await TransportHost.start({ port: 21102 });
-    await using proxy = await TcpProxy.listen(21151, () => 21150);
+    const proxyPort = leasePort();
+    const peer = peerId(`127.0.0.1:${proxyPort}`);
+    await using leader = await TransportHost.start({ peer });
+    await using follower = await TransportHost.start();
+    await using proxy = await TcpProxy.listen(proxyPort, () => leader.port);
     const copyId = newCopyId();
     leader.receiver.copies.set(copyId, sourceOf({ data: content }));
     const client = follower.transport.openCopy({ group: 'g', local: follower.peer, peer, copyId });
@@ -228,7 +230,7 @@ describe('a snapshot copied over gRPC', () => {
   });
 
   it('reports with each chunk whether commits wait for the receiver', async () => {
-    await using host = await TransportHost.start({ port: 21103 });
+    await using host = await TransportHost.start();
     const copyId = newCopyId();
     const urgency = [false, true, false];
     const isUrgent = (): boolean => urgency.shift() ?? false;
@@ -242,6 +244,7 @@ describe('a snapshot copied over gRPC', () => {
     client.close();
   });
 
+  const sharedPort = leasePort();
   it.each([
     ['an unknown copy id', { copyId: newCopyId() }, 'ENOENT'],
     ['a file that is not listed', { name: '../../etc/passwd' }, 'EACCES'],
@@ -249,9 +252,9 @@ describe('a snapshot copied over gRPC', () => {
     ['a chunk above 1 MiB', { bytesMax: 1_048_577 }, 'EINVAL'],
     ['a negative offset', { offset: -1 }, 'EINVAL'],
     ['an offset past the end', { offset: 101 }, 'EINVAL'],
-    ['an unknown node', { peer: '127.0.0.1:21103:9' }, 'ENOENT'],
+    ['an unknown node', { peer: `127.0.0.1:${sharedPort}:9` }, 'ENOENT'],
   ])('is rejected for %s', async (_, wrong, code) => {
-    await using host = await TransportHost.start({ port: 21103 });
+    await using host = await TransportHost.start({ port: sharedPort });
     const offered = newCopyId();
     host.receiver.copies.set(offered, sourceOf({ data: patterned(100) }));
     const right = { copyId: offered, name: 'data', bytesMax: 10, offset: 0, peer: host.peer };
@@ -264,12 +267,12 @@ describe('a snapshot copied over gRPC', () => {
 
   it('times out if the server does not respond', async () => {
     await using follower = await TransportHost.start({
-      port: 21104,
       limits: { copyTimeoutMs: 50 },
     });
-    await using proxy = await TcpProxy.listen(21105, () => 21104);
+    const proxyPort = leasePort();
+    await using proxy = await TcpProxy.listen(proxyPort, () => follower.port);
     proxy.block('toClient');
-    const peer = peerId('127.0.0.1:21105');
+    const peer = peerId(`127.0.0.1:${proxyPort}`);
     const target = { group: 'g', local: follower.peer, peer, copyId: newCopyId() };
     const client = follower.transport.openCopy(target);
     await expect(client.list(signal)).rejects.toMatchObject({ code: 'ETIMEDOUT' });
@@ -277,13 +280,15 @@ describe('a snapshot copied over gRPC', () => {
   });
 
   it('retries on a new connection if the first one never responds', async () => {
-    const peer = peerId('127.0.0.1:21105');
+    const proxyPort = leasePort();
+    const peer = peerId(`127.0.0.1:${proxyPort}`);
     const limits = { copyTimeoutMs: 200 };
-    await using host = await TransportHost.start({ port: 21104, peer, limits });
-    await using silent = await TcpProxy.listen(21152, () => 21104);
+    await using host = await TransportHost.start({ peer, limits });
+    const silentPort = leasePort();
+    await using silent = await TcpProxy.listen(silentPort, () => host.port);
     silent.block('toClient');
-    const ports = [21152];
-    await using proxy = await TcpProxy.listen(21105, () => ports.shift() ?? 21104);
+    const ports = [silentPort];
+    await using proxy = await TcpProxy.listen(proxyPort, () => ports.shift() ?? host.port);
     host.receiver.copies.set('id', sourceOf({ data: patterned(100) }));
     const client = host.transport.openCopy({ group: 'g', local: peer, peer, copyId: 'id' });
     const files = await listSnapshotFiles({ client, clock, signal, limits: FAST });
@@ -294,7 +299,7 @@ describe('a snapshot copied over gRPC', () => {
   });
 
   it('rejects concurrent reads above the limit', async () => {
-    await using host = await TransportHost.start({ port: 21106, limits: { copyReadsMax: 1 } });
+    await using host = await TransportHost.start({ limits: { copyReadsMax: 1 } });
     const release = Promise.withResolvers<Uint8Array>();
     const files = [{ name: 'data', size: 10, checksum: '0' }];
     let reads = 0;

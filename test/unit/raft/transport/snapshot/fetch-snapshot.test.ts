@@ -50,8 +50,8 @@ async function offeredSnapshot() {
 
 describe('fetchSnapshot', () => {
   it('copy: copies a snapshot between disks and resumes after an abort', async () => {
-    await using leader = await TransportHost.start({ port: 21140 });
-    await using follower = await TransportHost.start({ port: 21141 });
+    await using leader = await TransportHost.start();
+    await using follower = await TransportHost.start();
     const reader = await offeredSnapshot();
     let bytesRead = 0;
     const aborting = new AbortController();
