@@ -250,7 +250,7 @@ export class FaultyGroup implements AsyncDisposable {
       return over() || admin.changePeers(peersOf(members)).then(isDone, isNotDone);
     });
     await eventually('all members are ready', async () => {
-      const responses = members.map((server) => cluster.http(server, '/readyz'));
+      const responses = members.map((server) => cluster.probe(server, '/readyz'));
       return over() || (await Promise.all(responses)).every((response) => response?.ok);
     });
     await eventually('all servers have released closed connections', () =>

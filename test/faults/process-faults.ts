@@ -116,7 +116,7 @@ export async function jumpClock(
   if (target === undefined) return;
   const { child } = target;
   // SIGUSR2 terminates a process that has not installed its handler yet.
-  if ((await cluster.http(target, '/readyz'))?.ok !== true || target.child !== child) return;
+  if ((await cluster.probe(target, '/readyz'))?.ok !== true || target.child !== child) return;
   journal(`the clock of ${namesOf([target])} jumps, and back in ${forMs.toFixed(0)} ms`);
   child.kill('SIGUSR2');
   await pauseFor(forMs, stop);

@@ -71,7 +71,7 @@ export class ServerProcesses {
   ): Promise<void> {
     const end = performance.now() + timeoutMs;
     while (performance.now() < end) {
-      if ((await this.#cluster.http(server, path))?.ok === true) return;
+      if ((await this.#cluster.probe(server, path))?.ok === true) return;
       await pause(POLL_INTERVAL_MS);
     }
   }

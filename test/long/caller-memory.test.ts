@@ -143,7 +143,7 @@ async function survive(loads: Loads): Promise<void> {
   await Promise.all(Array.from({ length: 1_000 }, (_, at) => counter.add(`${LONG_NAME}${at}`, 1n)));
 
   await cluster.until('the budget follows the memory limit', async () => {
-    const metrics = await (await cluster.http(cluster.server(0), '/metrics'))?.text();
+    const metrics = await (await cluster.probe(cluster.server(0), '/metrics'))?.text();
     return metrics?.includes(`atomic_caller_memory_budget_bytes ${16 * MIB}\n`) === true;
   });
 

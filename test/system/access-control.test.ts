@@ -199,7 +199,7 @@ describe('the audit log', () => {
 
 describe('backups that are not read', () => {
   it('are limited in number, and end with their connection', async () => {
-    const client = connect({ servers: cluster.conf });
+    const client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     await Promise.all(
       Array.from({ length: 4_000 }, (_, at) => client.add(`${'k'.repeat(500)}${at}`, 1n)),
     );

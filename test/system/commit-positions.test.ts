@@ -8,11 +8,7 @@ import { ClusterProcess, type ServerProcess } from '../support/processes/cluster
 const CALL_MS = 60_000;
 const LOST = { code: 'historyLost', outcome: 'notProposed' };
 
-const cluster = new ClusterProcess({
-  size: 3,
-  electionTimeoutMs: 500,
-  flags: ['--snapshot_interval=0'],
-});
+const cluster = new ClusterProcess({ size: 3, flags: ['--snapshot_interval=0'] });
 const admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf, maxRetry: 20 });
 const clients: AtomicClient[] = [];
 

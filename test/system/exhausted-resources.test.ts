@@ -28,7 +28,7 @@ function startedBy(script: string, size: number): ClusterProcess {
 async function reports(cluster: ClusterProcess, server: ServerProcess, ...patterns: RegExp[]) {
   await cluster.until(`the metrics match ${patterns.join()}`, async () => {
     expect(server.child.exitCode).toBeNull();
-    const response = await cluster.http(server, '/metrics');
+    const response = await cluster.probe(server, '/metrics');
     const text = (await response?.text().catch(() => '')) ?? '';
     return patterns.every((pattern) => pattern.test(text));
   });

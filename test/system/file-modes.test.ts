@@ -8,7 +8,7 @@ import { startNode } from '../../server/library/index.ts';
 import { leasePort } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
-const cluster = new ClusterProcess({ size: 3, electionTimeoutMs: 500 });
+const cluster = new ClusterProcess({ size: 3 });
 const restored = new ClusterProcess({ size: 1 });
 let umask: number;
 

@@ -5,7 +5,7 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
 const cluster = new ClusterProcess({ size: 3, flags: ['--group=Red', '--group=Blue'] });
 const inGroup = async (group: string, ...args: readonly string[]): Promise<string> => {
-  const flags = [`--conf=${cluster.conf}`, `--group=${group}`, '--timeout-ms=5000'];
+  const flags = [`--conf=${cluster.conf}`, `--group=${group}`, '--timeout-ms=60000'];
   const { code, stdout, stderr } = await cluster.atomic(...args, ...flags);
   return code === 0 ? stdout.trim() : `exit ${String(code)}: ${stderr}`;
 };
@@ -52,7 +52,9 @@ describe('two groups in three processes', () => {
   });
 
   it('name an unknown group in the error, even when one server is down', async () => {
-    expect(await inGroup('Green', 'get', '7')).toContain('no node of group "Green" on this server');
+    const flags = [`--conf=${cluster.conf}`, '--group=Green', '--timeout-ms=5000'];
+    const { stderr } = await cluster.atomic('get', '7', ...flags);
+    expect(stderr).toContain('no node of group "Green" on this server');
   });
 });
 

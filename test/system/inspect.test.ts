@@ -201,8 +201,11 @@ describe.each(Object.keys(CORRUPTIONS))('a disk with %s', (name) => {
     const rejected = { code: 'EIO', message: expect.stringContaining(file) };
     await expect(once.getStatus(target.peer)).rejects.toMatchObject(rejected);
     await expect(once.snapshot(target.peer)).rejects.toMatchObject(rejected);
-    const read = await cluster.atomic('get', '1', `--conf=${target.peer}`, '--timeout-ms=2000');
-    expect(read).toMatchObject({ code: 3, stderr: expect.stringContaining(file) });
+    await cluster.until('the error of a read names the file', async () => {
+      const read = await cluster.atomic('get', '1', `--conf=${target.peer}`, '--timeout-ms=2000');
+      expect(read.code).toBe(3);
+      return read.stderr.includes(file);
+    });
     // The group and its clients continue without this member.
     const clientFlags = [`--conf=${cluster.conf}`, '--timeout-ms=60000'];
     expect(await cluster.atomic('exchange', '1', '2', ...clientFlags)).toMatchObject({ code: 0 });

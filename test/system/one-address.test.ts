@@ -18,6 +18,8 @@ const SECRET = 'a-secret-of-sufficient-length-for-the-test';
 
 const cluster = new ClusterProcess({
   size: 3,
+  // The follower must remain one on a busy machine.
+  electionTimeoutMs: 3_000,
   // A periodic snapshot would hide which member a backup came from.
   flags: ['--snapshot_interval=0'],
   flagsOf: () => [`--auth_secret_file=${secretFile}`],

@@ -87,7 +87,9 @@ describe.each(releasedVersions())('version %s', (version) => {
     if (version === '0.2.0') return;
 
     it('continues a sequence only if nothing can have been lost', async () => {
-      const next = server.client(RULE.keyspace).add(`${RULE.prefix}:log`, 1n, { timeoutMs: 5_000 });
+      // The client retries the rejection until its timeout.
+      const timeoutMs = source === 'backup' ? 5_000 : 60_000;
+      const next = server.client(RULE.keyspace).add(`${RULE.prefix}:log`, 1n, { timeoutMs });
       if (source === 'backup')
         await expect(next).rejects.toMatchObject({ reason: 'RANGE_EXHAUSTED' });
       else expect((await next).value).toBeGreaterThan(5n);

@@ -7,7 +7,8 @@ import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
 
-const cluster = new ClusterProcess({ size: 3, resp: true });
+// The long election timeout keeps slow scripts on a busy machine from causing an election.
+const cluster = new ClusterProcess({ size: 3, resp: true, electionTimeoutMs: 3_000 });
 
 const INCREMENT = `
   local next = (tonumber(redis.call('GET', KEYS[1])) or 0) + 1

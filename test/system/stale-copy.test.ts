@@ -52,8 +52,7 @@ async function putCopyBack(server: ServerProcess): Promise<void> {
   cluster.restart(server);
 }
 
-async function followers(): Promise<readonly [ServerProcess, ServerProcess]> {
-  const leader = await cluster.leader();
+function followersOf(leader: ServerProcess): readonly [ServerProcess, ServerProcess] {
   const [first, second] = cluster.servers.filter((server) => server !== leader);
   if (first === undefined || second === undefined) throw new Error('expected two followers');
   return [first, second];
@@ -61,7 +60,7 @@ async function followers(): Promise<readonly [ServerProcess, ServerProcess]> {
 
 describe('an older copy of a data directory', () => {
   it('is reported and repaired in an idle group, and then carries the quorum', async () => {
-    const [stale] = await followers();
+    const [stale] = followersOf(await cluster.leader());
     await count(20);
     await saveCopy(stale);
     await count(100);
@@ -77,7 +76,7 @@ describe('an older copy of a data directory', () => {
       const problem = leader?.problems.find(({ kind }) => kind === 'LogRegressed');
       return problem?.peer === stale.peer && !problem.active;
     });
-    const other = (await followers()).find((server) => server !== stale) ?? stale;
+    const other = followersOf(await cluster.leader()).find((server) => server !== stale) ?? stale;
     await cluster.kill(other);
     expect(await count(1)).toBe(121n);
     cluster.restart(other);
@@ -86,7 +85,7 @@ describe('an older copy of a data directory', () => {
 
   it('does not overwrite the intact member after it has formed a majority', async () => {
     const intact = await cluster.leader();
-    const [stale, lagging] = await followers();
+    const [stale, lagging] = followersOf(intact);
     await saveCopy(stale);
     await cluster.kill(lagging, 'SIGTERM');
     const lost = await count(100);

@@ -98,7 +98,7 @@ async function startNewMember({ servers, client }: AtomicraftTarget): Promise<Se
   const { cluster } = servers;
   const server = cluster.addServer();
   await cluster.until('the new server responds', async () => {
-    return (await cluster.http(server, '/healthz'))?.ok === true;
+    return (await cluster.probe(server, '/healthz'))?.ok === true;
   });
   return server;
 }

@@ -173,7 +173,7 @@ export class ProbedGroup {
     const { exitCode, signalCode } = server.child;
     const exit = exitCode ?? signalCode;
     if (exit !== null) throw new Error(`server ${server.number} has exited with ${exit}`);
-    const response = await this.cluster.http(server, '/raft_stat');
+    const response = await this.cluster.probe(server, '/raft_stat');
     const text = (await response?.text().catch(() => '')) ?? '';
     const numberAfter = (label: RegExp): number => Number(label.exec(text)?.[1]);
     return {

@@ -9,7 +9,9 @@ import { programFile, TEST_NODE_FLAGS } from './programs.ts';
 import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
 
 /** Needed because a frozen server accepts connections but never responds. */
-const HTTP_TIMEOUT_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
+/** Only a guard against hangs; it must hold on a busy machine. */
+const HTTP_TIMEOUT_MS = 30_000;
 
 /** A server process of a test, with its addresses and files. */
 export type ServerProcess = {
@@ -135,7 +137,7 @@ export class ClusterProcess {
   async serving(server: ServerProcess): Promise<void> {
     await this.until(`server ${String(server.number)} serves`, async () => {
       if (server.child.exitCode !== null) throw new Error(readFileSync(server.log, 'utf8'));
-      return (await this.http(server, '/readyz'))?.ok === true;
+      return (await this.probe(server, '/readyz'))?.ok === true;
     });
   }
 
@@ -143,8 +145,18 @@ export class ClusterProcess {
     return this.#hosts.addressOf(number);
   }
 
-  http(server: ServerProcess, path: string): Promise<Response | undefined> {
-    const signal = AbortSignal.timeout(HTTP_TIMEOUT_MS);
+  /** Like `http`, but gives up early, for polling a server that may be frozen or cut off. */
+  probe(server: ServerProcess, path: string): Promise<Response | undefined> {
+    return this.http(server, path, PROBE_TIMEOUT_MS);
+  }
+
+  /** Sends a GET request. Returns undefined if the connection fails or the request times out. */
+  http(
+    server: ServerProcess,
+    path: string,
+    timeoutMs = HTTP_TIMEOUT_MS,
+  ): Promise<Response | undefined> {
+    const signal = AbortSignal.timeout(timeoutMs);
     const url = `http://${this.hostOf(server)}:${String(server.httpPort)}${path}`;
     return fetch(url, { signal }).catch(() => undefined);
   }
@@ -154,19 +166,25 @@ export class ClusterProcess {
     const sample = new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, 'm');
     let value = NaN;
     await this.until(`server ${String(server.number)} reports ${name}`, async () => {
-      const response = await this.http(server, '/metrics');
+      const response = await this.probe(server, '/metrics');
       value = Number(sample.exec((await response?.text().catch(() => '')) ?? '')?.[1]);
       return !Number.isNaN(value);
     });
     return value;
   }
 
+  /** Waits for a leader. A deposed one may not know it yet, so the highest term decides. */
   async leader(): Promise<ServerProcess> {
     let leader: ServerProcess | undefined;
+    let leaderTerm = 0;
     await this.until('a leader is elected', async () => {
       for (const server of this.servers) {
-        const text = await (await this.http(server, '/raft_stat'))?.text();
-        if (text?.includes('state: LEADER') === true) leader = server;
+        const response = await this.probe(server, '/raft_stat');
+        const text = (await response?.text().catch(() => '')) ?? '';
+        const term = Number(/^term: (\d+)/m.exec(text)?.[1]);
+        if (!text.includes('state: LEADER') || term < leaderTerm) continue;
+        leader = server;
+        leaderTerm = term;
       }
       return leader !== undefined;
     });

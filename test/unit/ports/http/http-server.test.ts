@@ -1,7 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { connect } from 'node:net';
-import { once } from 'node:events';
 import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
 import { MonitoringHttpServer } from '../../../../server/ports/http/http-server.ts';
 import { monitoringRoutes, type MonitoringSource } from '../../../../server/ports/http/routes.ts';
