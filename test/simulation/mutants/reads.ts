@@ -3,6 +3,7 @@ import { LogIndex, MonotonicMs } from '../../../common/model/ids.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import type { Settings } from '../settings.ts';
 import type { Mutant } from './mutant.ts';
+import { UNNOTICED_DEPOSITIONS } from './rejections.ts';
 import { ignoringTransfer, rewriteIncoming, received } from './steps.ts';
 
 /** A new leader starts long before the old leader learns about it. */
@@ -22,10 +23,11 @@ export const READS: readonly Mutant[] = [
     bug: {
       step: (state, event) => {
         if (event.type !== 'read' || state.role.type !== 'leader') return step(state, event);
-        const index = LogIndex(state.commitIndex);
+        const index = LogIndex(Math.max(state.commitIndex, state.role.startIndex));
         return [{ type: 'readReady', requestId: event.requestId, index, byLease: false }];
       },
     },
+    settings: UNNOTICED_DEPOSITIONS,
   },
   {
     name: 'serves member reads without asking the leader',
