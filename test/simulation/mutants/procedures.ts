@@ -7,7 +7,6 @@ import { Node } from '../../../server/raft/node/node.ts';
 import type { Settings } from '../settings.ts';
 import { patch, replaced, withMethods, type Bug } from './bug.ts';
 import type { Mutant } from './mutant.ts';
-import { UNNOTICED_DEPOSITIONS } from './rejections.ts';
 
 const WITH_PROCEDURES: Partial<Settings> = { servers: 3, procedureShare: 0.5 };
 const EVALUATIONS = Object.getOwnPropertyDescriptors(Evaluations.prototype);
@@ -58,7 +57,7 @@ export const PROCEDURES: readonly Mutant[] = [
     bug: duringRounds(() =>
       patch(Node.prototype, { readIndex: () => Promise.resolve(LogIndex(0)) }),
     ),
-    settings: { ...UNNOTICED_DEPOSITIONS, ...WITH_PROCEDURES },
+    settings: WITH_PROCEDURES,
   },
   {
     name: 'lets a procedure read a key as expired without a stamp',

@@ -1,5 +1,10 @@
 import { STOPPING, type Failure } from '../../../common/counters/failure.ts';
-import type { Call, LinkService, WriteCall } from '../../../common/counters/service.ts';
+import type {
+  Call,
+  EvaluateCall,
+  LinkService,
+  WriteCall,
+} from '../../../common/counters/service.ts';
 import { callMetadata } from '../../../common/grpc/call-metadata.ts';
 import type { PeerId } from '../../../common/model/ids.ts';
 import { percentEncoded } from '../../../common/model/lineage-path.ts';
@@ -43,6 +48,9 @@ const CONNECTION_LOST: Failure = {
   reason: 'EHOSTUNREACH',
   message: 'the connection to the leader was lost',
 };
+
+/** Network faults alone would rarely make a member resend procedures that were applied. */
+const OUTPUT_LOSS_CHANCE = 0.05;
 
 /** Forwards calls over the simulated network, which loses, delays, reorders and duplicates them. */
 export function simulatedForwarding(member: Member): RouterOptions['connect'] {
@@ -91,7 +99,9 @@ class SimulatedConnection implements LeaderConnection {
       read: (call) =>
         this.#send(call, ({ localOf }, reply) => localOf(keyspace).read({ ...call, ...reply })),
       evaluate: (call) =>
-        this.#send(call, ({ localOf }, reply) => localOf(keyspace).evaluate({ ...call, ...reply })),
+        this.#send(this.#losingSomeResponses(call), ({ localOf }, reply) =>
+          localOf(keyspace).evaluate({ ...call, ...reply }),
+        ),
       list: (call) =>
         this.#send(call, ({ localOf }, reply) => localOf(keyspace).list({ ...call, ...reply })),
       registerSession: (call) =>
@@ -105,6 +115,11 @@ class SimulatedConnection implements LeaderConnection {
       ping: (call) =>
         this.#send(call, ({ node }, reply) => reply.succeeded(undefined, node.commitPosition())),
     };
+  }
+
+  #losingSomeResponses(call: EvaluateCall): EvaluateCall {
+    if (!this.#member.random.chance(OUTPUT_LOSS_CHANCE)) return call;
+    return { ...call, succeeded: () => call.failed(CONNECTION_LOST) };
   }
 
   #send<Value>(call: Call<Value> & Pick<WriteCall, 'isOnlyCopy'>, invoke: Invoke<Value>): void {

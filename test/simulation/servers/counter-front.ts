@@ -31,6 +31,7 @@ import type {
 } from '../clients/counter-service.ts';
 import { SEPARATOR, isUnique, type Write } from '../clients/write-identity.ts';
 import { replaced, type Bug } from '../mutants/bug.ts';
+import type { Confirmations } from '../procedures/confirmations.ts';
 import { decodeOutput, encode } from '../procedures/encoding.ts';
 import { SimulatedEvaluator } from '../procedures/evaluator.ts';
 import type { Settings } from '../settings.ts';
@@ -55,6 +56,7 @@ export type FrontParts = {
   readonly keyspaceLimits: Settings['keyspaceLimits'];
   /** Differs for each start of each server. */
   readonly processName: string;
+  readonly confirmations: Confirmations;
   readonly hashSeed: Uint8Array;
   readonly drawSessionId: () => number;
   readonly onBarred: (write: Write) => void;
@@ -88,6 +90,7 @@ export class CounterFront {
     settings,
     keyspaceLimits,
     processName,
+    confirmations,
     hashSeed,
     drawSessionId,
     onBarred,
@@ -115,7 +118,7 @@ export class CounterFront {
     });
     this.origin = new OriginMetadata(() => node.origin());
     this.localOf = (keyspace) => {
-      const local = this.core.serviceOf(keyspace);
+      const local = confirmations.audited(this.core.serviceOf(keyspace), verifier);
       return (
         bug.local?.(local, {
           inDefault: this.core.serviceOf(DEFAULT_KEYSPACE),

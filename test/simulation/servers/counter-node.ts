@@ -32,6 +32,7 @@ import { replaced, tamperedTransport, type Bug } from '../mutants/bug.ts';
 import { checkBounded } from '../checkers/bounded-resources.ts';
 import { CANARY, checkCanary } from '../checkers/canary.ts';
 import { checkOpen } from '../checkers/closed-disk.ts';
+import { Confirmations } from '../procedures/confirmations.ts';
 import type { Content } from '../procedures/procedure.ts';
 import { checkNoLeaks } from '../checkers/no-leaks.ts';
 import { checkReadable } from '../checkers/readable-log.ts';
@@ -192,6 +193,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   };
   const audit = { peer, tracker, verifier, checkState, onError: parts.onError };
   const checkTruncation = (): void => checkErasedTail(server.disk, server.suffered);
+  const confirmations = new Confirmations();
   await node.init({
     ...timingOf(settings, server.starts),
     formatVersionMin: OLDEST_FORMAT,
@@ -207,13 +209,14 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     initialState: server.isJoining ? 'existing' : 'new',
     copySnapshot: fetchSnapshot,
     newCopyId: () => `copy-${parts.drawSeed()}`,
-    step: observedStep(parts),
+    step: observedStep(parts, confirmations),
   });
   const front = new CounterFront({
     ...parts,
     node,
     machine,
     problems,
+    confirmations,
     processName: `${server.number}.${server.starts}`,
     keyspaceLimits: limitsOf(settings, server.number + server.starts),
     clock: clock.withTurnsOf(settings.turnMs),
@@ -286,7 +289,7 @@ function transportOf(
   return tamperedTransport(transport, (message) => receive(message, own()));
 }
 
-function observedStep(parts: CounterNodeParts): typeof step {
+function observedStep(parts: CounterNodeParts, confirmations: Confirmations): typeof step {
   const { server, clock, verifier, bug, onStep, formatVersionMax } = parts;
   const { peer, tracker, disk } = server;
   const inner = bug.step ?? step;
@@ -300,6 +303,7 @@ function observedStep(parts: CounterNodeParts): typeof step {
         checkReadable(peer, formatVersionMax, effects);
       });
     }
+    confirmations.stepped(state.commitIndex, effects);
     onStep({ before, event, effects, state });
     tracker.committedIndex = state.commitIndex;
     if (event.type === 'tick') {
