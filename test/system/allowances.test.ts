@@ -7,6 +7,7 @@ import { connect, type ReservationInfo } from '../../client/index.ts';
 import type { Limit, TakerPlan } from '../support/client/allowance-taker.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { oldAndNewBuilds } from '../support/releases/builds.ts';
+import { FIRST_RELEASE } from '../support/releases/releases.ts';
 
 const HOUR_MS = 3_600_000;
 /** The processes would need minutes for it at their first pace. */
@@ -113,7 +114,7 @@ it('never exceeds a bound while processes and leaders are killed, and loses only
 });
 
 it('needs nothing that a server of 0.2.0 lacks', async () => {
-  const { old } = await oldAndNewBuilds();
+  const { old } = await oldAndNewBuilds(FIRST_RELEASE);
   await using running = new AsyncDisposableStack();
   const released = new ClusterProcess({ size: 1, program: old.server });
   running.defer(() => released.stop());

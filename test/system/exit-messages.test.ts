@@ -14,12 +14,14 @@ import {
   UNKNOWN_FLAG,
 } from '../../operator/observation/pods/pod-causes.ts';
 import { jobResultSchema } from '../../common/backup/job-result.ts';
-import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../common/counters/format.ts';
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { SmallDisk } from '../support/disk/small-disk.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
-import { oldAndNewBuilds } from '../support/releases/builds.ts';
+import { currentBuild } from '../support/releases/builds.ts';
+import { buildCommit } from '../support/releases/commit-build.ts';
 import { fixturesOf } from '../support/releases/fixtures.ts';
+import { RELEASES } from '../support/releases/releases.ts';
 import { requires } from '../support/requires.ts';
 
 const ports = leasePorts();
@@ -28,7 +30,9 @@ const TIMEOUT_MS = 120_000;
 /** Kubernetes takes the termination message from the end of the log, and keeps this much of it. */
 const LOG_TAIL_BYTES = 2_048;
 
-const builds = await oldAndNewBuilds();
+const releases = await Promise.all(
+  RELEASES.map(async (release) => ({ ...release, build: await buildCommit(release.commit) })),
+);
 const fixtures = fixturesOf('0.2.0');
 const future = new ClusterProcess({
   size: 1,
@@ -38,7 +42,7 @@ const future = new ClusterProcess({
 });
 const newFolder = (): string => mkdtempSync(join(future.folder, 'test-'));
 
-/** Data directories in a format that neither version reads. */
+/** Data directories in a format that no version reads. */
 const newer = { log: join(future.folder, 'in-log'), snapshot: join(future.folder, 'in-snapshot') };
 
 beforeAll(async () => {
@@ -74,8 +78,8 @@ async function messageOf(program: string, args: readonly string[], file?: string
 }
 
 describe.each([
-  { version: '0.2.0', build: builds.old, format: OLDEST_FORMAT },
-  { version: 'this build', build: builds.new, format: NEWEST_FORMAT },
+  ...releases,
+  { version: 'this build', build: currentBuild(), format: NEWEST_FORMAT },
 ])('the operator recognizes from $version', ({ build, format }) => {
   const server = (dataPath: string, ...flags: readonly string[]): Promise<string> => {
     const common = [`--port=${ports.first}`, `--peer=${PEER}`, `--stop_with_parent=${process.pid}`];

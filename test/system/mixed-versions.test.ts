@@ -1,4 +1,4 @@
-// Runs the real version 0.2.0 ("old") and this build ("new") in one group. The calls are in
+// Runs a real release ("old") and this build ("new") in one group. The calls are in
 // test/support/mixed-versions. The tests of each block are the steps of a scenario, and the last
 // block checks that the others have left out no method.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -6,17 +6,16 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AtomicClient } from '../../client/index.ts';
-import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../common/counters/format.ts';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceService as CLI } from '../../proto/gen/raft/v1/cli.ts';
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
+import { budget } from '../support/budget.ts';
 import * as admin from '../support/mixed-versions/administration.ts';
+import { movesRates, runBucketCases } from '../support/mixed-versions/bucket-cases.ts';
 import { runClientCases } from '../support/mixed-versions/client-cases.ts';
+import { runCorrectionCases } from '../support/mixed-versions/correction-cases.ts';
 import {
-  expectHoldersListed,
-  runCorrectionCases,
-} from '../support/mixed-versions/correction-cases.ts';
-import {
-  NEWER_METHODS,
+  ADDED_METHODS,
   runGrpcCases,
   runSnapshotCases,
 } from '../support/mixed-versions/grpc-cases.ts';
@@ -37,17 +36,28 @@ import {
   urlOf,
 } from '../support/mixed-versions/member-caller.ts';
 import {
+  ADDED_COMMANDS,
   hasRedisCase,
-  NEWER_COMMANDS,
   runRedisCases,
 } from '../support/mixed-versions/redis-cases.ts';
+import {
+  SequenceCases,
+  SEQUENCES_FLAG,
+  SEQUENCES_SINCE,
+} from '../support/mixed-versions/sequence-cases.ts';
 import { usersAt, usersOf, type Target } from '../support/mixed-versions/target.ts';
-import { expectTextsRejected, expectTextsServed } from '../support/mixed-versions/text-cases.ts';
+import { runTextCases, TEXTS_SINCE } from '../support/mixed-versions/text-cases.ts';
 import { definedMethods } from '../support/network/defined-methods.ts';
 import { UpgradingGroup, type Version } from '../support/processes/upgrading-group.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
 import { oldAndNewBuilds } from '../support/releases/builds.ts';
 import { fixturesOf, linesOf } from '../support/releases/fixtures.ts';
+import {
+  FIRST_RELEASE,
+  LATEST_RELEASE,
+  releaseHas,
+  type VersionNumber,
+} from '../support/releases/releases.ts';
 import { elementsOf, type RawClient } from '../support/resp/raw-client.ts';
 
 const VERSIONS = ['old', 'new'] as const;
@@ -56,14 +66,27 @@ const DAY_MS = 86_400_000;
 /** No token returns during the test. */
 const RATE = { count: 20, periodMs: 100 * DAY_MS };
 
-const builds = await oldAndNewBuilds();
+const release = budget({ short: LATEST_RELEASE, long: FIRST_RELEASE });
+/** Whether each build has what the version `since` has added. */
+const has: Record<Version, (since: VersionNumber) => boolean> = {
+  old: (since) => releaseHas(release, since),
+  new: () => true,
+};
+const hasTexts = has.old(TEXTS_SINCE);
+const hasSequences = has.old(SEQUENCES_SINCE);
+
+const builds = await oldAndNewBuilds(release);
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-mixed-'));
 const common = {
   programs: { old: builds.old.server, new: builds.new.server },
   secret: SECRET,
   // Linux divides the processor among sessions, so other tests cannot make a Redis command time out.
   ownProcessGroup: true,
-  flags: [`--auth_secret_file=${folder}/secret`, `--users_file=${folder}/users.json`],
+  flags: [
+    `--auth_secret_file=${folder}/secret`,
+    `--users_file=${folder}/users.json`,
+    ...(hasSequences ? [SEQUENCES_FLAG] : []),
+  ],
 };
 /** The gRPC methods that have succeeded at a member of each version. */
 const served = { old: new Set<string>(), new: new Set<string>() };
@@ -99,7 +122,7 @@ async function expectEqualStates(group: UpgradingGroup, members: readonly number
   });
 }
 
-describe('a group that is upgraded under load', () => {
+describe(`a group that is upgraded from ${release.version} under load`, () => {
   const resources = new AsyncDisposableStack();
   /** The writers of our clients, which hide the restart of their member. */
   const clientWriters: CountingWriter[] = [];
@@ -108,8 +131,9 @@ describe('a group that is upgraded under load', () => {
   const writers = () => [...clientWriters, ...plainWriters.flat()];
   /** The IDs of the reservations that stay open until the upgrade is complete. */
   const open: string[] = [];
-  /** Connections to new members that ignore the error of SELECT, as ioredis does. */
-  const unselected: RawClient[] = [];
+  /** Connections to new members that have sent SELECT, and ignore its error as ioredis does. */
+  const selecting: RawClient[] = [];
+  const sequenceCases = new SequenceCases();
   let group: UpgradingGroup;
   let clients: Record<Version, AtomicClient>;
 
@@ -133,7 +157,7 @@ describe('a group that is upgraded under load', () => {
     for (const server of servers) {
       for (const version of VERSIONS) connect(version, [server]);
       plainWriters.push([
-        new CountingWriter(`Redis at ${server.number}`, () => overRedis(server)),
+        new CountingWriter(`Redis at ${server.number}`, () => overRedis(server, { hasTexts })),
         new CountingWriter(`gRPC at ${server.number}`, () => overUnaryCalls(server)),
       ]);
     }
@@ -146,7 +170,8 @@ describe('a group that is upgraded under load', () => {
     await Promise.all(stopped);
   });
 
-  it('passes the cases before the upgrade, so they describe 0.2.0', async () => {
+  it('passes the cases before the upgrade, so they describe the release', async () => {
+    await group.untilFormat(release.format);
     await expectServing({ leader: 0 });
   });
 
@@ -187,7 +212,7 @@ describe('a group that is upgraded under load', () => {
   it('keeps its format until the last member is upgraded', async () => {
     await restart(0, 'new');
     await group.transferLeadership(2);
-    expect((await group.statusOf(2)).formatVersion).toBe(OLDEST_FORMAT);
+    expect((await group.statusOf(2)).formatVersion).toBe(release.format);
     // Some of these expire during the last restart, and the others after it.
     for (const ttlMs of [500, 1_000, 2_000, 4_000, 8_000]) {
       await reserve('released', { ttlMs });
@@ -195,23 +220,36 @@ describe('a group that is upgraded under load', () => {
     }
     for (const member of [0, 1]) {
       const client = resources.use(await logIn(group.cluster.server(member), LOAD_USER));
-      expect(await client.call('SELECT', '1')).toMatch(/^-ERR /);
-      expect(await client.call('INCR', `unselected ${member}`)).toBe(':1\r\n');
-      unselected.push(client);
+      expect(await client.call('SELECT', '1')).toMatch(hasTexts ? /^\+OK/ : /^-ERR /);
+      expect(await client.call('INCR', `selecting ${member}`)).toBe(':1\r\n');
+      selecting.push(client);
     }
     await restart(2, 'new');
     await group.untilFormat(NEWEST_FORMAT);
   });
 
-  it('then closes the connections that have not got their database', async () => {
-    for (const [member, client] of unselected.entries()) {
-      await group.cluster.until(`member ${member} closes the connection`, async () => {
-        return (await client.call('PING').catch(() => undefined)) === undefined;
-      });
+  it('uses the new format without another change of the leader', async () => {
+    using client = await logIn(await group.cluster.leader(), LOAD_USER);
+    await group.cluster.until('RENAME moves a rate', () => movesRates(client));
+  });
+
+  it('then closes only the connections that have not got their database', async () => {
+    for (const [member, client] of selecting.entries()) {
+      if (hasTexts) {
+        expect(await client.call('INCR', `selecting ${member}`)).toBe(':2\r\n');
+      } else {
+        await group.cluster.until(`member ${member} closes the connection`, async () => {
+          return (await client.call('PING').catch(() => undefined)) === undefined;
+        });
+      }
       using next = await logIn(group.cluster.server(member), LOAD_USER);
       expect(await next.call('SELECT', '1')).toBe('+OK\r\n');
-      expect(await next.call('INCR', `unselected ${member}`)).toBe(':1\r\n');
+      expect(await next.call('INCR', `selecting ${member}`)).toBe(hasTexts ? ':3\r\n' : ':1\r\n');
     }
+  });
+
+  it('prevents a rollback once the log has a newer format', async () => {
+    await attemptRollback(0);
   });
 
   it('serves after the upgrade', async () => {
@@ -236,6 +274,12 @@ describe('a group that is upgraded under load', () => {
     expect(await clients.new.get('kept')).toBe(15n);
   });
 
+  it('prevents a rollback once the snapshot has a newer format', async () => {
+    // A member compacts its log up to its previous snapshot.
+    await group.saveSnapshots([0], 2);
+    await attemptRollback(0);
+  });
+
   it('has lost no write and applied none twice', async () => {
     // This member replays entries from before and after the upgrade.
     await restart(1, 'new');
@@ -247,14 +291,16 @@ describe('a group that is upgraded under load', () => {
     await expectEqualStates(group, MEMBERS);
   });
 
-  it('has a case for each Redis command that is not declared as newer', async () => {
+  it('has a case for each Redis command, and knows which ones the release lacks', async () => {
     expect(group.versionOf(0)).toBe('new');
     using client = await logIn(group.cluster.server(0), LOAD_USER);
     const list = elementsOf(await client.call('COMMAND', 'LIST'));
     const names = list.map((element) => element.split('\r\n')[1] ?? '');
-    expect(names.filter((name) => !hasRedisCase(name)).sort()).toEqual(NEWER_COMMANDS.toSorted());
-    const released = linesOf(fixturesOf('0.2.0').redisCommands);
-    expect(NEWER_COMMANDS.filter((name) => released.includes(name))).toEqual([]);
+    expect(names.filter((name) => !hasRedisCase(name))).toEqual([]);
+    const released = names.filter((name) =>
+      has.old(ADDED_COMMANDS[name]?.since ?? FIRST_RELEASE.version),
+    );
+    expect(released.sort()).toEqual(linesOf(fixturesOf(release.version).redisCommands));
   });
 
   /** Runs all cases at each member, and compares the members' states. */
@@ -269,6 +315,8 @@ describe('a group that is upgraded under load', () => {
       leader: atLeader.server,
       others: servers.filter(({ number }) => number !== member),
       ...usersAt(member),
+      memberHas: has[group.versionOf(member)],
+      groupHas: (since) => MEMBERS.every((each) => has[group.versionOf(each)](since)),
     }));
     const results = await Promise.allSettled(
       targets.map(async (target) => {
@@ -279,8 +327,9 @@ describe('a group that is upgraded under load', () => {
         });
         await runRedisCases(target);
         await runGrpcCases(target);
+        await runBucketCases(target);
         for (const version of VERSIONS)
-          await runClientCases(target, builds[version].client, version);
+          await runClientCases(target, builds[version].client, version, has[version]);
       }),
     );
     for (const [member, result] of results.entries()) {
@@ -288,12 +337,10 @@ describe('a group that is upgraded under load', () => {
       const place = `member ${member} (${group.versionOf(member)})`;
       throw new Error(`a case has failed at ${place}`, { cause: result.reason });
     }
-    const isUpgraded = MEMBERS.every((member) => group.versionOf(member) === 'new');
     for (const target of targets) {
-      await (isUpgraded ? expectTextsServed(target) : expectTextsRejected(target));
-      const isNew = group.versionOf(target.member.server.number) === 'new';
-      await runCorrectionCases(target, isUpgraded, isNew);
-      if (isNew) await expectHoldersListed(target);
+      await runTextCases(target);
+      await runCorrectionCases(target);
+      if (hasSequences) await sequenceCases.run(target, atLeader);
       await runSnapshotCases(target);
     }
 
@@ -325,6 +372,28 @@ describe('a group that is upgraded under load', () => {
     if (snapshotFrom === undefined) await group.stop(member);
     else await group.stopAndCompact(member, { leader: snapshotFrom });
     await group.start(member, version);
+    if (snapshotFrom !== undefined) {
+      // The snapshot has values of every kind, which the next cases will delete.
+      await Promise.all(writers().map((writer) => writer.stop()));
+      await expectEqualStates(group, MEMBERS);
+    }
+    await loadContinues();
+  }
+
+  /** Starts the release on the data of an upgraded member, and then this build again. */
+  async function attemptRollback(member: number): Promise<void> {
+    await Promise.all((plainWriters[member] ?? []).map((writer) => writer.stop()));
+    await group.stop(member);
+    if (release.format < NEWEST_FORMAT) {
+      expect(await group.failedStart(member, 'old')).toContain(
+        `the group writes format version ${NEWEST_FORMAT}; this program supports up to ${release.format}`,
+      );
+    } else {
+      // No format has been added since the release.
+      await group.start(member, 'old');
+      await group.stop(member);
+    }
+    await group.start(member, 'new');
     await loadContinues();
   }
 
@@ -386,7 +455,10 @@ describe.each([
     await admin.promoteLearner(fourth);
     await group.stop(3);
     await admin.resetByPlan(pair, 'undone');
-    await admin.resetByPlan(pair, 'completed');
+    // Raises were added together with sequences.
+    const raises = hasSequences ? [{ keyspace: 'default', prefix: 'count', amount: 1_000n }] : [];
+    await admin.resetByPlan(pair, 'completed', raises);
+    for (const { amount } of raises) count += amount;
     await expectCounting();
     await admin.resetPlainly(pair);
     await expectCounting();
@@ -416,13 +488,14 @@ describe.each([
 });
 
 describe.each(VERSIONS)('the %s members', (version) => {
-  it('have served each gRPC method that is not declared as newer', async () => {
+  it('have served each gRPC method that the release has', async () => {
     // Only members call these, to replicate and to send a snapshot.
     const internal = ['StreamFrames', 'ListSnapshotFiles', 'ReadSnapshotFile'].map(
       (name) => `/raft.v1.RaftService/${name}`,
     );
     const others = (await definedMethods()).filter((path) => !internal.includes(path));
     const missing = others.filter((path) => !served[version].has(path));
-    expect(missing).toEqual(NEWER_METHODS.toSorted());
+    const newer = others.filter((path) => !has.old(ADDED_METHODS[path] ?? FIRST_RELEASE.version));
+    expect(missing).toEqual(newer);
   });
 });

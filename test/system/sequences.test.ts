@@ -12,6 +12,7 @@ import { called } from '../support/counters/atomic-grpc.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { UpgradingGroup } from '../support/processes/upgrading-group.ts';
 import { oldAndNewBuilds } from '../support/releases/builds.ts';
+import { FIRST_RELEASE } from '../support/releases/releases.ts';
 import { requires } from '../support/requires.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
@@ -19,7 +20,7 @@ const timeoutMs = 60_000;
 const RULES = '--sequences=[{"keyspace":"default","prefix":"orders","step":100}]';
 const EXHAUSTED = /^-ERR not applied: the sequence has no numbers left/;
 
-const builds = await oldAndNewBuilds();
+const builds = await oldAndNewBuilds(FIRST_RELEASE);
 let starting: Promise<S3Server> | undefined;
 let resources = new AsyncDisposableStack();
 

@@ -6,7 +6,7 @@ import { dirname, join, resolve } from 'node:path';
 import { packageVersion } from '../../../common/process/version.ts';
 import { Project } from '../../packages/project.ts';
 import { shell } from '../../support/documents/readme-commands.ts';
-import { FIRST_RELEASE } from '../../support/releases/builds.ts';
+import { FIRST_RELEASE } from '../../support/releases/releases.ts';
 import { buildCommit, buildRelease } from '../../support/releases/commit-build.ts';
 import {
   createNamespace,

@@ -1,6 +1,10 @@
 // The calls that change the members of a group. Both versions take part in each change.
 import { expect } from '@jest/globals';
 import { afterPlan } from '../../../client/index.ts';
+import {
+  MaintenanceServiceService as MAINTENANCE,
+  type PrepareReopeningRequest,
+} from '../../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceService as CLI } from '../../../proto/gen/raft/v1/cli.ts';
 import type { ClusterProcess } from '../processes/cluster-process.ts';
 import { GROUP as groupId, type MemberCaller } from './member-caller.ts';
@@ -73,14 +77,23 @@ export async function resetPlainly({ leader, follower }: Pair): Promise<void> {
 }
 
 /** Makes a pair without a majority the only voters, by a plan that is completed or undone. */
-export async function resetByPlan(pair: Pair, ending: 'completed' | 'undone'): Promise<void> {
+export async function resetByPlan(
+  pair: Pair,
+  ending: 'completed' | 'undone',
+  raises: PrepareReopeningRequest['raises'] = [],
+): Promise<void> {
   const members = [pair.leader, pair.follower];
   const planHash = ending === 'undone' ? 'aaaaaaaa' : 'bbbbbbbb';
   const rest = ending === 'undone' ? [CLI.closeReset, CLI.undoReset] : [CLI.reopenReset];
+  const { lineage } = await pair.leader.call(CLI.getReplica, { groupId, verify: false });
+  const reopening = { group: groupId, lineage: afterPlan(lineage, planHash), raises };
   await prepareReset(pair, planHash);
   for (const step of [CLI.commitReset, ...rest]) {
     for (const member of members) {
       await member.call(step, { groupId, peerId: member.server.peer, planHash });
+      if (step === CLI.commitReset && raises.length > 0) {
+        await member.call(MAINTENANCE.prepareReopening, reopening);
+      }
     }
   }
   if (ending === 'undone')

@@ -2,6 +2,8 @@
 import { expect } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import type { Build } from '../releases/commit-build.ts';
+import type { VersionNumber } from '../releases/releases.ts';
+import { CORRECTIONS_SINCE } from './correction-cases.ts';
 import { addressOf, GROUP, SECRET, TIMEOUT_MS, urlOf } from './member-caller.ts';
 import type { Target } from './target.ts';
 
@@ -9,9 +11,10 @@ const ttlMs = 100_000_000;
 
 /** Uses a version's clients at the target only, on keys that start with `prefix`. */
 export async function runClientCases(
-  { member: { server }, leader, keyspace, reader }: Target,
+  { member: { server }, leader, keyspace, reader, groupHas }: Target,
   { connect, MembershipClient }: Build['client'],
   prefix: string,
+  clientHas: (since: VersionNumber) => boolean,
 ): Promise<void> {
   const options = { direct: false, timeoutMs: TIMEOUT_MS };
   await using client = connect(urlOf(keyspace, [server]), options);
@@ -57,6 +60,11 @@ export async function runClientCases(
   expect(await client.delete(key)).toMatchObject({ oldValue: 9n });
   const rate = { count: 1, periodMs: ttlMs, burst: 2 };
   expect(await client.throttle(key, rate)).toMatchObject({ applied: true, remaining: 1n });
+  if (clientHas(CORRECTIONS_SINCE) && groupHas(CORRECTIONS_SINCE)) {
+    expect(await client.throttle(key, { ...rate, cost: -1 })).toMatchObject({ remaining: 2n });
+    const debt = { ...rate, cost: 3, allowDebt: true };
+    expect(await client.throttle(key, debt)).toMatchObject({ applied: true });
+  }
   expect(await client.sequence(`${prefix}:sequence`).next()).toBe(1n);
 
   expect(await admin.listPeers()).toMatchObject({ leaderId: leader.peer });

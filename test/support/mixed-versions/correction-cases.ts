@@ -1,14 +1,16 @@
-// Repeated settlements, refunds, debt and changed rates, which start when the last member is upgraded.
+// Repeated settlements, refunds, debt and changed rates, which start once all members have them.
 import { expect } from '@jest/globals';
 import { connect } from '../../../client/index.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import { logIn, TIMEOUT_MS, urlOf } from './member-caller.ts';
 import type { Target } from './target.ts';
 
+export const CORRECTIONS_SINCE = '0.3.0';
+
 const PERIOD_S = 10_000_000;
 const ERROR = /^-ERR (?!not applied|outcome unknown)/;
 
-/** A command, its reply with spaces for line ends, and the reply after the upgrade if it differs. */
+/** A command, its reply with spaces for line ends, and the reply with corrections if it differs. */
 const CASES: readonly (readonly [command: string, before: RegExp, after?: RegExp])[] = [
   ['ATOMIC.RESERVE lost 1000000 RELEASE charged 4000 9000', /^\*2 :1 :4000/],
   ['ATOMIC.SETTLE lost 2500', /^:1/],
@@ -40,11 +42,9 @@ const CASES_OF_NEW_MEMBERS: typeof CASES = [
   ['EXISTS with-refund', /^:0/, /^:1/],
 ];
 
-export async function runCorrectionCases(
-  target: Target,
-  isUpgraded: boolean,
-  isMemberNew: boolean,
-): Promise<void> {
+export async function runCorrectionCases(target: Target): Promise<void> {
+  const isUpgraded = target.groupHas(CORRECTIONS_SINCE);
+  const isMemberNew = target.memberHas(CORRECTIONS_SINCE);
   using redis = await logIn(target.member.server, target.keyspace);
   const ending = isMemberNew ? CASES_OF_NEW_MEMBERS : CASES_OF_OLD_MEMBERS;
   for (const [command, before, after = before] of [...CASES, ...QUEUED_REFUND, ...ending]) {
@@ -52,10 +52,11 @@ export async function runCorrectionCases(
     expect([command, reply]).toEqual([command, expect.stringMatching(isUpgraded ? after : before)]);
   }
   await expectOthersUnaffected(target, isUpgraded);
+  if (isMemberNew) await expectHoldersListed(target);
 }
 
-/** A new member lists the holders of a key for a user, whatever version its leader has. */
-export async function expectHoldersListed({ member, keyspace, reader }: Target): Promise<void> {
+/** A member lists the holders of a key for a user, whatever version its leader has. */
+async function expectHoldersListed({ member, keyspace, reader }: Target): Promise<void> {
   using writer = await logIn(member.server, keyspace);
   await writer.call(...'ATOMIC.RESERVE holder 1000000 RELEASE slots 1 1'.split(' '));
   expect(await writer.call('ATOMIC.HOLDERS', 'slots')).toContain('holder\r\n:1\r\n');

@@ -11,17 +11,18 @@ import { HealthService } from '../../../proto/gen/health/v1/health.ts';
 import { CliServiceService as CLI } from '../../../proto/gen/raft/v1/cli.ts';
 import type { UnaryMethod } from '../../../common/grpc/unary-call.ts';
 import { PUBLIC_METHODS } from '../permissions/grpc-methods.ts';
+import type { VersionNumber } from '../releases/releases.ts';
 import { GROUP as group } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
 
-/** The paths of the methods that 0.2.0 lacks. Every other one must succeed at both versions. */
-export const NEWER_METHODS: readonly string[] = [
-  'ListSequences',
-  'GrantRange',
-  'CloseSequences',
-  'DeleteSequence',
-  'PrepareReopening',
-].map((name) => `/atomic.v1.MaintenanceService/${name}`);
+/** The version that added each method which 0.2.0 lacks. */
+export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
+  '/atomic.v1.MaintenanceService/ListSequences': '0.3.0',
+  '/atomic.v1.MaintenanceService/GrantRange': '0.3.0',
+  '/atomic.v1.MaintenanceService/CloseSequences': '0.3.0',
+  '/atomic.v1.MaintenanceService/DeleteSequence': '0.3.0',
+  '/atomic.v1.MaintenanceService/PrepareReopening': '0.3.0',
+};
 
 const COUNTERS = api.AtomicServiceService;
 const MAINTENANCE = api.MaintenanceServiceService;

@@ -14,6 +14,11 @@ const PACE_MS = 30;
 const TTL_MS = 100_000_000;
 const MAX = 1_000_000_000n;
 const INCREMENT = "return redis.call('INCR', KEYS[1])";
+const UNLOCK_AND_INCREMENT = `
+  redis.call('SELECT', 1)
+  assert(redis.call('GETDEL', KEYS[1]) == ARGV[1], 'the lock is lost')
+  redis.call('SELECT', 0)
+  ${INCREMENT}`;
 
 /** Adds 1 to a key, and returns its new value. */
 type Increment = (key: string) => Promise<bigint>;
@@ -104,14 +109,19 @@ export function overUnaryCalls(server: ServerProcess): Promise<Connection> {
   });
 }
 
-export async function overRedis(server: ServerProcess): Promise<Connection> {
+/** With `hasTexts`, the connection also takes locks in another database. */
+export async function overRedis(
+  server: ServerProcess,
+  { hasTexts }: { readonly hasTexts: boolean },
+): Promise<Connection> {
   const client = await logIn(server, LOAD_USER);
   const incr: Increment = async (key) => integerOf(await client.call('INCR', key));
   const script: Increment = async (key) =>
     integerOf(await client.call('EVAL', INCREMENT, '1', key));
   const watch: Increment = (key) => watchedIncrement(client, key);
+  const lock: Increment = (key) => lockedIncrement(client, key);
   return {
-    increments: [incr, script, watch],
+    increments: [incr, script, watch, ...(hasTexts ? [lock] : [])],
     [Symbol.dispose]: () => {
       client[Symbol.dispose]();
     },
@@ -121,13 +131,29 @@ export async function overRedis(server: ServerProcess): Promise<Connection> {
 async function watchedIncrement(client: RawClient, key: string): Promise<bigint> {
   for (;;) {
     for (const request of [['WATCH', key], ['MULTI'], ['INCR', key]]) {
-      const reply = await client.call(...request);
-      if (!reply.startsWith('+')) throw new Error(`${request.join(' ')}: ${reply}`);
+      await expectStatus(client, request);
     }
     const reply = await client.call('EXEC');
     // A change of the leader counts as a conflict.
     if (reply !== '*-1\r\n') return integerOf(reply.replace('*1\r\n', ''));
   }
+}
+
+async function lockedIncrement(client: RawClient, key: string): Promise<bigint> {
+  const token = randomUUID();
+  for (const request of [
+    ['SELECT', '1'],
+    ['SET', key, token, 'NX'],
+    ['SELECT', '0'],
+  ]) {
+    await expectStatus(client, request);
+  }
+  return integerOf(await client.call('EVAL', UNLOCK_AND_INCREMENT, '1', key, token));
+}
+
+async function expectStatus(client: RawClient, request: readonly string[]): Promise<void> {
+  const reply = await client.call(...request);
+  if (!reply.startsWith('+')) throw new Error(`${request.join(' ')}: ${reply}`);
 }
 
 function integerOf(reply: string): bigint {

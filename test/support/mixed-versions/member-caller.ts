@@ -4,7 +4,7 @@ import { RELAY_METADATA, unaryCall, type UnaryMethod } from '../../../common/grp
 import { KEYSPACE_METADATA } from '../../../common/model/keyspace.ts';
 import { SECRET_METADATA } from '../../../common/security/secret-file.ts';
 import type { ServerProcess } from '../processes/cluster-process.ts';
-import { RawClient } from '../resp/raw-client.ts';
+import { encodeRequest, RawClient } from '../resp/raw-client.ts';
 
 export const GROUP = 'Atomic';
 export const SECRET = 'the secret of the mixed group';
@@ -91,6 +91,19 @@ export async function logIn({ respPort }: ServerProcess, user: string): Promise<
   if (reply === '+OK\r\n') return client;
   client[Symbol.dispose]();
   throw new Error(`${user} cannot log in: ${reply}`);
+}
+
+/**
+ * Pipelines commands, and returns the last reply with spaces for line ends.
+ *
+ * @param commands - separated by `; `, with `_` for the spaces in an argument.
+ */
+export async function lastReply(client: RawClient, commands: string): Promise<string | undefined> {
+  const requests = commands
+    .split('; ')
+    .map((command) => command.split(' ').map((word) => word.replaceAll('_', ' ')));
+  client.write(requests.map(encodeRequest).join(''));
+  return (await client.replies(requests.length)).at(-1)?.replaceAll('\r\n', ' ').trimEnd();
 }
 
 function metadataOf(identity: Identity): Metadata {

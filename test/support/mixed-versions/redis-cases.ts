@@ -1,17 +1,10 @@
-// Redis commands with the replies of 0.2.0, which every member of a mixed group must give.
+// Redis commands with the replies that every member of a mixed group must give.
 import { expect } from '@jest/globals';
 import { createHash } from 'node:crypto';
+import type { VersionNumber } from '../releases/releases.ts';
 import { encodeRequest } from '../resp/raw-client.ts';
 import { logIn, PASSWORD } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
-
-/** The commands that 0.2.0 lacks, as COMMAND LIST names them. Every other one needs a case. */
-export const NEWER_COMMANDS: readonly string[] = [
-  'atomic.holders',
-  'getrange',
-  'incrbyfloat',
-  'script|show',
-];
 
 /** Who sends a command. Only `atLeader`, who is also a writer, does not connect to the target. */
 type Sender = 'writer' | 'reader' | 'other' | 'atLeader';
@@ -22,12 +15,13 @@ type Exchange = readonly [string | readonly string[], string | RegExp, Sender?];
 const LATER_S = 4_000_000_000;
 const NUMBER = /^:[1-9]\d*$/;
 const LIST = /^\*[1-9]/;
+const REJECTED = /^-ERR (?!not applied|outcome unknown)/;
 const READ = "return redis.call('GET', KEYS[1])";
 const WRITE = "return redis.call('INCRBY', KEYS[1], ARGV[1])";
 const RELAY = 'return redis.call(unpack(ARGV))';
 const digestOf = (script: string): string => createHash('sha1').update(script).digest('hex');
 
-/** The cases run in order, on the same connections. */
+/** The commands of 0.2.0. The cases run in order, on the same connections. */
 const CASES: Readonly<Record<string, readonly Exchange[]>> = {
   'the keyspace': [
     ['DBSIZE', ':0'],
@@ -185,6 +179,25 @@ const CASES: Readonly<Record<string, readonly Exchange[]>> = {
   ],
 };
 
+type AddedCommand = {
+  readonly since: VersionNumber;
+  /** Whether the member or the whole group must have that version. The command is rejected otherwise. */
+  readonly needs: 'memberHas' | 'groupHas';
+  readonly exchange: Exchange;
+};
+
+/** The later commands, as COMMAND LIST names them. They use what `CASES` have written. */
+export const ADDED_COMMANDS: Readonly<Record<string, AddedCommand>> = {
+  'atomic.holders': { since: '0.3.0', needs: 'memberHas', exchange: ['ATOMIC.HOLDERS a', /^\*/] },
+  getrange: { since: '0.3.0', needs: 'memberHas', exchange: ['GETRANGE n 1 1', '$1 0'] },
+  incrbyfloat: { since: '0.3.0', needs: 'groupHas', exchange: ['INCRBYFLOAT a 0.5', '$3 1.5'] },
+  'script|show': {
+    since: '0.3.0',
+    needs: 'memberHas',
+    exchange: [`SCRIPT SHOW ${digestOf(WRITE)}`, `$${WRITE.length} ${WRITE}`],
+  },
+};
+
 /** The leader lacks a script that the follower has, so the follower supplies it. */
 const AT_FOLLOWER: readonly Exchange[] = [
   [['SCRIPT', 'LOAD', WRITE], `$40 ${digestOf(WRITE)}`],
@@ -204,12 +217,14 @@ const PIPELINE: readonly Exchange[] = [
 /** Returns whether the cases send a command, given its name in COMMAND LIST. */
 export function hasRedisCase(command: string): boolean {
   const words = command.toUpperCase().split('|');
-  return Object.values(CASES)
-    .flat()
-    .some((exchange) => words.every((word, at) => requestOf(exchange)[at] === word));
+  const added = Object.values(ADDED_COMMANDS).map(({ exchange }) => exchange);
+  return [...Object.values(CASES).flat(), ...added].some((exchange) =>
+    words.every((word, at) => requestOf(exchange)[at] === word),
+  );
 }
 
-export async function runRedisCases({ member, leader, keyspace, reader }: Target): Promise<void> {
+export async function runRedisCases(target: Target): Promise<void> {
+  const { member, leader, keyspace, reader } = target;
   using connections = new DisposableStack();
   const senders = {
     writer: connections.use(await logIn(member.server, keyspace)),
@@ -217,7 +232,14 @@ export async function runRedisCases({ member, leader, keyspace, reader }: Target
     other: connections.use(await logIn(member.server, OTHER_USER)),
     atLeader: connections.use(await logIn(leader, keyspace)),
   };
-  const cases = { ...CASES, ...(member.server !== leader && { 'a follower': AT_FOLLOWER }) };
+  const added = Object.values(ADDED_COMMANDS).map(({ since, needs, exchange }): Exchange =>
+    target[needs](since) ? exchange : [requestOf(exchange), REJECTED],
+  );
+  const cases = {
+    ...CASES,
+    'added commands': added,
+    ...(member.server !== leader && { 'a follower': AT_FOLLOWER }),
+  };
   const wrong: object[] = [];
   const check = (title: string, [request, expected]: Exchange, bytes: string): void => {
     const reply = bytes.replaceAll('\r\n', ' ').trimEnd();

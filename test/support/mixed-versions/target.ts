@@ -1,5 +1,6 @@
 import type { ServerProcess } from '../processes/cluster-process.ts';
 import type { TestUser } from '../processes/users.ts';
+import type { VersionNumber } from '../releases/releases.ts';
 import { PASSWORD, type MemberCaller } from './member-caller.ts';
 
 /** The member at which the cases run. Their keyspace is empty at first, and only they use it. */
@@ -12,6 +13,10 @@ export type Target = {
   readonly keyspace: string;
   /** The read-only user of the keyspace. */
   readonly reader: string;
+  /** Returns whether `member` has what the version `since` has added. */
+  readonly memberHas: (since: VersionNumber) => boolean;
+  /** Returns whether all members have it, which a change of the data format needs. */
+  readonly groupHas: (since: VersionNumber) => boolean;
 };
 
 /** The user of a keyspace that stays empty. */

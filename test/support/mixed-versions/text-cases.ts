@@ -1,10 +1,11 @@
-// Texts and databases, which no member of a group with 0.2.0 may accept.
+// Texts and databases, which no member may accept until all members have them.
 import { expect } from '@jest/globals';
-import { encodeRequest, type RawClient } from '../resp/raw-client.ts';
-import { logIn } from './member-caller.ts';
+import { lastReply, logIn } from './member-caller.ts';
 import type { Target } from './target.ts';
 
-/** Pipelined commands with `_` for the spaces in an argument, and the last reply after the upgrade. */
+export const TEXTS_SINCE = '0.3.0';
+
+/** The commands and the result of `lastReply`, in a group that has texts. */
 const CASES: readonly (readonly [commands: string, reply: string])[] = [
   ['SET text token NX PX 1000000', '+OK'],
   ['MSET written 1 text token', '+OK'],
@@ -22,8 +23,12 @@ const CASES: readonly (readonly [commands: string, reply: string])[] = [
   ['SELECT 1', '+OK'],
 ];
 
+export function runTextCases(target: Target): Promise<void> {
+  return target.groupHas(TEXTS_SINCE) ? expectTextsServed(target) : expectTextsRejected(target);
+}
+
 /** Expects that each case fails without an effect, and that another connection does not notice it. */
-export async function expectTextsRejected({ member, keyspace }: Target): Promise<void> {
+async function expectTextsRejected({ member, keyspace }: Target): Promise<void> {
   using other = await logIn(member.server, keyspace);
   for (const [at, [commands]] of CASES.entries()) {
     using client = await logIn(member.server, keyspace);
@@ -40,18 +45,12 @@ export async function expectTextsRejected({ member, keyspace }: Target): Promise
   }
 }
 
-export async function expectTextsServed({ member, keyspace }: Target): Promise<void> {
+async function expectTextsServed({ member, keyspace }: Target): Promise<void> {
   for (const [commands, reply] of CASES) {
     using client = await logIn(member.server, keyspace);
     expect([commands, await lastReply(client, commands)]).toEqual([commands, reply]);
   }
-}
-
-/** Returns the reply with spaces for line ends. */
-async function lastReply(client: RawClient, commands: string): Promise<string | undefined> {
-  const requests = commands
-    .split('; ')
-    .map((command) => command.split(' ').map((word) => word.replaceAll('_', ' ')));
-  client.write(requests.map(encodeRequest).join(''));
-  return (await client.replies(requests.length)).at(-1)?.replaceAll('\r\n', ' ').trimEnd();
+  using client = await logIn(member.server, keyspace);
+  expect(await lastReply(client, 'MGET text fraction written')).toBe('*3 $5 token $4 0.75 $1 8');
+  expect(await lastReply(client, 'SELECT 1; MGET text written')).toBe('*2 $-1 $1 2');
 }

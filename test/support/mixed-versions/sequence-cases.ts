@@ -1,0 +1,55 @@
+// A sequence that lasts through the whole upgrade. test/system/sequences.test.ts adds the first rule
+// to a group whose old members have no sequences.
+import { expect } from '@jest/globals';
+import { MaintenanceServiceService as MAINTENANCE } from '../../../proto/gen/atomic/v1/atomic.ts';
+import { LOAD_USER as keyspace } from './load.ts';
+import { GROUP as group, logIn, type MemberCaller } from './member-caller.ts';
+import type { Target } from './target.ts';
+
+export const SEQUENCES_SINCE = '0.3.0';
+
+const RULE = { keyspace, prefix: 'orders', step: 100 };
+export const SEQUENCES_FLAG = `--sequences=${JSON.stringify([RULE])}`;
+
+const STEP = BigInt(RULE.step);
+const EXHAUSTED = /^-ERR not applied: the sequence has no numbers left/;
+
+/** Each run continues the range of the run before it, and then starts another. */
+export class SequenceCases {
+  #ceiling = 0n;
+  #lastIssued: bigint | undefined;
+
+  async run({ member }: Target, leader: MemberCaller): Promise<void> {
+    using redis = await logIn(member.server, keyspace);
+    if (this.#lastIssued !== undefined) {
+      expect(await redis.call('INCR', 'orders')).toBe(`:${this.#lastIssued + 1n}\r\n`);
+    }
+    await leader.call(MAINTENANCE.closeSequences, { group });
+    expect(await redis.call('INCR', 'orders')).toMatch(EXHAUSTED);
+
+    const from = this.#ceiling;
+    await this.#grantNextRange(leader);
+    this.#lastIssued = from + 1n;
+    const script = "return redis.call('INCR', 'orders')";
+    expect(await redis.call('EVAL', script, '0')).toBe(`:${this.#lastIssued}\r\n`);
+    expect(await redis.call('DEL', 'orders')).toMatch(/^-ERR the key is a sequence/);
+
+    const key = 'orders:exhausted';
+    const half = STEP / 2n;
+    expect(await redis.call('INCRBY', key, String(half))).toBe(`:${from + half}\r\n`);
+    expect(await redis.call('INCRBY', key, String(half))).toBe(`:${this.#ceiling}\r\n`);
+    expect(await redis.call('INCR', key)).toMatch(EXHAUSTED);
+    await leader.call(MAINTENANCE.deleteSequence, { group, keyspace, key, database: 0 });
+    expect(await redis.call('EXISTS', key)).toBe(':0\r\n');
+  }
+
+  async #grantNextRange(leader: MemberCaller): Promise<void> {
+    const from = this.#ceiling;
+    const { sequences } = await leader.call(MAINTENANCE.listSequences, { group });
+    expect(sequences).toMatchObject([{ ...RULE, state: 'closed', ceiling: from }]);
+    const token = sequences[0]?.token ?? '';
+    const grant = { ...RULE, group, token, from, to: from + STEP, isRecorded: true };
+    expect(await leader.call(MAINTENANCE.grantRange, grant)).toEqual({ applied: true });
+    this.#ceiling = grant.to;
+  }
+}

@@ -1,0 +1,23 @@
+/** The version of a release, or of one that is still to come. */
+export type VersionNumber = `${number}.${number}.${number}`;
+
+export type Release = {
+  readonly version: VersionNumber;
+  readonly commit: string;
+  /** The newest data format that it reads and writes. */
+  readonly format: number;
+};
+
+/** The releases from which a group can be upgraded, oldest first. */
+export const RELEASES: readonly [Release, ...Release[]] = [
+  { version: '0.2.0', commit: 'cc0cb2e2ab9552b52ddc0e527e1fe619cf457fec', format: 5 },
+  { version: '0.3.0', commit: '3d74bb8d6a048e63390f42d8cd2d8e74db860847', format: 6 },
+];
+
+export const [FIRST_RELEASE] = RELEASES;
+export const LATEST_RELEASE = RELEASES.at(-1) ?? FIRST_RELEASE;
+
+/** Returns whether a release has what the version `since` has added. */
+export function releaseHas({ version }: Release, since: VersionNumber): boolean {
+  return version.localeCompare(since, 'en', { numeric: true }) >= 0;
+}
