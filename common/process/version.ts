@@ -3,7 +3,7 @@ import { systemErrorCode } from '../model/error.ts';
 
 /** Returns the version from package.json, both in the source tree and in the compiled package. */
 export function packageVersion(): string {
-  for (const path of ['../../package.json', '../../package.json']) {
+  for (const path of ['../../package.json', '../../../package.json']) {
     const version = versionIn(new URL(path, import.meta.url));
     if (version !== undefined) return version;
   }

@@ -26,7 +26,7 @@ const NO_SWEEP = { from: 0, to: 0 };
 /**
  * Proposes the leader's ticks, which advance group time and reclaim what has expired. An expired key
  * counts towards its keyspace's limit until then, so each keyspace is swept at its own pace. A group
- * that still has the first format can only sweep all of them at one.
+ * that still has format 5 can only sweep all of them at one.
  */
 export class Expiry {
   readonly #deps: ExpiryDependencies;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { NEWEST_FORMAT, supports } from '../../../common/counters/format.ts';
+import { FORMAT_OF, NEWEST_FORMAT, supports } from '../../../common/counters/format.ts';
 import {
   covers,
   overlaps,
@@ -73,7 +73,7 @@ export class SequenceSync {
     if (this.#opening !== undefined || term === undefined || term === this.#readyTerm)
       return this.#opening;
     if (this.#isOpen()) {
-      // Until then, Raft may raise the version during the term.
+      // Raft may raise an older version during the term.
       if (stateMachine.state.format === NEWEST_FORMAT) this.#readyTerm = term;
       return undefined;
     }
@@ -81,7 +81,7 @@ export class SequenceSync {
     const isNew = stateMachine.state.settings === undefined;
     const mayOpen =
       term !== this.#upgradingTerm && (isNew || rules.length > 0 || this.#hasFormat());
-    if (mayOpen || this.#prepared() !== undefined) {
+    if (mayOpen || this.#hasLineage() || this.#prepared() !== undefined) {
       this.#opening = this.#open(term)
         .catch(throwAsNotProposed)
         .finally(() => (this.#opening = undefined));
@@ -117,7 +117,8 @@ export class SequenceSync {
   async list(): Promise<Required<SequenceStatus>[]> {
     const { node, stateMachine } = this.#deps;
     if (stateMachine.leaderTerm === undefined) throw new RaftError('EPERM', 'not the leader');
-    await this.opening();
+    // A newer format changes no rule, and cannot start while the group rejects writes.
+    if (!this.#hasLineage()) await this.opening();
     await node.readIndex({ consistency: 'linearizable' });
     return stateMachine.state.sequences.rules.map((rule) => ({
       ...rule,
@@ -194,7 +195,8 @@ export class SequenceSync {
     const { node, clock, rules, configuring } = this.#deps;
     await configuring();
     const endsAt = clock.now() + FORMAT_WAIT_MS;
-    while (!this.#hasFormat() && node.formatStatus().older.length === 0 && clock.now() < endsAt) {
+    const hasOldMember = (): boolean => node.formatStatus(FORMAT_OF.sequences).older.length > 0;
+    while (!this.#hasFormat() && !hasOldMember() && clock.now() < endsAt) {
       await new Promise<void>((resolve) => clock.after(FORMAT_POLL_MS, resolve));
     }
     if (this.#hasFormat()) return this.#commitOpening(term, rules);
@@ -226,9 +228,12 @@ export class SequenceSync {
 
   /** Whether the state has this member's lineage, and the group's format version. */
   #isOpen(): boolean {
+    return this.#hasLineage() && this.#deps.stateMachine.state.format === this.#format();
+  }
+
+  #hasLineage(): boolean {
     const { node, stateMachine } = this.#deps;
-    const { sequences, format } = stateMachine.state;
-    return sequences.lineage === node.origin().lineage && format === this.#format();
+    return stateMachine.state.sequences.lineage === node.origin().lineage;
   }
 
   /** Every member has loaded a state that was opened before, whatever a new configuration says. */

@@ -15,7 +15,7 @@ import {
 } from './table/record.ts';
 import { describeReservation, GENERATION_AT, holdsOf } from './reservations/reservation-record.ts';
 import type { Settings } from './settings.ts';
-import { HAS_NUMBER, kindOf } from './values/kind.ts';
+import { kindOf } from './values/kind.ts';
 
 /** A page ends after this many keys were examined, even if few of them had the prefix. */
 const EXAMINED_MAX = 4_096;
@@ -30,10 +30,15 @@ export function listCounters(table: KeyTable, query: ListQuery, view: View): Cou
   const nextPosition = visitPage(table, query, view, (name, words, at) => {
     const expiresAt = expiryOf(words, at);
     const ttlMs = expiresAt === NEVER ? undefined : expiresAt - view.timeMs;
-    if (HAS_NUMBER[kindOf(words, at)]) {
-      counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
-    } else {
-      counters.push({ name, value: 0n, ttlMs, isText: true });
+    switch (kindOf(words, at)) {
+      case 'counter':
+      case 'held':
+      case 'bucket':
+      case 'heldBucket':
+        counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
+        break;
+      case 'text':
+        counters.push({ name, value: 0n, ttlMs, isText: true });
     }
     return name.length;
   });

@@ -56,7 +56,7 @@ export function keyWords(nameBytes: number): number {
   return nameBytes === 0 ? INT64_WORDS : (nameBytes + 3) >> 2;
 }
 
-/** Reads a number from 0 to 2^53 - 1 from two words. */
+/** Reads a number from 0 to 2^53 - 1 from two words. Of any other int64, it reads an approximation. */
 export function numberAt(words: Int32Array, at: number): number {
   return (words[at + 1] ?? 0) * TWO_32 + ((words[at] ?? 0) >>> 0);
 }
@@ -118,7 +118,7 @@ export function keyText(words: Int32Array, at: number): string {
   return unpack(words, at + KEY_AT, length, 'utf8');
 }
 
-/** Only `kindOf` interprets this. */
+/** Only values/kind.ts interprets this. */
 export function hasTextMark(words: Int32Array, at: number): boolean {
   return (words[at] ?? 0) >>> TEXT_MARK_AT !== 0;
 }

@@ -18,7 +18,7 @@ const THROTTLE = OPERATIONS.throttle.layout.field;
 const SET_RATE = OPERATIONS.setRate.layout.field;
 
 /** A record has room for holds or for a rate, but not for both. */
-const IS_BUCKET: Readonly<Record<Kind, boolean>> = {
+const ACCEPTS_RATE: Readonly<Record<Kind, boolean>> = {
   counter: false,
   held: false,
   bucket: true,
@@ -31,7 +31,7 @@ export function throttle(current: CounterCursor, row: RowReader): number {
   const cost = readInt64(row.bytes, row.offsetOf(THROTTLE.cost));
   const rate = rateOf(row);
   const debtNs = reportDebt(current, rate);
-  if (current.exists && !IS_BUCKET[current.kind]) return MISMATCH;
+  if (current.exists && !ACCEPTS_RATE[current.kind]) return MISMATCH;
   if (!rate.fillsInTime) return OVERFLOW;
   if (cost === 0n) return DONE;
   if (row.hasField(THROTTLE.allowDebt) || rate.covers(debtNs, cost)) {
@@ -44,7 +44,7 @@ export function throttle(current: CounterCursor, row: RowReader): number {
 
 /** Executes a `setRate` on the current key, and returns its status. */
 export function setRate(current: CounterCursor, row: RowReader): number {
-  if (!IS_BUCKET[current.kind]) return MISMATCH;
+  if (!ACCEPTS_RATE[current.kind]) return MISMATCH;
   const perMs = readInt64(row.bytes, row.offsetOf(SET_RATE.ticksPerMs));
   const perToken = readInt64(row.bytes, row.offsetOf(SET_RATE.ticksPerToken));
   return current.storeWithRate([perMs, perToken], current.expiresAt) ? DONE : MEMORY_FULL;

@@ -1,4 +1,4 @@
-// The operations that a text permits. They are those of any-kind.ts.
+// The operations that a text permits. A text has none of its own; see any-kind.ts.
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
 import { IF_EXISTS, REPLACE_TTL } from '../../../../common/counters/rows.ts';

@@ -218,6 +218,11 @@ describe('a new lineage', () => {
     expect(group.machine.state.sequences.image()).not.toHaveProperty('format');
 
     group.node.formats = { ...group.node.formats, version: NEWEST_FORMAT };
+    const readOnly = jest
+      .spyOn(group.node, 'apply')
+      .mockRejectedValue(new RaftError('EREADONLY', 'read-only'));
+    expect(await group.listSequences()).toMatchObject([{ state: 'open' }]);
+    readOnly.mockRestore();
     expect([await add(group, 'orders'), await add(group, 'invoices')]).toEqual([2n, 2n]);
     expect(group.machine.state.format).toBe(NEWEST_FORMAT);
   });
