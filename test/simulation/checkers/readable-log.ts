@@ -1,7 +1,10 @@
+import { supports } from '../../../common/counters/format.ts';
 import type { PeerId } from '../../../common/model/ids.ts';
 import { decodeCommand } from '../../../server/atomic/state/command.ts';
 import type { Effect } from '../../../server/raft/core/effect.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';
+import { decodeOutputs } from '../procedures/encoding.ts';
+import { isAbridged } from '../procedures/procedure.ts';
 import { check } from './violation.ts';
 
 /** Checks that a server writes no operation of a version above `supported` to its log. */
@@ -21,6 +24,12 @@ export function checkReadable(peer: PeerId, supported: number, effects: readonly
       command.batches.every(({ rows }) => NEXT_RELEASE.ofRows(rows) <= supported),
       'readable log',
       () => `${peer} is not upgraded, but got an operation of the next format at ${entry.id.index}`,
+    );
+    if (command.type !== 'evaluated' || supports(supported, 'abridgedOutputs')) continue;
+    check(
+      !command.batches.some(({ outputs }) => decodeOutputs(outputs).some(isAbridged)),
+      'readable log',
+      () => `${peer} is not upgraded, but got an abridged output at ${entry.id.index}`,
     );
   }
 }
