@@ -21,10 +21,10 @@ import {
 const ROUNDS_PER_FAILOVER = 2;
 /**
  * Length of the initial warm-up of our servers, in all and for one load, as a multiple of a slot's
- * warm-up. On two busy cores, V8 needs tens of seconds to optimize the code that runs once per batch.
+ * warm-up. On two busy cores, V8 needs half a minute to optimize the code that runs once per batch.
  */
-const COLD_WARM_UPS = 200;
-const COLD_WARM_UPS_PER_LOAD_MAX = 60;
+const COLD_WARM_UPS = 300;
+const COLD_WARM_UPS_PER_LOAD_MAX = 90;
 
 type Launch = (context: Context, baseline?: CommitBuild) => Promise<Contender>;
 
