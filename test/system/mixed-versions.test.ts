@@ -316,6 +316,7 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
       others: servers.filter(({ number }) => number !== member),
       ...usersAt(member),
       memberHas: has[group.versionOf(member)],
+      leaderHas: has[group.versionOf(leader)],
       groupHas: (since) => MEMBERS.every((each) => has[group.versionOf(each)](since)),
     }));
     const results = await Promise.allSettled(

@@ -181,19 +181,19 @@ const CASES: Readonly<Record<string, readonly Exchange[]>> = {
 
 type AddedCommand = {
   readonly since: VersionNumber;
-  /** Whether the member or the whole group must have that version. The command is rejected otherwise. */
-  readonly needs: 'memberHas' | 'groupHas';
+  /** Which members must have that version. The command is rejected otherwise. */
+  readonly needs: readonly ('memberHas' | 'leaderHas' | 'groupHas')[];
   readonly exchange: Exchange;
 };
 
 /** The later commands, as COMMAND LIST names them. They use what `CASES` have written. */
 export const ADDED_COMMANDS: Readonly<Record<string, AddedCommand>> = {
-  'atomic.holders': { since: '0.3.0', needs: 'memberHas', exchange: ['ATOMIC.HOLDERS a', /^\*/] },
-  getrange: { since: '0.3.0', needs: 'memberHas', exchange: ['GETRANGE n 1 1', '$1 0'] },
-  incrbyfloat: { since: '0.3.0', needs: 'groupHas', exchange: ['INCRBYFLOAT a 0.5', '$3 1.5'] },
+  'atomic.holders': { since: '0.3.0', needs: ['memberHas'], exchange: ['ATOMIC.HOLDERS a', /^\*/] },
+  getrange: { since: '0.3.0', needs: ['memberHas'], exchange: ['GETRANGE n 1 1', '$1 0'] },
+  incrbyfloat: { since: '0.3.0', needs: ['groupHas'], exchange: ['INCRBYFLOAT a 0.5', '$3 1.5'] },
   'script|show': {
     since: '0.3.0',
-    needs: 'memberHas',
+    needs: ['memberHas', 'leaderHas'],
     exchange: [`SCRIPT SHOW ${digestOf(WRITE)}`, `$${WRITE.length} ${WRITE}`],
   },
 };
@@ -233,7 +233,7 @@ export async function runRedisCases(target: Target): Promise<void> {
     atLeader: connections.use(await logIn(leader, keyspace)),
   };
   const added = Object.values(ADDED_COMMANDS).map(({ since, needs, exchange }): Exchange =>
-    target[needs](since) ? exchange : [requestOf(exchange), REJECTED],
+    needs.every((has) => target[has](since)) ? exchange : [requestOf(exchange), REJECTED],
   );
   const cases = {
     ...CASES,

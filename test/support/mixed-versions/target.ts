@@ -15,6 +15,7 @@ export type Target = {
   readonly reader: string;
   /** Returns whether `member` has what the version `since` has added. */
   readonly memberHas: (since: VersionNumber) => boolean;
+  readonly leaderHas: (since: VersionNumber) => boolean;
   /** Returns whether all members have it, which a change of the data format needs. */
   readonly groupHas: (since: VersionNumber) => boolean;
 };
