@@ -51,7 +51,7 @@ beforeAll(async () => {
   );
   writeFileSync(secretFile, randomUUID());
   await cluster.start();
-  await cluster.until('the group has the second format', async () => {
+  await cluster.until('the group has the newest format', async () => {
     return (await cluster.metric(await cluster.leader(), 'raft_format_version')) >= NEWEST_FORMAT;
   });
 });

@@ -138,7 +138,7 @@ describe('the expired keys of a small keyspace beside a large one', () => {
     expect((await sweptBeside(FORMAT_OF.separateSweeps)).keys).toBe(0);
   });
 
-  it('are swept with entries of the first format until all members are upgraded', async () => {
+  it('are swept with entries of format 5 until all members are upgraded', async () => {
     const { keys, sweeps } = await sweptBeside(OLDEST_FORMAT);
     expect(keys).toBeLessThan(5_000);
     expect(sweeps.filter(({ keyspace }) => keyspace !== undefined)).toEqual([]);

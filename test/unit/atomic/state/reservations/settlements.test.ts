@@ -77,7 +77,7 @@ describe('a repeated settlement', () => {
     expect(succeeds(log, settle('a', 1n))).toBe(false);
   });
 
-  it('fails in the first format, which stores nothing', () => {
+  it('fails in format 5, which stores nothing', () => {
     const log = new StateLog().configure();
     log.write(job('a'));
     expect([succeeds(log, settle('a', 1n)), log.state.usage().settlements]).toEqual([false, 0]);

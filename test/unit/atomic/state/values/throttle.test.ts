@@ -257,7 +257,7 @@ describe('a changed rate', () => {
     );
   });
 
-  it('is noticed in a bucket of the first format once a call has stored its rate', () => {
+  it('is noticed in a bucket of format 5 once a call has stored its rate', () => {
     const log = new StateLog().configure();
     const [slow, fast] = [per(5n, DAY_MS), per(1_000n, DAY_MS)];
     take(log, slow, 4n);
@@ -268,7 +268,7 @@ describe('a changed rate', () => {
     expect(log.state.usage().keyBytes).toBe(bytes + 24);
   });
 
-  it('is not needed to charge a bucket of the first format at a full budget', () => {
+  it('is not needed to charge a bucket of format 5 at a full budget', () => {
     const log = new StateLog().configure();
     take(log, per(5n, DAY_MS), 1n);
     const { keyBytes } = log.state.usage();
