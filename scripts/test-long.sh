@@ -56,13 +56,13 @@ list_budget_tests() {
 }
 
 # run_by_suite FILE...
-# Runs test files one suite after another, so that each has the settings of its suite.
+# Runs test files one at a time, each with the settings of its suite.
 run_by_suite() {
   local suite files script status=0
   for suite in $(printf '%s\n' "$@" | cut -d / -f 2 | sort -u); do
     mapfile -t files < <(printf '%s\n' "$@" | grep "^test/$suite/")
     if [ "$suite" = cluster ]; then script='test:cluster'; else script='test'; fi
-    run_tests "$suite" npm run --silent "$script" -- "${files[@]}" || status=1
+    run_tests "$suite" npm run --silent "$script" -- "${files[@]}" --maxWorkers=1 || status=1
   done
   return "$status"
 }

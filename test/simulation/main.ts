@@ -1,17 +1,27 @@
-import { setImmediate } from 'node:timers/promises';
 import { SingleBar } from 'cli-progress';
 import { ReachedBranches, type CoreStep } from './report/branches.ts';
 import { coreTraceLine } from './report/core-trace.ts';
 import { flagsText, readFlags, type Replay } from './flags.ts';
 import { cpuSeconds } from './cpu-time.ts';
+import type { ProcedureEvent } from './procedures/events.ts';
 import { commitIfKnown, record } from './report/record.ts';
 import { reportText, Tally, type Report } from './report/report.ts';
 import { drawRecoverySettings, type Settings } from './settings.ts';
 import { shrink, type Size } from './shrink.ts';
-import { simulate, type SimulationOptions, type SimulationResult } from './simulation.ts';
+import type { SimulationOptions, SimulationResult } from './simulation.ts';
+import { simulateCatching } from './uncaught-errors.ts';
 
 /** Number of counted runs after which every rare branch must have been reached. */
 const THOROUGH = 500;
+/** The same for the frequent events, without which the checks of procedures would pass trivially. */
+const SEVERAL = 20;
+const FREQUENT_EVENTS: readonly ProcedureEvent[] = [
+  'a procedure returns from the log',
+  'a procedure returns without the log',
+  'a procedure releases a lock',
+  'a watched key is unchanged',
+  'a watched key has changed',
+];
 
 const commit = commitIfKnown();
 const flags = readFlags(commit);
@@ -37,23 +47,6 @@ async function run(seed: number): Promise<SimulationResult> {
   if (flags.trace) for (const line of result.lines) console.log(line);
   if (result.violation !== undefined) await explain(options, result);
   return result;
-}
-
-/** An uncaught error would end a real server. Here it fails its seed, and the others still run. */
-async function simulateCatching(options: SimulationOptions): Promise<SimulationResult> {
-  let uncaught: string | undefined;
-  const onError = (error: Error): void => {
-    uncaught ??= `uncaught error: ${error.stack ?? error.message}`;
-  };
-  process.on('uncaughtException', onError);
-  try {
-    const result = await simulate(options);
-    // Node reports unhandled rejections only at the end of a turn.
-    await setImmediate();
-    return { ...result, violation: result.violation ?? uncaught };
-  } finally {
-    process.off('uncaughtException', onError);
-  }
 }
 
 /** Prints the violation, a command that reproduces it, and a command for a shrunk run. */
@@ -109,8 +102,9 @@ async function runAll(tally: Tally): Promise<void> {
 }
 
 function missingOf({ counted, branches }: Report): readonly string[] {
-  const isThorough = counted >= THOROUGH && !flags.recovery;
-  return isThorough ? Object.keys(branches).filter((branch) => branches[branch] === 0) : [];
+  if (flags.recovery || counted < SEVERAL) return [];
+  const expected = counted >= THOROUGH ? Object.keys(branches) : FREQUENT_EVENTS;
+  return expected.filter((branch) => branches[branch] === 0);
 }
 
 async function main(): Promise<void> {

@@ -6,7 +6,7 @@ import { connect } from '../../client/index.ts';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
-const OPTIONS = { electionTimeoutMs: 500, flags: ['--snapshot_interval=0'] };
+const OPTIONS = { flags: ['--snapshot_interval=0'] };
 /** All restored groups have the same addresses. */
 const restoredPorts = leasePorts();
 

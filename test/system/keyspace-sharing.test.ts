@@ -14,6 +14,8 @@ const INCREMENT = "return redis.call('INCR', KEYS[1])";
 const cluster: ClusterProcess = new ClusterProcess({
   size: 3,
   resp: true,
+  // The floods must not cause an election on a busy machine.
+  electionTimeoutMs: 3_000,
   flagsOf: () => [`--users_file=${usersFile}`, `--auth_secret_file=${secretFile}`],
 });
 const usersFile = join(cluster.folder, 'users.json');

@@ -157,7 +157,7 @@ describe('scripts/jepsen-control', () => {
             ATOMIC_NODES: nodes.join(' '),
             ATOMIC_SELF: nodes[node - 1],
             ATOMIC_RUNTIME: join(runtime, String(node)),
-            ATOMIC_SERVER_FLAGS: '--election_timeout_ms=500',
+            ATOMIC_SERVER_FLAGS: '--election_timeout_ms=1000',
           },
         });
       try {

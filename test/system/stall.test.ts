@@ -48,7 +48,7 @@ describe('a process that is paused for three seconds', () => {
       1_000,
       [oneFollower, allThree],
     ],
-    ['5 s (the default), pausing a follower and then the leader', 5_000, [oneFollower, theLeader]],
+    ['5 s, pausing a follower and then the leader', 5_000, [oneFollower, theLeader]],
   ])('causes no election at an election timeout of %s', async (_, electionTimeoutMs, choices) => {
     cluster = new ClusterProcess({ size: 3, electionTimeoutMs });
     await cluster.start();

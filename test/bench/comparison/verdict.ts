@@ -28,6 +28,8 @@ import {
 const FALSE_ALARM_RATE = 0.01;
 /** Memory is measured in whole MiB, so its samples can agree exactly although they have an error. */
 const ERROR_FACTOR_MIN = 1.02;
+/** A larger error says nothing about a change. A slowdown of only some starts causes one too. */
+const CONCLUSIVE_FACTOR_MAX = 1.5;
 
 /** A figure of this tree, divided by the baseline's. */
 export type Change = {
@@ -35,7 +37,7 @@ export type Change = {
   readonly ratio: Estimate;
   /** The worst ratio that the run's error explains. */
   readonly limit: number;
-  readonly verdict: 'better' | 'within the error' | 'REGRESSION';
+  readonly verdict: 'better' | 'within the error' | 'inconclusive' | 'REGRESSION';
 };
 
 type Direction = 'higher' | 'lower';
@@ -83,7 +85,8 @@ export function changesOf({ slots, memory }: Measurements): readonly Change[] {
 
 function verdictOf(gain: number, factor: number): Change['verdict'] {
   if (gain > factor) return 'better';
-  return gain >= 1 / factor ? 'within the error' : 'REGRESSION';
+  if (gain < 1 / factor) return 'REGRESSION';
+  return factor > CONCLUSIVE_FACTOR_MAX ? 'inconclusive' : 'within the error';
 }
 
 /** The mean latency of a closed loop follows from its throughput. */

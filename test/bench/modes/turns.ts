@@ -66,12 +66,13 @@ export async function measureTurns(options: TurnsOptions): Promise<Outcome> {
   } finally {
     await running.disposeAsync();
   }
-  const failures = runs.filter(isWrong).length;
+  const wrong = runs.filter(isWrong).length;
+  const failed = total(runs, 'failed');
   const summary = table([
-    ['longest turn in ms', 'elections', 'runs with a wrong response'],
-    [Math.max(...runs.map(turnOf)), total(runs, 'elections'), failures],
+    ['longest turn in ms', 'elections', 'runs with a wrong response', 'failed calls'],
+    [Math.max(...runs.map(turnOf)), total(runs, 'elections'), wrong, failed],
   ]);
-  return { table: `${tableOf(runs)}\n\n${summary}`, data: { runs }, failures };
+  return { table: `${tableOf(runs)}\n\n${summary}`, data: { runs }, failures: wrong + failed };
 }
 
 /** Ends within `CASE_MS_MAX`. An error becomes a wrong run without a caller. */

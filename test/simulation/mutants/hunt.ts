@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { cpuSeconds } from '../cpu-time.ts';
 import { drawSettings, type Settings } from '../settings.ts';
-import { simulate } from '../simulation.ts';
+import { simulateCatching } from '../uncaught-errors.ts';
 import { MUTANT_SETTINGS, type Mutant } from './mutant.ts';
 
 /** The result of searching for one mutant. */
@@ -36,7 +36,7 @@ export async function runUnmodified(
   const run = runOf(mutant, seed);
   const earlier = baselines.find(({ settings }) => isEqual(settings, run.settings));
   if (earlier !== undefined) return { violation: earlier.violation, isRepeated: true };
-  const { violation } = await simulate(run);
+  const { violation } = await simulateCatching(run);
   baselines.push({ settings: run.settings, violation });
   return { violation, isRepeated: false };
 }
@@ -64,7 +64,10 @@ export async function hunt(mutant: Mutant, cpuSecondsMax: number, firstSeed = 1)
   };
   while (cpuSeconds() - startedAt < cpuSecondsMax) {
     seed = seeds.next().value;
-    const { violation, foundBy } = await simulate({ ...runOf(mutant, seed), bug: mutant.bug });
+    const { violation, foundBy } = await simulateCatching({
+      ...runOf(mutant, seed),
+      bug: mutant.bug,
+    });
     if (violation === undefined) continue;
     const found = ended(foundBy, violation);
     // The violation counts only if the same seed passes without the injected bug.

@@ -303,7 +303,7 @@ function observedStep(parts: CounterNodeParts, confirmations: Confirmations): ty
         checkReadable(peer, formatVersionMax, effects);
       });
     }
-    confirmations.stepped(state.commitIndex, effects);
+    confirmations.stepped(state.commitIndex, event, effects);
     onStep({ before, event, effects, state });
     tracker.committedIndex = state.commitIndex;
     if (event.type === 'tick') {
