@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { RowOperation } from '../../common/counters/operation.ts';
-import { isUnloggedWrite } from './checkers/unlogged-writes.ts';
+import { isUnloggedWrite, SEARCHED_MS } from './checkers/unlogged-writes.ts';
 import { KeysModel } from './model/keys-model.ts';
 
 const THROTTLE: RowOperation = {
@@ -14,13 +14,21 @@ const THROTTLE: RowOperation = {
 const REJECTED: RowOperation = { type: 'add', key: 'k', delta: 2n, max: 1n };
 
 /** Whether the checker accepts the results of a leader that is `aheadMs` past an empty bucket. */
-function isExplained(operations: readonly RowOperation[], aheadMs: number): boolean {
+function isExplained(
+  operations: readonly RowOperation[],
+  aheadMs: number,
+  valueError = 0n,
+): boolean {
   const keys = new KeysModel();
+  keys.isUpgraded = true;
   keys.execute({ operations: [THROTTLE, THROTTLE], transaction: false });
   const committed = keys.copy();
   keys.stamp(aheadMs);
   const write = { operations, transaction: true };
-  return isUnloggedWrite(write, keys.execute(write).results, [committed]);
+  const results = keys
+    .execute(write)
+    .results.map((one) => ({ ...one, value: one.value + valueError }));
+  return isUnloggedWrite(write, results, [committed], SEARCHED_MS);
 }
 
 it('accepts a failed transaction whose bucket has refilled since the last stamp', () => {
@@ -33,4 +41,14 @@ it('rejects a transaction that has taken from the refilled bucket', () => {
 
 it('accepts a failed transaction that reports a bucket which it has created', () => {
   expect(isExplained([{ ...THROTTLE, key: REJECTED.key }, REJECTED], 600)).toBe(true);
+});
+
+const SLOWER = { ...THROTTLE, periodMs: 3_000, burst: 3n };
+
+it.each([
+  ['slower', [SLOWER, { ...SLOWER, cost: 11n }]],
+  ['faster', [{ ...THROTTLE, periodMs: 300, cost: 11n }]],
+])('accepts only the exact results of a failed transaction at a %s rate', (_, operations) => {
+  expect(isExplained(operations, 200)).toBe(true);
+  expect(isExplained(operations, 200, 1n)).toBe(false);
 });

@@ -11,7 +11,7 @@ import type { Content } from '../procedures/procedure.ts';
 import { CANARY } from './canary.ts';
 import { LiveReservations, type Listed } from './live-reservations.ts';
 import { RecentStates, type Span } from './recent-states.ts';
-import { isSameResult, isUnloggedWrite } from './unlogged-writes.ts';
+import { isSameResult, isUnloggedWrite, SEARCHED_MS } from './unlogged-writes.ts';
 import { check } from './violation.ts';
 
 type CompletedWrite = Write & { readonly requestId?: string | undefined };
@@ -71,8 +71,8 @@ export class KeyspaceHistory {
     // The execution of a write that is not unique may be that of another client.
     const mayBeUnlogged =
       write.requestId === undefined && (unacknowledged.length === 0 || !isUnique(write));
-    if (mayBeUnlogged && isUnloggedWrite(write, results, this.#states.during(span)))
-      return 'unlogged';
+    const states = mayBeUnlogged ? this.#states.during(span) : [];
+    if (mayBeUnlogged && isUnloggedWrite(write, results, states)) return 'unlogged';
     // Match the earliest execution, which leaves the most candidates for later responses.
     const at = unacknowledged.findIndex(
       ({ index, results: expected }) =>
@@ -81,6 +81,7 @@ export class KeyspaceHistory {
         expected.length === results.length &&
         expected.every((one, position) => isSameResult(one, results[position])),
     );
+    if (at < 0 && isUnloggedWrite(write, results, states, SEARCHED_MS)) return 'unlogged';
     check(
       at >= 0,
       'linearizability',

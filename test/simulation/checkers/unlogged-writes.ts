@@ -4,41 +4,75 @@ import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { Write } from '../clients/write-identity.ts';
 import type { KeysModel } from '../model/keys-model.ts';
 
-/** Whether a write changes nothing and has these results in one of the states, so that it needs no entry. */
-export function isUnloggedWrite(
-  write: Write,
-  results: readonly Result[],
-  states: readonly KeysModel[],
-): boolean {
-  // As in the log, a name that is a decimal number becomes an ID.
-  const logged = { ...write, operations: decodeRows(encodeRows(write.operations)) };
-  return states.some((keys) => hasResults(keys, logged, results));
-}
+/** How far ahead of the last stamp the leader's time is searched, if the results do not show it. */
+export const SEARCHED_MS = 10_000;
 
 /**
- * The leader's time is ahead of the last stamp, by as much as the results show. No outcome may
- * depend on that, because the next leader continues from the stamp.
+ * Whether a write changes nothing and has these results in one of the states, so that it needs no
+ * entry. The leader's time is ahead of the last stamp, so any later time may explain the results.
+ *
+ * @param searchedMs - also tries each millisecond up to this far ahead, which is slow.
  */
-function hasResults(keys: KeysModel, write: Write, results: readonly Result[]): boolean {
-  const atStamp = keys.copy().execute(write);
-  const isSameOutcome = ({ status, exists }: Result, at: number): boolean =>
-    status === results[at]?.status && exists === results[at].exists;
+export function isUnloggedWrite(
+  given: Write,
+  results: readonly Result[],
+  states: readonly KeysModel[],
+  searchedMs = 0,
+): boolean {
+  // As in the log, a name that is a decimal number becomes an ID.
+  const write = { ...given, operations: decodeRows(encodeRows(given.operations)) };
+  const possible: KeysModel[] = [];
+  for (const keys of states) {
+    const atStamp = keys.copy().execute(write);
+    if (atStamp.hasChanged || !hasSameOutcome(write, atStamp.results, results)) continue;
+    const estimates = estimatesOfAheadMs(atStamp.results, results);
+    if (estimates.some((aheadMs) => hasResults(keys, aheadMs, write, results))) return true;
+    possible.push(keys);
+  }
+  // The times of a bucket that is converted to another rate do not pass as fast as the leader's.
+  for (let aheadMs = 0; aheadMs <= searchedMs; aheadMs++) {
+    if (possible.some((keys) => hasResults(keys, aheadMs, write, results))) return true;
+  }
+  return false;
+}
+
+/** No outcome may depend on the time since the stamp, because the next leader continues from that. */
+function hasSameOutcome(
+  write: Write,
+  atStamp: readonly Result[],
+  results: readonly Result[],
+): boolean {
   // Once a bucket has refilled, a transaction may fail at a later operation instead.
   const mayFailLater =
     write.transaction &&
     write.operations.some(
-      ({ type }, at) => type === 'throttle' && atStamp.results[at]?.status === NOT_APPLIED,
+      ({ type }, at) => type === 'throttle' && atStamp[at]?.status === NOT_APPLIED,
     );
-  if (atStamp.hasChanged || !(mayFailLater || atStamp.results.every(isSameOutcome))) return false;
-  const aheadMs = atStamp.results.map(({ ttlMs, value }, at) => {
+  const isSame = ({ status, exists }: Result, at: number): boolean =>
+    status === results[at]?.status && exists === results[at].exists;
+  return mayFailLater || atStamp.every(isSame);
+}
+
+/** Returns how far ahead of the stamp each result seems to be. */
+function estimatesOfAheadMs(atStamp: readonly Result[], results: readonly Result[]): number[] {
+  return atStamp.map(({ ttlMs, value }, at) => {
     const found = results[at];
-    if (ttlMs !== undefined && ttlMs !== found?.ttlMs) return ttlMs - (found?.ttlMs ?? 0);
+    if (ttlMs !== undefined && ttlMs !== found?.ttlMs)
+      return Math.max(0, ttlMs - (found?.ttlMs ?? 0));
     // Values that come from a throttle are times in nanoseconds. Its key need not have a TTL, and
     // a bucket that the transaction itself has created has the same TTL at any time.
     return Math.ceil(Math.abs(Number(value - (found?.value ?? 0n))) / 1e6);
   });
+}
+
+function hasResults(
+  keys: KeysModel,
+  aheadMs: number,
+  write: Write,
+  results: readonly Result[],
+): boolean {
   const later = keys.copy();
-  later.stamp(keys.timeMs + Math.max(0, ...aheadMs));
+  later.stamp(keys.timeMs + aheadMs);
   const { results: expected, hasChanged } = later.execute(write);
   return (
     !hasChanged &&
