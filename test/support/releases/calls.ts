@@ -14,6 +14,8 @@ export async function fill(server: FixtureServer, keyspace: string, part: string
   await server.redis(keyspace, ...textWrites(part));
   await client.throttle(`${part}:debt`, { ...RATE, cost: 15, allowDebt: true });
   await client.throttle(`${part}:debt`, { ...RATE, cost: -2 });
+  await client.throttle(`${part}:old-rate`, { ...RATE, cost: 6 });
+  await server.redis(keyspace, ['RENAME', `${part}:old-rate`, `${part}:renamed-rate`]);
   const sessionId = await server.registerSession(keyspace);
   await client.exchange(`${part}:session-id`, sessionId);
   await server.addInSession(keyspace, sessionId, `${part}:in-session`);

@@ -1,4 +1,4 @@
-// Writes the fixtures of the version in package.json. Never run it for a version that is released.
+// Writes the fixtures of the version in package.json, unless that version is released.
 //
 //   npm run -s x -- node test/support/releases/main.ts
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,6 +16,7 @@ import { crdFields } from './crd-fields.ts';
 import { FixtureServer, KEYSPACES, PEER, RULE } from './fixture-server.ts';
 import { fixturesOf } from './fixtures.ts';
 import { procedureSamples } from './procedures.ts';
+import { RELEASES } from './releases.ts';
 
 /** A verdict holds the state hash, which a later version must reach when it replays the log. */
 const FREQUENT_VERDICTS = [
@@ -118,6 +119,11 @@ function writeLines(file: string, lines: readonly string[]): void {
   writeFileSync(file, `${lines.join('\n')}\n`);
 }
 
+if (RELEASES.some(({ version }) => version === packageVersion())) {
+  throw new Error(
+    `the fixtures of release ${packageVersion()} must not change; set the next version in package.json`,
+  );
+}
 mkdirSync(dirname(fixtures.data), { recursive: true });
 for (const folder of [fixtures.data, fixtures.backup]) {
   rmSync(folder, { recursive: true, force: true });
