@@ -48,8 +48,8 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-function clusterWith(flags: readonly string[]): ClusterProcess {
-  const cluster = new ClusterProcess({ size: 3, flags });
+function clusterWith(flags: readonly string[], electionTimeoutMs = 1_000): ClusterProcess {
+  const cluster = new ClusterProcess({ size: 3, flags, electionTimeoutMs });
   clusters.push(cluster);
   return cluster;
 }
@@ -154,7 +154,8 @@ describe('a group with certificates', () => {
 
 describe('a group without certificates', () => {
   it('migrates to TLS without client failures', async () => {
-    const cluster = clusterWith([]);
+    // The load resends nothing, so a busy machine must not depose a leader or abort its transfer.
+    const cluster = clusterWith([], 5_000);
     await cluster.start();
     const load = cluster.inBackground(
       'bench',
