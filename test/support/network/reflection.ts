@@ -1,7 +1,7 @@
 import { Client, credentials } from '@grpc/grpc-js';
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 
-const REFLECTION = 'node_modules/@grpc/reflection/build/common/grpc/reflection/v1/reflection.proto';
+const REFLECTION = 'node_modules/@grpc/reflection/build/proto/grpc/reflection/v1/reflection.proto';
 
 /** Sends one request to a server's gRPC reflection, and returns the responses. */
 export async function reflect(address: string, request: object): Promise<unknown> {
