@@ -8,7 +8,7 @@ const GIBIBYTE = 2 ** 30;
 export function machineLine(): string {
   const processor = cpus()[0]?.model ?? 'unknown processor';
   const memory = `${String(Math.round(totalmem() / GIBIBYTE))} GiB`;
-  return `${String(availableParallelism())} x ${processor}, ${memory}, Linux ${release()}, Node ${process.versions.node}`;
+  return `${String(availableParallelism())} cores of ${processor}, ${memory}, Linux ${release()}, Node ${process.versions.node}`;
 }
 
 /**
