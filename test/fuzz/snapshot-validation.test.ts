@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { createReadStream } from 'node:fs';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
 import { validateSnapshotStreams } from '../../server/atomic/snapshot/files.ts';
 import {
   TABLE_BLOCKS,
@@ -109,8 +110,8 @@ describe('snapshot validation', () => {
   });
 
   it.each([
-    [4, /version 4: a development build wrote it/],
-    [7, /version 7: upgrade/],
+    [4, 'version 4: a development build wrote it'],
+    [NEWEST_FORMAT + 1, `version ${NEWEST_FORMAT + 1}: upgrade`],
   ])('rejects format version %i', async (version, message) => {
     await using folder = await SnapshotFolder.create();
     const blocks = await blocksOf(configured());
