@@ -184,7 +184,11 @@ describe('the remembered settlements and rates', () => {
       `ATOMIC.RESERVE job-${job} ${TTL_MS} RELEASE jobs 1 ${JOBS}`,
       settle(job),
     ]);
-    const replies = await pipeline(follower.respPort, ...commands.flat());
+    const replies: string[] = [];
+    // The commands of a pipeline share one timeout.
+    while (commands.length > 0) {
+      replies.push(...(await pipeline(follower.respPort, ...commands.splice(0, 50).flat())));
+    }
     expect(replies.filter((reply) => reply === ':1')).toHaveLength(JOBS);
     await expectRemembered(follower);
     expect(await forgotten()).toBeGreaterThan(0);

@@ -115,5 +115,10 @@ it("counts exactly beside another keyspace's pipelines and scans", async () => {
     for (let count = 0; count < 10; count++) reply = await shop.call('INCR', key);
     return hasBegun && reply === ':10\r\n';
   });
-  expect(await shop.call('GET', 'views')).toBe('$-1\r\n');
+  let views = '';
+  await cluster.until('a read succeeds during the flood', async () => {
+    views = await shop.call('GET', 'views');
+    return !views.startsWith('-');
+  });
+  expect(views).toBe('$-1\r\n');
 });

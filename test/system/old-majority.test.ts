@@ -64,6 +64,13 @@ function clientOf(servers: string, lineage?: string): AtomicClient {
   return client;
 }
 
+/** Does not discover the survivor, which the old members still list. */
+function clientOfOldMajority(): AtomicClient {
+  const client = connect({ servers: OTHERS, timeoutMs: CALL_MS, direct: false });
+  clients.push(client);
+  return client;
+}
+
 /**
  * Retries a call until its timeout names the superseded lineage. A short call may reach no server.
  */
@@ -149,7 +156,7 @@ describe('an old majority that keeps running after the group was recovered witho
   it('serves a new client, which cannot detect the recovery by itself', async () => {
     for (const server of others()) cluster.restart(server);
     await Promise.all(others().map((server) => cluster.serving(server)));
-    expect(await clientOf(OTHERS).exchange(1n, 3n)).toBe(2n);
+    expect(await clientOfOldMajority().exchange(1n, 3n)).toBe(2n);
   });
 
   it('is rejected by a client that has seen the new group, even while the new group is down', async () => {
@@ -157,7 +164,7 @@ describe('an old majority that keeps running after the group was recovered witho
     await cluster.kill(survivor());
     await expectRejection(() => longLived.get(1n, { timeoutMs: GONE_MS }));
     await expectRejection(() => longLived.exchange(1n, 11n, { timeoutMs: GONE_MS }));
-    expect(await clientOf(OTHERS).get(1n)).toBe(3n);
+    expect(await clientOfOldMajority().get(1n)).toBe(3n);
     cluster.restart(survivor());
     await cluster.serving(survivor());
     expect(await longLived.get(1n)).toBe(10n);
@@ -171,7 +178,7 @@ describe('an old majority that keeps running after the group was recovered witho
     const byFlag = await cluster.atomic('exchange', '1', '12', ...flags);
     expect(byFlag).toMatchObject({ code: 3, stdout: '' });
     expect(byFlag.stderr).toContain('has a superseded lineage');
-    expect(await clientOf(OTHERS).get(1n)).toBe(3n);
+    expect(await clientOfOldMajority().get(1n)).toBe(3n);
     const everywhere = `${OTHERS},127.0.0.1:${ports.first}`;
     expect(await clientOf(everywhere, lineage).get(1n)).toBe(10n);
   });

@@ -11,6 +11,8 @@ const cluster = new ClusterProcess({
   size: 3,
   ports,
   resp: true,
+  // The test holds the traffic of one leader.
+  electionTimeoutMs: 3_000,
   flagsOf: (number) => [`--port=${listeningPort(number)}`],
 });
 const proxies: TcpProxy[] = [];

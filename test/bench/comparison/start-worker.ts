@@ -1,4 +1,4 @@
-// Runs one start of the comparison. Our client runs here, so V8 compiles it anew for each start.
+// Runs one start of the comparison. Our client runs here, so V8 compiles it again for each start.
 import { parentPort, workerData } from 'node:worker_threads';
 import { messageOf } from '../../../common/model/error.ts';
 import { measureStart, type StartOptions } from './rounds.ts';

@@ -12,12 +12,22 @@ export function isExpectedStop(
   { segmentBytesMax }: Settings,
 ): boolean {
   if (server.diskIsFaulty || server.hasCorruptMemory()) return true;
+  if (cannotApplyRottenEntry(server, reason)) return true;
   if (!reason.includes('ENOSPC')) return reason.includes(DISK_FAULT);
   // The error has the type `stable` if the entries were written together with a new term.
   const isLogWrite = reason.startsWith('log: ') || reason.includes('cannot write the log');
   if (!isLogWrite || segmentBytesMax > SMALL_SEGMENT_BYTES) return false;
   const hadBacklog = server.tracker.durable.durableIndex() < server.lastIndexAtFill;
   return hadBacklog || isWritingConfiguration(server);
+}
+
+/** A member repairs a segment from its state, which lacks the entries that it has yet to apply. */
+function cannotApplyRottenEntry(server: SimulatedServer, reason: string): boolean {
+  const index = Number(/^log: cannot read the record of entry (\d+):/.exec(reason)?.[1]);
+  const [, first, last = Infinity] =
+    /\/log_(?:inprogress_)?(\d+)(?:_(\d+))?$/.exec(server.rottenFile ?? '') ?? [];
+  const applied = server.node()?.node.status().knownAppliedIndex ?? Infinity;
+  return index > applied && index >= Number(first) && index <= Number(last);
 }
 
 function isWritingConfiguration({ tracker: { durable, observer } }: SimulatedServer): boolean {

@@ -11,7 +11,8 @@ type Corruption = { readonly path: string; readonly at: number; readonly byte: n
 
 /**
  * Changes a byte in a snapshot or log segment of a running member. The member must keep running and
- * repair the file. If it restarts first, the operator replaces its disk as after any corruption.
+ * repair the file. If it restarts first, or has yet to apply the corrupt entry, the operator replaces
+ * its disk as after any corruption.
  */
 export function injectBitRot(target: SimulatedServer, { targets, random }: Details): boolean {
   const { operator, trace, scheduler } = targets;
