@@ -7,7 +7,12 @@ export type { Amounts, Reservation } from './reservation.ts';
 export type { ReservationInfo } from '../common/counters/reservations.ts';
 export type { Sequence, SequenceOptions } from './sequence.ts';
 export { AtomicError, type AtomicErrorCode, type Outcome } from './errors/atomic-error.ts';
-export type { RangeGrant, SequenceStatus } from '../common/counters/sequences.ts';
+export type {
+  RangeGrant,
+  SequenceStatus,
+  SequenceValue,
+  SetResult,
+} from '../common/counters/sequences.ts';
 export {
   MembershipClient,
   type Guard,

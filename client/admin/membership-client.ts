@@ -1,7 +1,12 @@
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReservationInfo } from '../../common/counters/reservations.ts';
-import type { RangeGrant, SequenceStatus } from '../../common/counters/sequences.ts';
+import type {
+  RangeGrant,
+  SequenceStatus,
+  SequenceValue,
+  SetResult,
+} from '../../common/counters/sequences.ts';
 import {
   AtomicServiceService,
   MaintenanceServiceService as MAINTENANCE,
@@ -32,7 +37,7 @@ import { backoffMs } from '../../common/session/retry.ts';
 import { AddressBook } from '../routing/address-book.ts';
 import { leaderAmong } from './leader-reports.ts';
 import { leadsToMember } from './member-check.ts';
-import { listedRules, reopeningRequest, type Reopening } from './sequence-messages.ts';
+import { listedRules, reopeningRequest, setResults, type Reopening } from './sequence-messages.ts';
 import { messageOf } from '../../common/model/error.ts';
 import { reservationOf } from '../../common/session/stream-pages.ts';
 
@@ -349,6 +354,19 @@ export class MembershipClient implements AsyncDisposable {
   /** Stops all sequences until their next grants. */
   async closeSequences(): Promise<void> {
     await this.#callMaintenance(MAINTENANCE.closeSequences, { group: this.#group });
+  }
+
+  /**
+   * Raises up to 100 keys of open rules to values from 0 to 2^53, and returns a result for each, in
+   * order. It lowers no key, so it is safe to repeat.
+   */
+  async setSequences(
+    keyspace: string,
+    values: readonly SequenceValue[],
+    database = 0,
+  ): Promise<SetResult[]> {
+    const request = { group: this.#group, keyspace, database, values: [...values] };
+    return setResults(await this.#callMaintenance(MAINTENANCE.setSequences, request));
   }
 
   /** Deletes a key under a rule, which may then repeat its numbers. Returns whether it existed. */

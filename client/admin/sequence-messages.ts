@@ -1,12 +1,15 @@
 // Converts the messages about sequences for both administrative clients.
 import {
   SEQUENCE_STATES,
+  SET_OUTCOMES,
+  type SetResult,
   type KeyPrefix,
   type SequenceStatus,
 } from '../../common/counters/sequences.ts';
 import type {
   ListSequencesResponse,
   PrepareReopeningRequest,
+  SetSequencesResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 
 /** The counters to raise before the first write of `lineage`. Each `amount` is a positive int64 in decimal form. */
@@ -26,4 +29,12 @@ export function listedRules({ sequences }: ListSequencesResponse): SequenceStatu
 export function reopeningRequest(group: string, reopening: Reopening): PrepareReopeningRequest {
   const raises = reopening.raises.map((raise) => ({ ...raise, amount: BigInt(raise.amount) }));
   return { group, lineage: reopening.lineage, raises };
+}
+
+/** An outcome of a later version counts as a failure. */
+export function setResults({ results }: SetSequencesResponse): SetResult[] {
+  return results.map(({ outcome, value }) => ({
+    outcome: SET_OUTCOMES.find((known) => known === outcome) ?? 'notASequence',
+    value,
+  }));
 }

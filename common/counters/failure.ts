@@ -113,8 +113,8 @@ export const REJECTIONS: ReadonlyMap<number | undefined, Failure> = new Map([
     NOT_FOR_SEQUENCE,
     notForSequence(
       'the key is a sequence, which could repeat a number after this write; add a positive ' +
-        'amount without a TTL or saturation, set it to a value above its range and up to 2^53, ' +
-        'or use another key for a quota, a reservation or an allowance',
+        'amount without a TTL or saturation, have it raised with `atomic admin set_sequence`, ' +
+        "or use a key outside the rule's prefix for other data, such as a lock, a quota or an allowance",
     ),
   ],
   [

@@ -29,6 +29,10 @@ export const FORMAT_OF = {
   movedRates: 7,
   /** A read can report the size of a key's record. */
   memoryUsage: 7,
+  /** Only an administrator sets a sequence. Users may initialize one, and remove other keys under its rule. */
+  administeredSequences: 7,
+  /** The state keeps the ends of ranges for prefixes that have no rule. */
+  formerRanges: 7,
 } as const;
 
 export type Feature = keyof typeof FORMAT_OF;

@@ -10,8 +10,10 @@ export const ORPHANED_RULES_MAX = 256;
 export const SEQUENCE_PREFIX_BYTES_MAX = 128;
 export const SEQUENCE_STEP_MIN = 2;
 export const SEQUENCE_STEP_MAX = 1_000_000_000_000;
-/** The largest value to which a user may set a sequence. It leaves the other keys of the rule their numbers. */
+/** The largest value to which a sequence may be set. It leaves the other keys of the rule their numbers. */
 export const SEQUENCE_SET_MAX = 2n ** 53n;
+/** The most keys of one SetSequences request. */
+export const SEQUENCE_SET_KEYS_MAX = 100;
 
 /** Selects the keys of a keyspace that start with a prefix. A numeric ID counts as its decimal text. */
 export type KeyPrefix = { readonly keyspace: string; readonly prefix: string };
@@ -34,7 +36,7 @@ export type SequenceStatus = SequenceRule & {
   readonly floor: bigint;
   /** The end of the last range. While the rule is open, no add returns more. */
   readonly ceiling: bigint;
-  /** At least the floor and the value of each key. */
+  /** At least the floor and the value of each key that has issued a number. */
   readonly highest: bigint;
   /** False if the destination need not have the ceiling yet: it was granted by hand, or a restore has read it. */
   readonly isRecorded: boolean;
@@ -45,6 +47,20 @@ export type SequenceStatus = SequenceRule & {
 /** The numbers above `from`, up to and including `to`, for one rule. */
 export type RangeGrant = KeyPrefix &
   Pick<SequenceStatus, 'token' | 'isRecorded'> & { readonly from: bigint; readonly to: bigint };
+
+export const SET_OUTCOMES = [
+  'raised',
+  'unchanged', // The key already has this value or a higher one.
+  'noRule',
+  'notOpen',
+  'notASequence', // The key is older than the rule, and is a text, a bucket or too large.
+  'memoryFull',
+] as const;
+
+export type SequenceValue = { readonly key: string; readonly value: bigint };
+
+/** What an administrator's request has done to one key, and the key's value after it. */
+export type SetResult = { readonly outcome: (typeof SET_OUTCOMES)[number]; readonly value: bigint };
 
 /** Whether every key under `inner` is also under `outer`. */
 export function covers(outer: KeyPrefix, inner: KeyPrefix): boolean {

@@ -1,3 +1,4 @@
+import type { SetResult } from '../../common/counters/sequences.ts';
 import type { RegistrationResult } from './state/atomic-state.ts';
 import type { Results } from './state/results.ts';
 
@@ -18,4 +19,6 @@ export type Proposal = {
   registration?: RegistrationResult;
   /** Set by the deletion of a keyspace, and by a change of the sequences: whether its subject existed. */
   existed?: boolean;
+  /** Set when an administrator sets sequences: one result for each key. */
+  setResults?: SetResult[];
 };

@@ -319,7 +319,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   *#changeSequences({ change }: CommandOf<'sequences'>, proposal?: Proposal): Pausable {
-    const hasChanged = yield* this.#state.sequences.apply(change, ({ counters, unmatched }) => {
+    const result = yield* this.#state.sequences.apply(change, ({ counters, unmatched }) => {
       this.#logger.info('raised counters at the reopening', { counters });
       for (const { keyspace, prefix } of unmatched) {
         this.#logger.warn('nothing was raised for a prefix that no counter has', {
@@ -328,7 +328,9 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
         });
       }
     });
-    if (proposal !== undefined) proposal.existed = hasChanged;
+    if (proposal === undefined) return;
+    if (typeof result === 'boolean') proposal.existed = result;
+    else proposal.setResults = result;
   }
 
   #deleteKeyspace(name: string, proposal: Proposal | undefined): void {

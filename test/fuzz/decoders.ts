@@ -119,6 +119,12 @@ function logCommands(): Decoder {
         keyspace: DEFAULT_KEYSPACE,
         key: 'k',
       }),
+      encodeSequenceChange({
+        type: 'setKeys',
+        database: 15,
+        keyspace: DEFAULT_KEYSPACE,
+        values: [{ key: 'k', value: 7n }],
+      }),
       encodeVerdict(1, 2n),
       ...sampleEntries(),
       encodeTick(9, { from: 0, to: 2 ** 32 }),

@@ -497,6 +497,7 @@ describe.each(VERSIONS)('the %s members', (version) => {
     const others = (await definedMethods()).filter((path) => !internal.includes(path));
     const missing = others.filter((path) => !served[version].has(path));
     const newer = others.filter((path) => !has.old(ADDED_METHODS[path] ?? FIRST_RELEASE.version));
-    expect(missing).toEqual(newer);
+    // All newer methods belong to sequences, whose cases also run after the upgrade.
+    expect(missing).toEqual(version === 'new' && hasSequences ? [] : newer);
   });
 });

@@ -86,6 +86,7 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
     'MSET other 5 orders 5',
     'RENAME other orders',
     'DECR orders',
+    'SET orders:last-export 1798750000000',
   ];
   for (const command of [...rejected, 'EXPIRE orders 9', 'ATOMIC.RESERVE r 9 KEEP orders 1 999']) {
     expect(await redis.call(...command.split(' '))).toMatch(/^-ERR the key is a sequence/);
@@ -122,6 +123,21 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
   expect(await take(cluster, 'ports')).toContain('No sequence needs a range');
   const metrics = await (await cluster.http(await cluster.leader(), '/metrics'))?.text();
   expect(metrics).toMatch(/^atomic_sequence_remaining\{.*prefix="orders".*\} 100$/m);
+  const set = (value: number) =>
+    admin(cluster, 'set_sequence', '--keyspace=default', '--key=orders', `--value=${value}`);
+  expect(await set(400)).toContain('continues above 400');
+  expect(await redis.call('SETNX', 'orders', '0')).toBe(':0\r\n');
+  expect(await set(399)).toContain('already at 400');
+  const longest = Array.from({ length: 100 }, (_, n) => ({
+    key: `orders:${n}`.padEnd(512, 'x'),
+    value: 1n,
+  }));
+  const members = resources.use(
+    new MembershipClient({ group: 'Atomic', conf: cluster.conf, timeoutMs }),
+  );
+  expect(await members.setSequences('default', longest, 3)).toEqual(
+    longest.map(() => ({ outcome: 'raised', value: 1n })),
+  );
   await admin(cluster, 'close_sequences');
   expect(await admin(cluster, 'list_sequences')).toMatch(/orders +closed +100 +500 +600 +0/);
   expect(await admin(cluster, 'grant_range', ...rule, '--to=900')).toContain('give --from');
@@ -151,6 +167,50 @@ it('continues above the ranges of its source when it is restored into another de
     warnings: [],
   });
   expect(await redis.call('INCR', 'orders')).toBe(':201\r\n');
+});
+
+it('closes a rule that is added after the restore of a backup from before the rule', async () => {
+  let rules: string[] = [];
+  const clusterOf = (id: string): ClusterProcess => {
+    const cluster = new ClusterProcess({
+      size: 1,
+      resp: true,
+      flagsOf: () => [`--cluster_id=${id}`, ...rules],
+    });
+    resources.defer(() => cluster.stop());
+    return cluster;
+  };
+  const addRule = async (cluster: ClusterProcess): Promise<void> => {
+    await cluster.kill(cluster.server(0));
+    rules = [RULES];
+    cluster.restart(cluster.server(0));
+    await cluster.until('the group has the rule', async () =>
+      (await admin(cluster, 'list_sequences')).includes('orders'),
+    );
+    rules = [];
+  };
+  const first = clusterOf('early');
+  await first.start();
+  await (await redisAt(first, 0)).call('INCR', 'orders');
+  await admin(first, 'backup', '--into=s3://backups/early');
+  await addRule(first);
+  expect(await take(first, 'early')).toContain('Granted 1 to 101');
+
+  const second = clusterOf('late');
+  await admin(
+    second,
+    'restore',
+    '--from=s3://backups/early',
+    `--data-path=${join(second.folder, '0')}`,
+    '--restore-id=r',
+  );
+  await second.start();
+  expect(await (await redisAt(second, 0)).call('INCR', 'other')).toBe(':1\r\n');
+  await addRule(second);
+  const redis = await redisAt(second, 0);
+  expect(await redis.call('INCR', 'orders')).toMatch(EXHAUSTED);
+  await take(second, 'late');
+  expect(await redis.call('INCR', 'orders')).toBe(':102\r\n');
 });
 
 it('closes its rules after a reset, and raises counters before the first write', async () => {

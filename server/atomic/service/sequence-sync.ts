@@ -6,6 +6,8 @@ import {
   ruleText,
   type SequenceRule,
   type SequenceStatus,
+  type SequenceValue,
+  type SetResult,
 } from '../../../common/counters/sequences.ts';
 import { RaftError, messageOf, throwAsNotProposed } from '../../../common/model/error.ts';
 import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
@@ -120,7 +122,7 @@ export class SequenceSync {
     // A newer format changes no rule, and cannot start while the group rejects writes.
     if (!this.#hasLineage()) await this.opening();
     await node.readIndex({ consistency: 'linearizable' });
-    return stateMachine.state.sequences.rules.map((rule) => ({
+    return stateMachine.state.sequences.demands.map((rule) => ({
       ...rule,
       isOrphaned: isOrphaned(rule, this.rules),
     }));
@@ -138,6 +140,25 @@ export class SequenceSync {
     if ((await this.list()).length === 0) return false;
     await this.#deps.propose({ data, context: proposal });
     return proposal.existed === true;
+  }
+
+  /**
+   * Raises keys of open rules, and resolves to a result for each.
+   *
+   * @throws as `change`; EINVAL until every member is upgraded.
+   */
+  async set(keyspace: string, database: number, values: SequenceValue[]): Promise<SetResult[]> {
+    const proposal: Proposal = { applied: false };
+    const data = checkedEntry({ type: 'setKeys', keyspace, database, values });
+    await this.opening();
+    await this.list();
+    if (!supports(this.#deps.stateMachine.state.format, 'administeredSequences')) {
+      const cause = `setting a sequence needs format version ${FORMAT_OF.administeredSequences}`;
+      throw new RaftError('EINVAL', `${cause}; upgrade and start all members`);
+    }
+    await this.#deps.propose({ data, context: proposal });
+    if (proposal.setResults !== undefined) return proposal.setResults;
+    throw new RaftError('EAGAIN', 'the results of the request were lost; repeat it');
   }
 
   /** Stops all rules until their next grants. @throws as `change`. */
@@ -221,7 +242,9 @@ export class SequenceSync {
       token: drawToken(),
       rules: [...rules],
       raises,
-      ends: ends.filter((end) => all.some((rule) => overlaps(rule, end))),
+      ends: supports(format, 'formerRanges')
+        ? ends
+        : ends.filter((end) => all.some((rule) => overlaps(rule, end))),
     });
     await node.apply({ data, expectedTerm: term });
   }

@@ -13,6 +13,7 @@ import {
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import { DATABASE_SHIFT, LINKED, type Rows } from '../../../common/counters/rows.ts';
+import type { SetResult } from '../../../common/counters/sequences.ts';
 import { fail } from '../../raft/index.ts';
 import type { Environment } from './environment.ts';
 import { CounterCursor, type Tables } from './values/cursor.ts';
@@ -25,7 +26,7 @@ import { sequenceOf } from './sequences/sequence.ts';
 import { Settlements } from './reservations/settlements.ts';
 import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
-import { writeSequence } from './sequences/sequence-writes.ts';
+import { isExempt, raiseSequence, writeSequence } from './sequences/sequence-writes.ts';
 import { compareExchange, exchange, expire, remove, reportBytes } from './values/any-kind.ts';
 import { rateOf, reportDebt, setRate, throttle } from './values/bucket.ts';
 import { add } from './values/counter.ts';
@@ -226,6 +227,12 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return current.exists;
   }
 
+  /** Raises a sequence to a value, for an administrator. */
+  setSequence(key: Key, database: number, value: bigint): SetResult {
+    const current = this.#find(key, database);
+    return raiseSequence(current, sequenceOf(this.#environment.sequences, current.record), value);
+  }
+
   /** Returns a number that changes when a sequence among the keys of the rows is closed by a new lineage. */
   openingsOf({ bytes }: Rows): number {
     const { sequences } = this.#environment;
@@ -287,7 +294,8 @@ export class Counters<Table extends RecordTable = KeyTable> {
     const { sequences } = this.#environment;
     const sequence = row.layout.isRead ? undefined : sequenceOf(sequences, this.#current.record);
     let status = type === 'get' ? HOLDS_TEXT : NOT_A_COUNTER;
-    if (sequence !== undefined) status = writeSequence(this.#current, sequence, row);
+    if (sequence !== undefined && !isExempt(this.#current, sequence, row, this.#environment.format))
+      status = writeSequence(this.#current, sequence, row, this.#environment.format);
     else if (accepts(this.#current.kind, row)) status = this.#apply(type, row);
     this.#current.report(results, at, status);
     return status;

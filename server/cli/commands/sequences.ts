@@ -5,9 +5,11 @@ import {
   largest,
   remainderOf,
   ruleText,
+  SEQUENCE_SET_MAX,
   type KeyPrefix,
   type RangeGrant,
   type SequenceStatus,
+  type SetResult,
 } from '../../../common/counters/sequences.ts';
 import { claimDestination, type Writer } from '../backup/owner.ts';
 import { fromGroup, missingRules, takeRanges, type TakenRanges } from '../sequences/take-ranges.ts';
@@ -34,11 +36,10 @@ type TakeFlags = GroupFlags &
 
 type GrantFlags = GroupFlags & KeyPrefix & { readonly from?: bigint; readonly to: bigint };
 
-type DeleteFlags = GroupFlags & {
+type KeyFlags = GroupFlags & {
   readonly database: number;
   readonly keyspace: string;
   readonly key: string;
-  readonly yes?: boolean;
 };
 
 /** The SDK's three attempts then end before the operator replaces the Job, so that it can name the cause. */
@@ -47,8 +48,8 @@ const HEADINGS = ['KEYSPACE', 'PREFIX', 'STATE', 'STEP', 'HIGHEST', 'CEILING', '
 
 /** Creates the commands of `atomic admin` for sequences. */
 export function sequenceCommands(terminal: Terminal): Command[] {
-  return [listCommand, takeCommand, grantCommand, closeCommand, deleteCommand].map((create) =>
-    create(terminal),
+  return [listCommand, takeCommand, grantCommand, closeCommand, setCommand, deleteCommand].map(
+    (create) => create(terminal),
   );
 }
 
@@ -179,19 +180,67 @@ function closeCommand(terminal: Terminal): Command {
   });
 }
 
-function deleteCommand(terminal: Terminal): Command {
-  const command = commandOf('delete_sequence', 'Delete one key of a sequence, which users cannot.')
+function keyCommandOf(name: string, description: string): Command {
+  return commandOf(name, description)
     .requiredOption('--keyspace <name>', 'the keyspace of the key', keyspaceName)
-    .requiredOption('--key <name>', 'the key to delete')
+    .requiredOption('--key <name>', 'the key of the sequence')
     .option(
       '--database <number>',
       'its database on the Redis port',
       wholeNumber(0, DATABASES - 1),
       0,
-    )
-    .option('--yes', 'confirm that the key repeats its numbers if it is used again');
+    );
+}
+
+function setCommand(terminal: Terminal): Command {
+  const description =
+    'Raise one key of an open rule, for a migration. This cannot be undone, and after a loss all ' +
+    'keys of the rule continue above the value.';
+  const command = keyCommandOf('set_sequence', description).requiredOption(
+    '--value <n>',
+    'the last number that was issued, up to 2^53',
+    int64,
+  );
   return command.action(async () => {
-    const flags = command.opts<DeleteFlags>();
+    const flags = command.opts<KeyFlags & { readonly value: bigint }>();
+    const { keyspace, key, value, database } = flags;
+    if (value < 0n || value > SEQUENCE_SET_MAX)
+      throw new ExitError(`--value must be from 0 to ${SEQUENCE_SET_MAX}`, EXIT.badInput);
+    await using client = groupClientOf(flags);
+    await withCommandError('set_sequence', async () => {
+      for (const result of await client.setSequences(keyspace, [{ key, value }], database)) {
+        const problem = setProblem(result, value);
+        if (problem !== undefined) throw new Error(problem);
+      }
+    });
+    const text = `The sequence ${printableName(key)} continues above ${value}`;
+    terminal.print(flags.json === true ? jsonOf({ keyspace, key, value }) : text);
+  });
+}
+
+function setProblem({ outcome, value }: SetResult, requested: bigint): string | undefined {
+  switch (outcome) {
+    case 'raised':
+    case 'unchanged':
+      return value > requested ? `the key is already at ${value}, and is never lowered` : undefined;
+    case 'noRule':
+      return 'no rule of the keyspace covers the key; see list_sequences';
+    case 'notOpen':
+      return 'the rule of the key is waiting for a range; try again once list_sequences shows it as open';
+    case 'notASequence':
+      return 'the key holds a text, a bucket or a value above 2^62; delete it first';
+    case 'memoryFull':
+      return 'there is no room for the key or its keyspace; see list_keyspaces, and raise the limit or delete data';
+  }
+}
+
+function deleteCommand(terminal: Terminal): Command {
+  const command = keyCommandOf(
+    'delete_sequence',
+    'Delete one key of a sequence, which users cannot.',
+  ).option('--yes', 'confirm that the key repeats its numbers if it is used again');
+  return command.action(async () => {
+    const flags = command.opts<KeyFlags & { readonly yes?: boolean }>();
     const { keyspace, key } = flags;
     if (flags.yes !== true) {
       const cause = 'a deleted sequence repeats its numbers if it is used again';

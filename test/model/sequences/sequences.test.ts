@@ -74,6 +74,28 @@ const MUTANTS: Record<string, { all?: () => void; each?: (world: World) => void 
   'lets a user set any value': {
     all: () => jest.spyOn(Sequence.prototype, 'checkSet').mockReturnValue(DONE),
   },
+  'lets a user initialize a key that has issued numbers': {
+    all: () => {
+      wrap(
+        Sequence.prototype,
+        'checkSet',
+        (_, real) => (value, next, format) => (next === 0n ? DONE : real(value, next, format)),
+      );
+    },
+  },
+  'lets the administrator lower a key': {
+    all: () => {
+      wrap(Counters.prototype, 'setSequence', (counters, real) => (key, database, value) => {
+        counters.deleteSequence(key, database);
+        return real(key, database, value);
+      });
+    },
+  },
+  'forgets the ranges that a restore without rules has found': {
+    all: () => {
+      changeEntries((entry) => (entry.type === 'open' ? { ...entry, ends: [] } : entry));
+    },
+  },
   'keeps the floor after a range of another group': {
     all: () => {
       changeGrants((grant, { image }) =>

@@ -4,7 +4,7 @@ import { endFor } from '../../../common/backup/sequence-rules.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import { DONE } from '../../../common/counters/results.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
-import type { RangeGrant, SequenceRule } from '../../../common/counters/sequences.ts';
+import { largest, type RangeGrant, type SequenceRule } from '../../../common/counters/sequences.ts';
 import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { encodeWrites } from '../../../server/atomic/state/command.ts';
 import { BackupError } from '../../../server/cli/backup/backup-error.ts';
@@ -69,6 +69,7 @@ export class World {
     else if (draw < 0.45) this.#backups.push(slot.group.log);
     else if (draw < 0.47) await this.#changeRules();
     else if (draw < 0.5) await this.#write(slot, this.#otherWrite(slot, key));
+    else if (draw < 0.51) await slot.group.setSequence(key, this.#valueNear(slot, key));
     else for (let left = 3; left > 0; left--) await this.#write(slot, this.#add(key));
   }
 
@@ -76,10 +77,15 @@ export class World {
     return { type: 'add', key, delta: BigInt(this.#random.integer(1, STEP / 2)) };
   }
 
-  #otherWrite({ group }: Slot, key: string): RowOperation {
+  #valueNear({ group }: Slot, key: string): bigint {
     const value = group.machine.state.keyspaces.view(DEFAULT_KEYSPACE).counters.get(key) ?? 0n;
+    return largest(value + BigInt(this.#random.integer(-6, 12)));
+  }
+
+  #otherWrite(slot: Slot, key: string): RowOperation {
     return this.#pick<RowOperation>([
-      { type: 'exchange', key, value: value + BigInt(this.#random.integer(-6, 12)) },
+      { type: 'exchange', key, value: this.#valueNear(slot, key) },
+      { type: 'exchange', key, value: 0n, ifAbsent: this.#random.chance(0.5) },
       { type: 'add', key, delta: -1n },
       { type: 'delete', key },
     ]);
@@ -120,6 +126,7 @@ export class World {
     const kind = this.#pick([
       'restore',
       'restore',
+      'lateRule',
       'reset',
       'uncommitted',
       'deletion',
@@ -132,6 +139,8 @@ export class World {
       await slot.group.finish(slot.group.core.deleteKeyspace(DEFAULT_KEYSPACE));
     } else if (kind === 'pause') {
       await this.#pauseCommand(slot, source);
+    } else if (kind === 'lateRule') {
+      await this.#restoreWithoutRule(slot);
     } else if (kind === 'move') {
       await this.#changeDestination(slot);
     } else if (kind === 'uncommitted') {
@@ -140,6 +149,20 @@ export class World {
       const lagging = log.slice(0, Math.max(0, log.length - this.#random.integer(0, 8)));
       await this.#rebuild(slot, kind === 'reset' ? lagging : this.#pick(this.#backups));
     }
+  }
+
+  /** Neither the backup nor the flags have the rule, which is added after the restore. */
+  async #restoreWithoutRule(slot: Slot): Promise<void> {
+    const { ends } = await readRangeEnds(this.bucket.folder());
+    if (ends.length === 0) return;
+    const lineage = `lineage-${this.#names++}`;
+    const sequences = { preparation: () => ({ lineage, ends }) };
+    this.#replace(slot, await SequenceGroup.start({ lineage, rules: [], sequences }));
+    await slot.group.refresh();
+    const { log } = slot.group;
+    this.#replace(slot, await SequenceGroup.start({ lineage, log, rules: this.#rules }));
+    await slot.group.refresh();
+    slot.isNewLineage = true;
   }
 
   /** A survivor has an entry that the majority has replaced, and the caller of that entry retries. */

@@ -169,6 +169,7 @@ export class FakeAtomicServer implements AsyncDisposable {
       grantRange: unimplemented,
       closeSequences: unimplemented,
       deleteSequence: unimplemented,
+      setSequences: unimplemented,
       prepareReopening: unimplemented,
       backup: (call: { write: (chunk: BackupResponse) => void; end: () => void }) => {
         for (const chunk of this.backup) call.write(chunk);

@@ -3,6 +3,7 @@ import type {
   RangeGrant,
   SequenceRule,
   SequenceStatus,
+  SetResult,
 } from '../../../common/counters/sequences.ts';
 import type { AtomicServiceOptions } from '../../../server/atomic/service/service-core.ts';
 import { ServiceRig } from './service-rig.ts';
@@ -53,6 +54,14 @@ export class SequenceGroup extends ServiceRig {
 
   listSequences(): Promise<SequenceStatus[]> {
     return this.finish(this.core.sequences.list());
+  }
+
+  async setSequence(
+    key: string,
+    value: bigint,
+    keyspace = 'default',
+  ): Promise<SetResult | undefined> {
+    return (await this.finish(this.core.sequences.set(keyspace, 0, [{ key, value }])))[0];
   }
 
   grantRange(grant: RangeGrant): Promise<boolean> {

@@ -22,6 +22,7 @@ export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
   '/atomic.v1.MaintenanceService/CloseSequences': '0.3.0',
   '/atomic.v1.MaintenanceService/DeleteSequence': '0.3.0',
   '/atomic.v1.MaintenanceService/PrepareReopening': '0.3.0',
+  '/atomic.v1.MaintenanceService/SetSequences': '0.4.0',
 };
 
 const COUNTERS = api.AtomicServiceService;

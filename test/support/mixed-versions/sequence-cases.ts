@@ -12,6 +12,7 @@ const RULE = { keyspace, prefix: 'orders', step: 100 };
 export const SEQUENCES_FLAG = `--sequences=${JSON.stringify([RULE])}`;
 
 const STEP = BigInt(RULE.step);
+const REJECTED = /^-ERR the key is a sequence/;
 const EXHAUSTED = /^-ERR not applied: the sequence has no numbers left/;
 
 /** Each run continues the range of the run before it, and then starts another. */
@@ -19,7 +20,8 @@ export class SequenceCases {
   #ceiling = 0n;
   #lastIssued: bigint | undefined;
 
-  async run({ member }: Target, leader: MemberCaller): Promise<void> {
+  async run(target: Target, leader: MemberCaller): Promise<void> {
+    const { member } = target;
     using redis = await logIn(member.server, keyspace);
     if (this.#lastIssued !== undefined) {
       expect(await redis.call('INCR', 'orders')).toBe(`:${this.#lastIssued + 1n}\r\n`);
@@ -27,12 +29,13 @@ export class SequenceCases {
     await leader.call(MAINTENANCE.closeSequences, { group });
     expect(await redis.call('INCR', 'orders')).toMatch(EXHAUSTED);
 
-    const from = this.#ceiling;
-    await this.#grantNextRange(leader);
+    // The run before has set a key to this number.
+    const from = this.#ceiling + 1n;
+    await this.#grantNextRange(leader, from);
     this.#lastIssued = from + 1n;
     const script = "return redis.call('INCR', 'orders')";
     expect(await redis.call('EVAL', script, '0')).toBe(`:${this.#lastIssued}\r\n`);
-    expect(await redis.call('DEL', 'orders')).toMatch(/^-ERR the key is a sequence/);
+    expect(await redis.call('DEL', 'orders')).toMatch(REJECTED);
 
     const key = 'orders:exhausted';
     const half = STEP / 2n;
@@ -41,12 +44,34 @@ export class SequenceCases {
     expect(await redis.call('INCR', key)).toMatch(EXHAUSTED);
     await leader.call(MAINTENANCE.deleteSequence, { group, keyspace, key, database: 0 });
     expect(await redis.call('EXISTS', key)).toBe(':0\r\n');
+    await this.#set(target, leader);
   }
 
-  async #grantNextRange(leader: MemberCaller): Promise<void> {
-    const from = this.#ceiling;
+  /** Users set a sequence until the last member is upgraded, and then only the administrator does. */
+  async #set({ member, groupHas, leaderHas }: Target, leader: MemberCaller): Promise<void> {
+    using redis = await logIn(member.server, keyspace);
+    const [key, value] = ['orders:migrated', this.#ceiling + 1n];
+    const set = () =>
+      leader.call(MAINTENANCE.setSequences, {
+        group,
+        keyspace,
+        database: 0,
+        values: [{ key, value }],
+      });
+    if (groupHas('0.4.0')) {
+      expect(await redis.call('SETNX', 'orders', '0')).toBe(':0\r\n');
+      expect(await redis.call('SET', key, String(value))).toMatch(REJECTED);
+      expect(await set()).toEqual({ results: [{ outcome: 'raised', value }] });
+    } else {
+      expect(await redis.call('SETNX', 'orders', '0')).toMatch(REJECTED);
+      expect(await redis.call('SET', key, String(value))).toBe('+OK\r\n');
+      await expect(set()).rejects.toThrow(leaderHas('0.4.0') ? /upgrade/ : /UNIMPLEMENTED/);
+    }
+  }
+
+  async #grantNextRange(leader: MemberCaller, from: bigint): Promise<void> {
     const { sequences } = await leader.call(MAINTENANCE.listSequences, { group });
-    expect(sequences).toMatchObject([{ ...RULE, state: 'closed', ceiling: from }]);
+    expect(sequences).toMatchObject([{ ...RULE, state: 'closed', ceiling: this.#ceiling }]);
     const token = sequences[0]?.token ?? '';
     const grant = { ...RULE, group, token, from, to: from + STEP, isRecorded: true };
     expect(await leader.call(MAINTENANCE.grantRange, grant)).toEqual({ applied: true });

@@ -53,7 +53,7 @@ export const PUBLIC_METHODS = [
 export const RESTRICTED_METHODS = Object.entries({
   'atomic.v1.MaintenanceService':
     'GetStateHash GetDesiredSettings Backup ListKeyspaces DeleteKeyspace ' +
-    'ListSequences GrantRange CloseSequences DeleteSequence PrepareReopening',
+    'ListSequences GrantRange CloseSequences DeleteSequence SetSequences PrepareReopening',
   'atomic.v1.MonitoringService': 'GetActivity',
   'raft.v1.CliService':
     'AddPeer RemovePeer ChangePeers ResetPeer Snapshot TransferLeader GetStatus AddLearner ' +

@@ -788,6 +788,36 @@ export interface DeleteSequenceResponse {
   existed: boolean;
 }
 
+export interface SetSequencesRequest {
+  group: string;
+  keyspace: string;
+  /** The database of the Redis protocol port, from 0 to 15. */
+  database: number;
+  /** At most 100. */
+  values: SequenceValue[];
+}
+
+export interface SequenceValue {
+  key: string;
+  /** The last number that was issued, from 0 to 2^53. */
+  value: bigint;
+}
+
+export interface SetSequencesResponse {
+  /** In the order of the values. */
+  results: SetSequenceResult[];
+}
+
+export interface SetSequenceResult {
+  /**
+   * "raised", or "unchanged" if the key already has at least the value. The failures are "noRule",
+   * "notOpen", "memoryFull", and "notASequence" for a text, a bucket or a value above 2^62.
+   */
+  outcome: string;
+  /** The value of the key after the request. */
+  value: bigint;
+}
+
 export interface PrepareReopeningRequest {
   group: string;
   /** The lineage to which the member has committed the reset. */
@@ -6376,6 +6406,292 @@ export const DeleteSequenceResponse: MessageFns<DeleteSequenceResponse> = {
   },
 };
 
+function createBaseSetSequencesRequest(): SetSequencesRequest {
+  return { group: "", keyspace: "", database: 0, values: [] };
+}
+
+export const SetSequencesRequest: MessageFns<SetSequencesRequest> = {
+  encode(message: SetSequencesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    if (message.keyspace !== "") {
+      writer.uint32(18).string(message.keyspace);
+    }
+    if (message.database !== 0) {
+      writer.uint32(24).uint32(message.database);
+    }
+    for (const v of message.values) {
+      SequenceValue.encode(v!, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetSequencesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetSequencesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.database = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.values.push(SequenceValue.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SetSequencesRequest>): SetSequencesRequest {
+    return SetSequencesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SetSequencesRequest>): SetSequencesRequest {
+    const message = createBaseSetSequencesRequest();
+    message.group = object.group ?? "";
+    message.keyspace = object.keyspace ?? "";
+    message.database = object.database ?? 0;
+    message.values = object.values?.map((e) => SequenceValue.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseSequenceValue(): SequenceValue {
+  return { key: "", value: 0n };
+}
+
+export const SequenceValue: MessageFns<SequenceValue> = {
+  encode(message: SequenceValue, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== 0n) {
+      if (BigInt.asIntN(64, message.value) !== message.value) {
+        throw new globalThis.Error("value provided for field message.value of type int64 too large");
+      }
+      writer.uint32(16).int64(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SequenceValue {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSequenceValue();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = reader.int64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SequenceValue>): SequenceValue {
+    return SequenceValue.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SequenceValue>): SequenceValue {
+    const message = createBaseSequenceValue();
+    message.key = object.key ?? "";
+    message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : 0n;
+    return message;
+  },
+};
+
+function createBaseSetSequencesResponse(): SetSequencesResponse {
+  return { results: [] };
+}
+
+export const SetSequencesResponse: MessageFns<SetSequencesResponse> = {
+  encode(message: SetSequencesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.results) {
+      SetSequenceResult.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetSequencesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetSequencesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.results.push(SetSequenceResult.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SetSequencesResponse>): SetSequencesResponse {
+    return SetSequencesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SetSequencesResponse>): SetSequencesResponse {
+    const message = createBaseSetSequencesResponse();
+    message.results = object.results?.map((e) => SetSequenceResult.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseSetSequenceResult(): SetSequenceResult {
+  return { outcome: "", value: 0n };
+}
+
+export const SetSequenceResult: MessageFns<SetSequenceResult> = {
+  encode(message: SetSequenceResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.outcome !== "") {
+      writer.uint32(10).string(message.outcome);
+    }
+    if (message.value !== 0n) {
+      if (BigInt.asIntN(64, message.value) !== message.value) {
+        throw new globalThis.Error("value provided for field message.value of type int64 too large");
+      }
+      writer.uint32(16).int64(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetSequenceResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetSequenceResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.outcome = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = reader.int64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SetSequenceResult>): SetSequenceResult {
+    return SetSequenceResult.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SetSequenceResult>): SetSequenceResult {
+    const message = createBaseSetSequenceResult();
+    message.outcome = object.outcome ?? "";
+    message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : 0n;
+    return message;
+  },
+};
+
 function createBasePrepareReopeningRequest(): PrepareReopeningRequest {
   return { group: "", lineage: "", raises: [] };
 }
@@ -7476,6 +7792,20 @@ export const MaintenanceServiceService = {
     responseDeserialize: (value: Buffer): DeleteSequenceResponse => DeleteSequenceResponse.decode(value),
   },
   /**
+   * Raises keys of open rules, for a migration. It lowers none, so it is safe to repeat. Each key
+   * succeeds or fails separately. Needs format version 7.
+   */
+  setSequences: {
+    path: "/atomic.v1.MaintenanceService/SetSequences" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SetSequencesRequest): Buffer => Buffer.from(SetSequencesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SetSequencesRequest => SetSequencesRequest.decode(value),
+    responseSerialize: (value: SetSequencesResponse): Buffer =>
+      Buffer.from(SetSequencesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SetSequencesResponse => SetSequencesResponse.decode(value),
+  },
+  /**
    * Stores at one survivor of a reset which counters to raise before the first write of the new
    * lineage. Call it on every survivor between CommitReset and ReopenReset.
    */
@@ -7527,6 +7857,11 @@ export interface MaintenanceServiceServer extends UntypedServiceImplementation {
   closeSequences: handleUnaryCall<CloseSequencesRequest, CloseSequencesResponse>;
   /** Deletes a key under a rule, which may then repeat its numbers. */
   deleteSequence: handleUnaryCall<DeleteSequenceRequest, DeleteSequenceResponse>;
+  /**
+   * Raises keys of open rules, for a migration. It lowers none, so it is safe to repeat. Each key
+   * succeeds or fails separately. Needs format version 7.
+   */
+  setSequences: handleUnaryCall<SetSequencesRequest, SetSequencesResponse>;
   /**
    * Stores at one survivor of a reset which counters to raise before the first write of the new
    * lineage. Call it on every survivor between CommitReset and ReopenReset.
@@ -7685,6 +8020,25 @@ export interface MaintenanceServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteSequenceResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Raises keys of open rules, for a migration. It lowers none, so it is safe to repeat. Each key
+   * succeeds or fails separately. Needs format version 7.
+   */
+  setSequences(
+    request: SetSequencesRequest,
+    callback: (error: ServiceError | null, response: SetSequencesResponse) => void,
+  ): ClientUnaryCall;
+  setSequences(
+    request: SetSequencesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SetSequencesResponse) => void,
+  ): ClientUnaryCall;
+  setSequences(
+    request: SetSequencesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SetSequencesResponse) => void,
   ): ClientUnaryCall;
   /**
    * Stores at one survivor of a reset which counters to raise before the first write of the new

@@ -14,13 +14,27 @@ import {
 } from '../../../../common/backup/sequence-rules.ts';
 import { NAME_BYTES_MAX } from '../../../../common/counters/operation.ts';
 import { DATABASES } from '../../../../common/counters/rows.ts';
-import { SEQUENCE_STATES } from '../../../../common/counters/sequences.ts';
+import {
+  SEQUENCE_SET_KEYS_MAX,
+  SEQUENCE_SET_MAX,
+  SEQUENCE_STATES,
+} from '../../../../common/counters/sequences.ts';
 import { messageOf } from '../../../../common/model/error.ts';
 import { parseJson } from '../../../../common/files/parse-json.ts';
 import { LINEAGE_LENGTH_MAX } from '../../../../common/model/lineage-path.ts';
 
 const token = tokenSchema;
 const number = numberSchema.transform(BigInt);
+const database = z
+  .int()
+  .min(0)
+  .max(DATABASES - 1);
+const key = z
+  .string()
+  .refine(
+    (text) => text !== '' && text.isWellFormed() && Buffer.byteLength(text) <= NAME_BYTES_MAX,
+    `not a text of 1 to ${NAME_BYTES_MAX} bytes`,
+  );
 const lineage = z.string().max(LINEAGE_LENGTH_MAX);
 /** The format version of the state; absent before the feature `recordedFormat`. */
 const format = z.int().min(FORMAT_OF.recordedFormat).max(NEWEST_FORMAT).optional();
@@ -44,19 +58,14 @@ const changeSchema = z.discriminatedUnion('type', [
     to: number,
     isRecorded: z.boolean(),
   }),
+  z.object({ type: z.literal('deleteKey'), keyspace: keyspaceSchema, database, key }),
   z.object({
-    type: z.literal('deleteKey'),
+    type: z.literal('setKeys'),
     keyspace: keyspaceSchema,
-    database: z
-      .int()
-      .min(0)
-      .max(DATABASES - 1),
-    key: z
-      .string()
-      .refine(
-        (key) => key !== '' && key.isWellFormed() && Buffer.byteLength(key) <= NAME_BYTES_MAX,
-        `not a text of 1 to ${NAME_BYTES_MAX} bytes`,
-      ),
+    database,
+    values: z
+      .array(z.object({ key, value: number.pipe(z.bigint().max(SEQUENCE_SET_MAX)) }))
+      .max(SEQUENCE_SET_KEYS_MAX),
   }),
 ]);
 
@@ -64,6 +73,9 @@ const imageSchema = z.object({
   lineage,
   format,
   removed: z.array(keyPrefixSchema),
+  former: z
+    .object({ ends: z.array(keyPrefixSchema.extend({ to: number })), othersTo: number })
+    .optional(),
   rules: z.array(
     sequenceRuleSchema.extend({
       state: z.enum(SEQUENCE_STATES),

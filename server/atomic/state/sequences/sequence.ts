@@ -1,3 +1,4 @@
+import { supports } from '../../../../common/counters/format.ts';
 import { INT64_MAX } from '../../../../common/counters/operation.ts';
 import {
   ADD_TOO_LARGE,
@@ -27,6 +28,8 @@ import {
 
 /** An earlier key with a larger value would leave the other keys of a new rule too few numbers. */
 const ADOPTED_MAX = 2n ** 62n;
+/** An earlier key from this value on may be a Unix time, so only an add makes it count for its rule. */
+const TIMESTAMP_MIN = 10n ** 9n;
 
 /** `openings` counts the new lineages in which the rule was closed. */
 export type SequenceImage = SequenceStatus & { readonly openings: number };
@@ -35,11 +38,17 @@ export type SequenceImage = SequenceStatus & { readonly openings: number };
 export class Sequence {
   /** Operations change it, unlike the rest of the image. */
   highest: bigint;
+  /**
+   * The largest value above `highest` at which an add has lacked a range. It is not replicated, because
+   * a rejected add need not reach the log. A draft's copy shares it.
+   */
+  readonly waiting: { value: bigint };
   #image: SequenceImage;
   readonly #test: PrefixTest;
   readonly #deltaMax: bigint;
 
-  constructor(image: SequenceImage) {
+  constructor(image: SequenceImage, waiting = { value: 0n }) {
+    this.waiting = waiting;
     this.#image = image;
     this.highest = image.highest;
     this.#test = new PrefixTest(image.prefix);
@@ -63,19 +72,25 @@ export class Sequence {
     return value > this.#image.floor ? value : this.#image.floor;
   }
 
+  /** Whether a key with `value` is older than the rule, and too large to become a sequence. */
+  excludes(value: bigint): boolean {
+    return value > this.highest && value > ADOPTED_MAX;
+  }
+
   /** Returns DONE if a key with `value` may issue the next `delta` numbers. */
   checkAdd(value: bigint, delta: bigint): number {
     const { state, ceiling } = this.#image;
-    // No range would ever reach a key that `adopt` has left out.
-    if (delta <= 0n || value > this.highest) return NOT_FOR_SEQUENCE;
+    if (delta <= 0n || this.excludes(value)) return NOT_FOR_SEQUENCE;
     if (delta > this.#deltaMax) return ADD_TOO_LARGE;
     if (state === 'pending') return DONE;
     if (state === 'open' && this.startOf(value) + delta <= ceiling) return DONE;
+    if (value > this.highest) this.waiting.value = largest(this.waiting.value, value);
     return ceiling === INT64_MAX ? OVERFLOW : RANGE_EXHAUSTED;
   }
 
-  /** Returns DONE if a key with `value` may be set to `next`, from which no number was issued. */
-  checkSet(value: bigint, next: bigint): number {
+  /** Returns DONE if a user may set a key with `value` to `next`, from which no number was issued. */
+  checkSet(value: bigint, next: bigint, format: number): number {
+    if (supports(format, 'administeredSequences')) return NOT_FOR_SEQUENCE;
     const { state, ceiling } = this.#image;
     const lowest = state === 'pending' ? largest(value, 1n) : ceiling + 1n;
     if (next < lowest || next > SEQUENCE_SET_MAX) return NOT_FOR_SEQUENCE;
@@ -89,11 +104,11 @@ export class Sequence {
   }
 
   /** Takes over an existing counter. Returns it without the TTL and the holds that could lower it, if it has any. */
-  adopt(record: Int32Array): Int32Array | undefined {
+  adopt(record: Int32Array, format: number): Int32Array | undefined {
     const at = valueAt(record, 0);
     const value = int64At(record, at);
     if (value > ADOPTED_MAX) return undefined;
-    this.reach(value);
+    if (value < TIMESTAMP_MIN || !supports(format, 'administeredSequences')) this.reach(value);
     if (expiryOf(record, 0) === NEVER && recordEnd(record, 0) === at + INT64_WORDS)
       return undefined;
     setHeader(record, keyBitsOf(record, 0), INT64_WORDS);

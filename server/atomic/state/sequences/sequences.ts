@@ -8,17 +8,20 @@ import {
   overlaps,
   type KeyPrefix,
   type SequenceRule,
+  type SetResult,
 } from '../../../../common/counters/sequences.ts';
 import { PrefixTest, updateCounters, withValue } from '../values/key-scan.ts';
 import type { Keyspaces } from '../keyspaces.ts';
 import { raiseWithPauses, type RaiseResult } from '../raise.ts';
 import { int64At, valueAt } from '../table/record.ts';
+import { formerEndFor, NO_FORMER_RANGES, withEnds, type FormerRanges } from './former-ranges.ts';
 import { formatOfImage, type SequenceChange, type SequencesImage } from './sequence-encoding.ts';
 import { Sequence, sequenceOf, type SequenceImage } from './sequence.ts';
 import { Sessions } from '../retries/sessions.ts';
 import type { Pausable } from '../pausable.ts';
 
 type Opening = Extract<SequenceChange, { type: 'open' }>;
+type SetKeys = Extract<SequenceChange, { type: 'setKeys' }>;
 type OnRaised = (result: RaiseResult) => void;
 
 const REMOVED_MAX = 256;
@@ -33,6 +36,7 @@ export class Sequences {
   #all: readonly Sequence[] = [];
   /** The prefixes of removed rules that had a range, oldest first. */
   #removed: KeyPrefix[] = [];
+  #former = NO_FORMER_RANGES;
   readonly #keyspaces: Keyspaces;
 
   constructor(keyspaces: Keyspaces) {
@@ -44,25 +48,36 @@ export class Sequences {
     return this.#all.map(({ image }) => image);
   }
 
+  /** As `rules`, but `highest` includes the keys that wait for a range at this member. Apply must not use it. */
+  get demands(): SequenceImage[] {
+    return this.#all.map(({ image, waiting }) => ({
+      ...image,
+      highest: largest(image.highest, waiting.value),
+    }));
+  }
+
   image(): SequencesImage | undefined {
     const { lineage, format, rules } = this;
     if (lineage === undefined) return undefined;
     const image = { lineage, rules, removed: this.#removed };
-    return supports(format, 'recordedFormat') ? { ...image, format } : image;
+    return supports(format, 'recordedFormat') ? { ...image, former: this.#former, format } : image;
   }
 
   restore(image: SequencesImage): void {
     this.#removed = image.removed;
+    this.#former = image.former ?? NO_FORMER_RANGES;
     this.lineage = image.lineage;
     this.format = formatOfImage(image);
     this.#replace(image.rules);
   }
 
-  /** Returns false if the change has had no effect on a rule or a key. */
-  *apply(change: SequenceChange, onRaised?: OnRaised): Pausable<boolean> {
+  /** Returns the results of `setKeys`, and otherwise whether the change has affected a rule or a key. */
+  *apply(change: SequenceChange, onRaised?: OnRaised): Pausable<boolean | SetResult[]> {
     switch (change.type) {
       case 'open':
         this.format = Math.max(this.format, formatOfImage(change));
+        // Also in an open lineage, which an older format may have opened.
+        this.#remember((change.ends ?? []).map((end) => ({ ...end, to: BigInt(end.to) })));
         if (change.lineage === this.lineage) return false;
         yield* this.#open(change, onRaised);
         return true;
@@ -81,7 +96,24 @@ export class Sequences {
         return this.#keyspaces
           .view(change.keyspace)
           .counters.deleteSequence(canonicalKey(change.key), change.database);
+      case 'setKeys':
+        return this.#setKeys(change);
     }
+  }
+
+  #setKeys({ keyspace: name, database, values }: SetKeys): SetResult[] {
+    const hasRules = this.#keyspaces.sequencesOf(name).length > 0;
+    const keyspace = hasRules ? this.#keyspaces.open(name) : undefined;
+    if (keyspace === undefined)
+      return values.map(() => ({ outcome: hasRules ? 'memoryFull' : 'noRule', value: 0n }));
+    keyspace.resetQuota();
+    return values.map(({ key, value }) =>
+      keyspace.counters.setSequence(canonicalKey(key), database, value),
+    );
+  }
+
+  #remember(ends: FormerRanges['ends']): void {
+    if (supports(this.format, 'formerRanges')) this.#former = withEnds(this.#former, ends);
   }
 
   /** The state may be older than the leader's rules, and any rule may have issued numbers that it lacks. */
@@ -118,7 +150,10 @@ export class Sequences {
     const earlier = this.rules.filter((old) => overlaps(old, rule));
     const same = earlier.find((old) => isSame(old, rule));
     if (same !== undefined) return { ...same, step: rule.step };
+    const ceiling = largest(...earlier.map((old) => old.ceiling));
+    const formerEnd = formerEndFor(rule, this.#former);
     const hadRange =
+      formerEnd > 0n ||
       earlier.some(({ state }) => state !== 'pending') ||
       this.#removed.some((old) => overlaps(old, rule));
     return {
@@ -126,8 +161,8 @@ export class Sequences {
       ...rule,
       token,
       state: hadRange ? 'closed' : 'pending',
-      ceiling: largest(...earlier.map(({ ceiling }) => ceiling)),
-      isRecorded: earlier.every(({ isRecorded }) => isRecorded),
+      ceiling: largest(ceiling, formerEnd),
+      isRecorded: formerEnd <= ceiling && earlier.every(({ isRecorded }) => isRecorded),
       openings: Math.max(0, ...earlier.map(({ openings }) => openings)),
     };
   }
@@ -135,9 +170,9 @@ export class Sequences {
   /** Replaces the rules, and visits their keys, which other rules or none have governed so far. */
   *#adopt(rules: readonly SequenceImage[]): Pausable {
     const ranged = this.rules.filter(({ state }) => state !== 'pending');
-    for (const old of ranged) {
-      if (old.floor > 0n && !rules.some((rule) => isSame(rule, old))) yield* this.#applyFloor(old);
-    }
+    const ended = ranged.filter((old) => !rules.some((rule) => isSame(rule, old)));
+    for (const old of ended) if (old.floor > 0n) yield* this.#applyFloor(old);
+    this.#remember(ended.map((old) => ({ ...old, to: old.ceiling })));
     this.#removed = [
       ...this.#removed,
       ...ranged.map(({ keyspace, prefix }) => ({ keyspace, prefix })),
@@ -149,7 +184,7 @@ export class Sequences {
       const { sequences } = keyspace;
       if (sequences.length === 0) continue;
       yield* updateCounters(keyspace, sequences, (record) =>
-        sequenceOf(sequences, record)?.adopt(record),
+        sequenceOf(sequences, record)?.adopt(record, this.format),
       );
     }
   }

@@ -71,7 +71,8 @@ export function reportBytes(current: CounterCursor): number {
   return DONE;
 }
 
-function matches(
+/** Whether the current key has the value that a row expects. */
+export function matches(
   current: CounterCursor,
   row: RowReader,
   { expectedValue, expectedText }: typeof DELETE,

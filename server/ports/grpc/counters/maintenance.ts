@@ -124,6 +124,9 @@ export function createMaintenanceService(
     deleteSequence: unary(async ({ service }, { keyspace, key, database }) => ({
       existed: await service.sequences.change({ type: 'deleteKey', keyspace, key, database }),
     })),
+    setSequences: unary(async ({ service }, { keyspace, database, values }) => ({
+      results: await service.sequences.set(keyspace, database, values),
+    })),
     prepareReopening: unary(prepareReopening),
     backup: (call: BackupCall) => {
       const group = groups.get(call.request.group);

@@ -79,7 +79,7 @@ describe('a sequence', () => {
     ['a saturating add', [{ type: 'add', key: 'orders', delta: 1n, saturate: true }]],
     ['an add with a TTL', [{ type: 'add', key: 'orders', delta: 1n, ttlMs: 9 }]],
     ['a value within its range', [{ type: 'exchange', key: 'orders', value: 100n }]],
-    ['a value above 2^53', [{ type: 'exchange', key: 'orders', value: 2n ** 53n + 1n }]],
+    ['a value above its range', [{ type: 'exchange', key: 'orders', value: 101n }]],
     ['a value with a TTL', [{ type: 'exchange', key: 'orders', value: 999n, ttlMs: 9 }]],
     ['a comparison', [{ type: 'compareExchange', key: 'orders', expectedValue: 5n, newValue: 6n }]],
     ['its deletion', [{ type: 'delete', key: 'orders' }]],
@@ -101,10 +101,10 @@ describe('a sequence', () => {
     expect([await add(group, 123n), await add(group, 21n)]).toEqual([status.RANGE_EXHAUSTED, 1n]);
   });
 
-  it('can be set above its range, and continues there after the next one', async () => {
+  it('can be set above its range by the administrator, and continues there after the next one', async () => {
     const bucket = new MemoryBucket();
     const group = await opened({}, bucket);
-    expect(await set(group, 'orders', 2n ** 53n)).toBe(status.DONE);
+    expect(await group.setSequence('orders', 2n ** 53n)).toMatchObject({ outcome: 'raised' });
     expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
     await takeRanges(group, bucket.folder());
     expect([await add(group, 'orders'), await add(group, 'orders:b')]).toEqual([
@@ -113,12 +113,37 @@ describe('a sequence', () => {
     ]);
   });
 
+  it('is only raised by the administrator, who sets no other key', async () => {
+    const group = await opened();
+    expect(await group.setSequence('orders', 7n)).toEqual({ outcome: 'raised', value: 7n });
+    expect(await group.setSequence('orders', 6n)).toEqual({ outcome: 'unchanged', value: 7n });
+    expect(await group.setSequence('other', 6n)).toEqual({ outcome: 'noRule', value: 0n });
+    expect(await group.setSequence('orders', 6n, 'shop')).toEqual({ outcome: 'noRule', value: 0n });
+    for (const value of [-1n, 2n ** 53n + 1n])
+      await expect(group.setSequence('orders', value)).rejects.toMatchObject({ code: 'EINVAL' });
+    expect(await add(group, 'orders')).toBe(8n);
+  });
+
+  it('is set by users in format 6, also when those entries are replayed after the upgrade', async () => {
+    const group = await start();
+    group.node.formats = { ...group.node.formats, version: FORMAT_OF.sequences };
+    expect(await set(group, 'orders', 101n)).toBe(status.RANGE_EXHAUSTED);
+    await takeRanges(group, new MemoryBucket().folder());
+    for (const value of [0n, 100n, 2n ** 53n + 1n])
+      expect(await set(group, 'orders', value)).toBe(status.NOT_FOR_SEQUENCE);
+    expect(await set(group, 'orders', 101n)).toBe(status.DONE);
+    await expect(group.setSequence('orders', 102n)).rejects.toThrow('upgrade');
+    const upgraded = await start({ log: group.log });
+    expect(await set(upgraded, 'orders', 102n)).toBe(status.NOT_FOR_SEQUENCE);
+    expect((await get(upgraded, 'orders'))?.value).toBe(101n);
+  });
+
   it('keeps no trace of a transaction that has failed', async () => {
     const group = await opened();
     const before = await group.listSequences();
     const operations: RowOperation[] = [
-      { type: 'exchange', key: 'orders', value: 5_000n },
-      { type: 'add', key: 'orders', delta: 1n },
+      { type: 'add', key: 'orders', delta: 50n },
+      { type: 'delete', key: 'orders' },
     ];
     await results(group, operations, { transaction: true });
     expect(await group.listSequences()).toEqual(before);
@@ -170,7 +195,7 @@ describe('a new lineage', () => {
     const lost = await opened({}, bucket);
     await add(lost, 'orders', 5n);
     const restored = await start({ lineage: 'second', log: lost.log });
-    expect(await set(restored, 'orders', 101n)).toBe(status.RANGE_EXHAUSTED);
+    expect(await restored.setSequence('orders', 101n)).toEqual({ outcome: 'notOpen', value: 5n });
     await takeRanges(restored, bucket.folder());
     expect((await get(restored, 'orders'))?.value).toBe(5n);
     expect(await set(restored, 'orders', 6n)).toBe(status.NOT_FOR_SEQUENCE);
@@ -295,6 +320,72 @@ describe('a rule that is added to a running group', () => {
     const group = await start({ log: without.log });
     await group.refresh();
     expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
+  });
+
+  it('follows a key that may be a timestamp only once that is increased', async () => {
+    const bucket = new MemoryBucket();
+    const before = await running();
+    await set(before, 'orders:last-export', 1_798_750_000_000n);
+    await set(before, 'orders:large', 5_000_000_000n);
+    const group = await start({ log: before.log });
+    await group.refresh();
+    await takeRanges(group, bucket.folder());
+    const restored = await opened({ lineage: 'second', log: group.log }, bucket);
+    expect(await add(restored, 'orders')).toBe(5_104n);
+    expect(await add(restored, 'orders:large')).toBe(status.RANGE_EXHAUSTED);
+    await takeRanges(restored, bucket.folder());
+    expect(await add(restored, 'orders:large')).toBe(5_000_000_001n);
+  });
+
+  describe('after a restore without rules', () => {
+    const END = { keyspace, prefix: 'orders:', to: '700', token: '' };
+    const rules = [{ ...ORDERS, prefix: 'bills' }, ORDERS];
+
+    async function restored(ends: (typeof END)[], version = NEWEST_FORMAT): Promise<SequenceGroup> {
+      const group = await start({
+        rules: [],
+        sequences: { preparation: (lineage) => ({ lineage, ends }) },
+      });
+      group.node.formats = { ...group.node.formats, version };
+      await group.refresh();
+      group.node.formats = { ...group.node.formats, version: NEWEST_FORMAT };
+      await group.refresh();
+      return group;
+    }
+
+    it.each([FORMAT_OF.sequences, NEWEST_FORMAT])(
+      'starts closed if a restore in format %i has found its range',
+      async (version) => {
+        const group = await start({ log: (await restored([END], version)).log, rules });
+        await group.refresh();
+        expect(await group.listSequences()).toMatchObject([
+          { state: 'pending' },
+          { state: 'closed' },
+        ]);
+        await takeRanges(group, new MemoryBucket().folder());
+        expect([await add(group, 'bills'), await add(group, 'orders')]).toEqual([1n, 701n]);
+      },
+    );
+
+    it('keeps that range in snapshots, and through another restore', async () => {
+      const first = await restored([END]);
+      expect(await add(await opened({ lineage: 'second', log: first.log }), 'orders')).toBe(701n);
+      const log = new StateLog(first.machine);
+      await log.restart();
+      expect(log.state.sequences.image()?.former?.ends).toMatchObject([{ to: 700n }]);
+    });
+
+    it('starts closed if the state has no room for the prefix of its range', async () => {
+      const others = Array.from({ length: 300 }, (_, n) => ({
+        ...END,
+        prefix: `x${n}`,
+        to: '900',
+      }));
+      const group = await start({ log: (await restored([END, ...others])).log });
+      await group.refresh();
+      expect(group.machine.state.sequences.image()?.former?.ends).toHaveLength(256);
+      expect(await group.listSequences()).toMatchObject([{ state: 'closed', ceiling: 900n }]);
+    });
   });
 
   it('waits until every member has it', async () => {
