@@ -68,7 +68,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 11
+          title: Schema revision 12
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -1873,11 +1873,11 @@ spec:
                       message: "two prefixes of one keyspace overlap: remove the longer one, which the shorter one covers"
                 hibernate:
                   default: false
-                  description: Stop all pods; disks and membership are kept.
+                  description: Stop all pods; disks and membership are kept. Sequences then need a new range.
                   type: boolean
                 paused:
                   default: false
-                  description: Stop making changes; the operator only updates the status, and takes no ranges.
+                  description: Stop making changes; the operator only updates the status and takes ranges for sequences.
                   type: boolean
               description: Desired state of the cluster.
               x-kubernetes-validations:
@@ -2596,7 +2596,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 11
+          title: Schema revision 12
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -3043,7 +3043,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 11
+          title: Schema revision 12
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

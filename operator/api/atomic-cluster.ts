@@ -469,10 +469,13 @@ export const atomicClusterSpecSchema = z
     backup: backupPolicySchema.optional(),
     bootstrap: bootstrapSchema.optional(),
     sequences: sequencesSchema.optional(),
-    hibernate: flag(false, 'Stop all pods; disks and membership are kept.'),
+    hibernate: flag(
+      false,
+      'Stop all pods; disks and membership are kept. Sequences then need a new range.',
+    ),
     paused: flag(
       false,
-      'Stop making changes; the operator only updates the status, and takes no ranges.',
+      'Stop making changes; the operator only updates the status and takes ranges for sequences.',
     ),
   })
   .meta({

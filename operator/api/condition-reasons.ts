@@ -23,7 +23,11 @@ export const CONDITIONS = {
       SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node.',
       SequencesClosed:
         'A sequence waits for its first range after a start or a loss. Once a sequence has had ' +
-        'a range, a failing Job affects only the SequencesReady condition.',
+        'a range, a failing Job leads to SequencesStopped instead.',
+      SequencesStopped:
+        'True, because other keys are served, but a sequence rejects adds; see the SequencesReady condition.',
+      SequencesLow:
+        'True, but the next range of a sequence is late, and adds larger than its remainder are rejected.',
       NoLeader: 'No leader is confirmed by a quorum.',
       QuorumLost:
         'A majority of the members has been unavailable for longer than the grace period.',
@@ -372,7 +376,7 @@ export const CONDITIONS = {
   Paused: {
     meaning: 'spec.paused keeps the operator from making changes.',
     reasons: {
-      Paused: 'The operator only updates the status.',
+      Paused: 'The operator only updates the status and takes ranges for sequences.',
       Active: 'The operator reconciles the cluster.',
       Unknown: 'The operator could not observe the cluster.',
     },

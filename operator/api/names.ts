@@ -83,6 +83,10 @@ export const ANNOTATIONS = {
   acceptHistory: 'atomicraft.dev/accept-history',
   /** On a range Job: the destination in which it records ranges. */
   destination: 'atomicraft.dev/destination',
+  /** On a range Job: the generation of the AtomicCluster from which it was built. */
+  generation: 'atomicraft.dev/generation',
+  /** On a range Job: how many Jobs before it have timed out since the last success. */
+  timeouts: 'atomicraft.dev/timeouts',
   /** On the AtomicBackups that the operator created: the time at which they were due. */
   scheduledAt: 'atomicraft.dev/scheduled-at',
 } as const;
@@ -199,4 +203,12 @@ export function ordinalOfPeer(cluster: ClusterName, peer: string): number | unde
   const ordinal = ordinalOf(cluster.name, pod);
   const expected = ordinal === undefined ? undefined : peerAddress(cluster, ordinal);
   return expected === `${host}:${port ?? ''}` ? ordinal : undefined;
+}
+
+/** Returns whether these labels mark an object as one that the operator made for the cluster. */
+export function hasOwnershipLabels(
+  labels: Readonly<Record<string, string>> | undefined,
+  cluster: string,
+): boolean {
+  return labels?.[LABELS.managedBy] === OPERATOR && labels[LABELS.cluster] === cluster;
 }

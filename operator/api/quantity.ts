@@ -41,14 +41,23 @@ export const sizeQuantitySchema = z
  * @throws RangeError if the syntax is invalid or the quantity is negative.
  */
 export function quantityBytes(text: string): number {
+  return scaled(text, 0);
+}
+
+/** Converts a CPU quantity to millicores. Returns undefined for a missing or unparsable one. */
+export function millicoresOf(text: string | undefined): number | undefined {
+  return text !== undefined && NON_NEGATIVE.test(text) ? scaled(text, 3) : undefined;
+}
+
+function scaled(text: string, powerOfTen: number): number {
   const [, amount, suffix = ''] = NON_NEGATIVE.exec(text) ?? [];
   if (amount === undefined) throw new RangeError(`"${text}" is not a size such as 10Gi`);
   const [whole = '', fraction = ''] = amount.split('.');
   const digits = BigInt(whole + fraction) * 1024n ** BigInt(BINARY_SUFFIXES.indexOf(suffix) + 1);
-  const exponent = exponentOf(suffix) - fraction.length;
+  const exponent = powerOfTen + exponentOf(suffix) - fraction.length;
   const scale = 10n ** BigInt(Math.abs(exponent));
-  const bytes = exponent >= 0 ? digits * scale : (digits + scale - 1n) / scale;
-  return Math.min(Number(bytes), 2 ** 63);
+  const rounded = exponent >= 0 ? digits * scale : (digits + scale - 1n) / scale;
+  return Math.min(Number(rounded), 2 ** 63);
 }
 
 function exponentOf(suffix: string): number {

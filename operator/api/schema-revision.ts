@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 11,
-  hash: 'f8ba80c5bf8188d3bbd33df3c05ed71424a0f8b1b66fd4cd8fa095f1b75389fc',
+  revision: 12,
+  hash: 'ab4c4abd234466b1f9b6c12232dccba00a9484d12916e28103ee6848c1f54d7e',
 };

@@ -1,7 +1,7 @@
 // The pod of every Job of the operator. It runs `atomic admin` once, and inherits from the members
 // whatever admission policies and the scheduler may require of a pod.
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
-import { bytesOf, quantityBytes } from '../api/quantity.ts';
+import { bytesOf, millicoresOf, quantityBytes } from '../api/quantity.ts';
 import { clientAddress, CONTAINERS, leaderServiceName, type ClusterName } from '../api/names.ts';
 import { labelRejection } from '../api/pod-template/metadata.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
@@ -11,8 +11,10 @@ import { RESTRICTED_CONTAINER } from './pod-security.ts';
 /** Small requests, so that a reader can be scheduled even where the server's pod does not fit. */
 const READER_REQUESTS = { cpu: '10m', memory: '64Mi' };
 /** A transfer to or from S3 takes 140 to 235 MiB, whatever the size of the members. */
-const TRANSFER_REQUESTS = { ...READER_REQUESTS, memory: '256Mi' };
+const TRANSFER_MEMORY = '256Mi';
 const TRANSFER_LIMIT_MIN = '512Mi';
+/** A busy node gives a pod only its request. With this one, the 1.3 s of a range Job take 7 s. */
+const TRANSFER_MILLICORES = 200;
 const MESSAGE_FILE = '/dev/termination-log';
 
 /** Fields of a member's pod spec that a Job's pod takes unchanged. */
@@ -201,11 +203,17 @@ function inheritedVariables(
 /** A Job has the limits of a member, because reading a member's volume can load all counters. */
 function defaultResources(server: ServerContainer | undefined, isReader: boolean): object {
   const { requests: ofServer, limits } = server?.resources ?? {};
-  const requests = { ...ofServer, ...(isReader ? READER_REQUESTS : TRANSFER_REQUESTS) };
+  const requests = { ...ofServer, ...(isReader ? READER_REQUESTS : transferRequests(limits)) };
   if (limits === undefined) return { requests };
   const limitBytes = bytesOf(limits['memory']?.toString()) ?? Infinity;
   const isEnough = isReader || limitBytes >= quantityBytes(TRANSFER_LIMIT_MIN);
   return { requests, limits: isEnough ? limits : { ...limits, memory: TRANSFER_LIMIT_MIN } };
+}
+
+/** Kubernetes rejects a request above the limit. */
+function transferRequests(limits: Quantities | undefined): Quantities {
+  const limit = millicoresOf(limits?.['cpu']?.toString()) ?? Infinity;
+  return { cpu: `${Math.min(TRANSFER_MILLICORES, limit)}m`, memory: TRANSFER_MEMORY };
 }
 
 function entriesWhere<Value>(

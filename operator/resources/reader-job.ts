@@ -2,7 +2,7 @@ import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-
 import { jobMetadata, jobPodTemplate, type JobSource, type MemberPodSpec } from './job-pod.ts';
 import { claimName, CONTAINERS, readerLabels } from '../api/names.ts';
 
-/** Reading takes seconds, so a Job that has not finished by this deadline is abandoned. */
+/** Reading takes seconds, so a first Job that has not finished by this deadline is abandoned. */
 const DEADLINE_SECONDS = 180;
 /** How long a finished Job is kept, because a plan may still need its result. */
 const KEPT_SECONDS = 3_600;
@@ -26,9 +26,11 @@ export function readerJob(
     readonly owner: OwnerReference;
     /** Omits the node selection, which may be why the member's pod cannot reach its volume. */
     readonly onAnyNode?: boolean;
+    /** Multiplies the deadline. */
+    readonly timeFactor?: number;
   },
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
-  const { job, ordinal, image, owner, onAnyNode = false } = reader;
+  const { job, ordinal, image, owner, onAnyNode = false, timeFactor = 1 } = reader;
   const { name, template } = source;
   const labels = readerLabels(name, job);
   const claim = { claimName: claimName(name, ordinal), readOnly: true };
@@ -47,7 +49,7 @@ export function readerJob(
     metadata: jobMetadata(source, { name: job, labels, ownerReferences: [owner] }),
     spec: {
       backoffLimit: 0,
-      activeDeadlineSeconds: DEADLINE_SECONDS,
+      activeDeadlineSeconds: DEADLINE_SECONDS * timeFactor,
       ttlSecondsAfterFinished: KEPT_SECONDS,
       template: {
         metadata: pod.metadata,

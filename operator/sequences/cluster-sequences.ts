@@ -14,7 +14,7 @@ const CLOSE_TIMEOUT_MS = 5_000;
 
 type Context = JobContext & { readonly replicas: Replicas };
 
-/** Keeps the sequences of one cluster supplied with ranges, whatever the planner is doing. */
+/** Keeps the sequences of one cluster supplied with ranges, during any operation and while it is paused. */
 export class ClusterSequences {
   readonly #jobs = new RangeJobs();
   /** Outlasts a failed update of the status, because the Job with a result is deleted. */
@@ -28,13 +28,13 @@ export class ClusterSequences {
   async reconcile(observation: Observation, context: Context): Promise<Observation> {
     const { spec, status, deleting } = observation;
     if (!mayHaveRules(observation)) return observation;
-    const isActive = !deleting && !spec.paused;
-    const report = isActive ? await this.#jobs.follow(observation, context) : undefined;
-    const { listed, error } = await readRules(observation, isActive, context);
+    const mayAccept = !deleting && !spec.paused;
+    const report = deleting ? undefined : await this.#jobs.follow(observation, context);
+    const { listed, error } = await readRules(observation, mayAccept, context);
     this.#status = nextStatus(observation, this.#status ?? status.sequences, { report, listed });
     const isCheckDue = this.#isCheckDue(report !== undefined, context.nowMs);
     if (
-      isActive &&
+      !deleting &&
       this.#status !== undefined &&
       isJobDue(listed ?? [], this.#status, isCheckDue)
     ) {
@@ -44,7 +44,7 @@ export class ClusterSequences {
       ...observation,
       status: { ...status, sequences: this.#status },
       sequenceError: error,
-      acceptHistory: isActive && error === undefined ? observation.acceptHistory : undefined,
+      acceptHistory: mayAccept && error === undefined ? observation.acceptHistory : undefined,
     };
   }
 
@@ -63,14 +63,14 @@ function mayHaveRules({ spec, status, pods }: Observation): boolean {
 /** Returns the leader's rules, after closing them if its history is about to be accepted. */
 async function readRules(
   observation: Observation,
-  isActive: boolean,
+  mayAccept: boolean,
   { replicas, signal }: Context,
 ): Promise<{ readonly listed?: readonly SequenceStatus[]; readonly error?: string }> {
   const ip = observation.addresses.get(observation.group?.leader ?? -1);
   if (ip === undefined) return { error: 'no leader is confirmed by a quorum' };
   signal.throwIfAborted();
   try {
-    if (isActive && isAccepting(observation))
+    if (mayAccept && isAccepting(observation))
       await replicas.at(ip).closeSequences(CLOSE_TIMEOUT_MS);
     return { listed: await replicas.sequences(ip) };
   } catch (error) {

@@ -4,7 +4,8 @@ import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import type { OwnerReference } from '../controller/kubernetes-object.ts';
 import { FactMemory } from '../observation/evidence.ts';
-import { isRunning, observeJob, type ObservedJob } from '../observation/jobs/job-outcome.ts';
+import { participating } from '../observation/group/membership.ts';
+import { observeJob, type ObservedJob } from '../observation/jobs/job-outcome.ts';
 import { serviceAccountProblem } from '../observation/jobs/service-account.ts';
 import { serverContainerOf, type ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
@@ -12,18 +13,14 @@ import { currentTls } from '../observation/pods/pod-tls.ts';
 import { rangeJob } from '../resources/range-job.ts';
 import { JOBS } from '../resources/resource-types.ts';
 import { destinationText } from '../resources/backup-location.ts';
+import {
+  lifetimeMs,
+  phaseOf,
+  RETRY_MS,
+  timeoutsBefore,
+  totalDeadlineSeconds,
+} from './job-deadlines.ts';
 
-/** Delay after a Job that failed or could not be created. */
-const RETRY_MS = 10_000;
-/** How long a Job may stay in each phase before it is deleted. */
-const LIFETIMES_MS = {
-  /** Allows for an image pull, but not for the minutes until a dead node's pods are evicted. */
-  starting: 60_000,
-  /** The command needs about a second, unless it waits for a dead connection. */
-  running: 30_000,
-  failed: RETRY_MS,
-  complete: 0,
-};
 /** With a part of the cluster's UID, the name is not that of a former cluster's Job. */
 const UID_LENGTH = 8;
 
@@ -48,6 +45,8 @@ export class RangeJobs {
   /** An earlier operator may have left a Job. */
   #mayExist = true;
   #retryAtMs = -Infinity;
+  /** For the next Job. Each Job carries the count, so that it outlasts this process. */
+  #timeouts = 0;
 
   /** Deletes a Job that has ended or hangs. Returns its report, if it used the spec's destination. */
   async follow(observation: Observation, context: JobContext): Promise<JobReport | undefined> {
@@ -59,7 +58,8 @@ export class RangeJobs {
     const { uid = '', annotations } = observed.job.metadata;
     const phase = phaseOf(observed);
     const [age] = this.#ages.record(new Set([`${uid} ${phase}`]), nowMs).values();
-    const isOver = (age?.heldMs ?? 0) >= LIFETIMES_MS[phase];
+    const isOver = (age?.heldMs ?? 0) >= lifetimeMs(observed, observation.generation);
+    this.#timeouts = timeoutsAfter(observed, isOver);
     if (isOver) {
       signal.throwIfAborted();
       await api.delete(JOBS, key, { preconditions: { uid }, propagationPolicy: 'Background' });
@@ -76,7 +76,9 @@ export class RangeJobs {
   async start(observation: Observation, context: JobContext): Promise<JobReport | undefined> {
     const { api, owner, nowMs, signal } = context;
     const job =
-      this.#mayExist || nowMs < this.#retryAtMs ? undefined : jobFor(observation, context);
+      this.#mayExist || nowMs < this.#retryAtMs
+        ? undefined
+        : jobFor(observation, context, this.#timeouts);
     if (job === undefined) return undefined;
     this.#retryAtMs = nowMs + RETRY_MS;
     try {
@@ -94,10 +96,10 @@ export class RangeJobs {
   }
 }
 
-function phaseOf({ outcome, pods }: ObservedJob): keyof typeof LIFETIMES_MS {
-  if (outcome.type === 'finished' && outcome.result.ok) return 'complete';
-  if (outcome.type === 'finished' || outcome.type === 'killed') return 'failed';
-  return pods.some(isRunning) ? 'running' : 'starting';
+function timeoutsAfter(observed: ObservedJob, isOver: boolean): number {
+  const phase = phaseOf(observed);
+  if (phase === 'complete') return 0;
+  return timeoutsBefore(observed) + (isOver && phase !== 'failed' ? 1 : 0);
 }
 
 function reportOf({ outcome }: ObservedJob): JobReport | undefined {
@@ -124,16 +126,32 @@ function jobName({ owner }: JobContext): string {
   return `${owner.name}-ranges-${owner.uid.slice(0, UID_LENGTH)}`;
 }
 
-function jobFor({ namespace, name, spec, status, group }: Observation, context: JobContext) {
+function jobFor(
+  { namespace, name, spec, status, group, generation }: Observation,
+  context: JobContext,
+  timeouts: number,
+) {
   const { objects, owner } = context;
   const { destination } = spec.backup ?? {};
   if (group?.leader === undefined || destination?.s3 === undefined) return undefined;
   const template = templateOf(objects, podName(name, group.leader));
   const { image = '' } = serverContainerOf(template.spec) ?? {};
   const clusterId = status.clusterID ?? group.clusterId;
+  const members = new Set([group.leader, ...participating(group).map(({ ordinal }) => ordinal)]);
   return rangeJob(
     { namespace, name, spec, template },
-    { job: jobName(context), owner, image, tls: currentTls(template.spec), clusterId, destination },
+    {
+      job: jobName(context),
+      owner,
+      image,
+      tls: currentTls(template.spec),
+      clusterId,
+      destination,
+      members: [...members],
+      generation,
+      timeouts,
+      deadlineSeconds: totalDeadlineSeconds(timeouts),
+    },
   );
 }
 

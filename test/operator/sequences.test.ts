@@ -4,10 +4,18 @@ import type { ConditionType } from '../../operator/api/condition-reasons.ts';
 import { ANNOTATIONS, LABELS } from '../../operator/api/names.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
 import { rulesSchema } from '../../operator/observation/group/member-reports.ts';
-import { JOBS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import {
+  CLAIMS,
+  JOBS,
+  PODS,
+  SECRETS,
+  SERVICE_ACCOUNTS,
+  SERVICES,
+  STATEFUL_SETS,
+} from '../../operator/resources/resource-types.ts';
 import { ORPHANED_RULES_MAX, type SequenceStatus } from '../../common/counters/sequences.ts';
 import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
-import { flagOf } from '../support/operator/fake-backup-jobs.ts';
+import { flagOf, variableOf } from '../support/operator/fake-backup-jobs.ts';
 import { FakeRestoreJobs } from '../support/operator/fake-restore-jobs.ts';
 import { listed, ORDERS } from '../support/operator/sequence-rules.ts';
 
@@ -188,12 +196,55 @@ describe('a cluster with an open rule', () => {
     expect(JSON.stringify(rig.jobs.only)).toContain('atomicraft:1.0.0');
   });
 
-  it('starts none while it is paused, and says so', async () => {
+  it('takes ranges while it is paused, and shows a late one in the reason of Ready', async () => {
     configure({ paused: true });
     await list({ highest: 800n });
+    expect(condition('Ready')).toMatch(/^True\/SequencesLow/);
+    await list({ highest: 1_000n });
+    expect(condition('Ready')).toMatch(/^True\/SequencesStopped: .*shop\/orders: no numbers left/);
+    expect(variableOf(rig.jobs.only, 'ATOMIC_CONF')).toBe('c0-0.demo.svc:8100');
+    await grant({ highest: 1_000n, ceiling: 2_000n });
+    expect(condition('Ready')).toMatch(/^True\/Paused/);
     expect(jobs()).toEqual([]);
-    expect(condition()).toContain('spec.paused');
   });
+
+  it('keeps a Job that waits for a node, until the spec changes', async () => {
+    await list({ highest: 1_000n });
+    const { uid } = rig.jobs.only.metadata;
+    rig.jobs.addPod({}, { conditions: [{ type: 'PodScheduled', status: 'False' }] });
+    await pass(310);
+    expect(rig.jobs.only).toMatchObject({
+      metadata: { uid },
+      spec: { activeDeadlineSeconds: 690 },
+    });
+    expect(condition('Ready')).toMatch(/^True\/SequencesStopped: .*cannot be scheduled/);
+    configure({ pod: { jobResources: { requests: { cpu: '50m' } } } });
+    await pass();
+    expect(JSON.stringify(rig.jobs.only)).toContain('"cpu":"50m"');
+  });
+
+  it.each([
+    ['start', { waiting: { reason: 'ContainerCreating' } }, 60],
+    ['run', { running: {} }, 30],
+  ])(
+    'doubles the time to %s until a success, also across restarts of the operator',
+    async (_, state, seconds) => {
+      const expectTimeout = async (factor: number): Promise<void> => {
+        const { uid } = rig.jobs.only.metadata;
+        rig.jobs.addPod(state);
+        rig.start();
+        await pass(factor * seconds - 5);
+        expect(rig.jobs.only.metadata.uid).toBe(uid);
+        await pass(10);
+        expect(rig.jobs.only.metadata.uid).not.toBe(uid);
+      };
+      await list({ highest: 501n });
+      for (const factor of [1, 2, 4]) await expectTimeout(factor);
+      await grant({ ceiling: 2_000n });
+      await list({ highest: 1_501n, ceiling: 2_000n });
+      await expectTimeout(1);
+    },
+  );
 
   it('stays ready while its Jobs fail, and retries them at a constant pace', async () => {
     await list(CLOSED);
@@ -201,7 +252,7 @@ describe('a cluster with an open rule', () => {
       rig.jobs.fail(DOWN);
       await pass(15);
       expect(condition()).toMatch(/^False\/StorageUnavailable: .*closed.*the bucket is down/);
-      expect(condition('Ready')).toMatch(/^True/);
+      expect(condition('Ready')).toMatch(/^True\/SequencesStopped/);
       expect(jobs()).toHaveLength(1);
     }
     await grant({ ceiling: 2_000n });
@@ -269,6 +320,81 @@ describe('a cluster with an open rule', () => {
     expect(condition()).toMatch(/^Unknown/);
     expect(status()?.sequences?.rules).toMatchObject([{ prefix: 'orders' }]);
   });
+});
+
+describe('a cluster whose members have all restarted', () => {
+  const replicas = 3;
+
+  beforeEach(async () => {
+    await create({ replicas });
+    await grant();
+  });
+
+  function restartAll(): void {
+    for (const ordinal of [0, 1, 2]) rig.kubernetes.members.restart(CLUSTER, ordinal);
+  }
+
+  async function expectNewRange(): Promise<void> {
+    await pass();
+    expect(condition()).toMatch(/^False\/Closed/);
+    await grant({ floor: 1_000n, highest: 1_000n, ceiling: 2_000n });
+    expect(condition()).toMatch(/^True\/Protected/);
+  }
+
+  it('takes a range after hibernation', async () => {
+    configure({ replicas, hibernate: true });
+    await pass();
+    expect(condition()).toMatch(/^Unknown/);
+    configure({ replicas });
+    await expectNewRange();
+  });
+
+  it('takes a range after a power loss, although a Job has succeeded just before it', async () => {
+    await list({ highest: 501n });
+    await rig.stop();
+    rig.jobs.succeed();
+    restartAll();
+    rig.start();
+    await expectNewRange();
+  });
+
+  it('takes a range on older volumes, before their history is accepted', async () => {
+    await pass(40);
+    const { group } = rig.kubernetes.members.disk(CLUSTER, 0);
+    if (group !== undefined) group.index--;
+    restartAll();
+    await expectNewRange();
+    expect(condition('DataIntact')).toMatch(/^False\/HistoryConflict/);
+  });
+
+  it.each([false, true])(
+    'takes a range in a restored namespace with paused: %s',
+    async (paused) => {
+      await list({ highest: 501n });
+      await rig.stop();
+      const old = rig.jobs.only;
+      rig.jobs.succeed();
+      const types = [JOBS, PODS, CLAIMS, SECRETS, SERVICES, SERVICE_ACCOUNTS, STATEFUL_SETS];
+      const saved = types.flatMap((type) =>
+        rig.api.peekAll(type).map((object) => ({ type, object })),
+      );
+      for (const { type, object } of saved) rig.api.remove(type, object.metadata);
+      rig.api.remove(ATOMIC_CLUSTER, CLUSTER);
+      for (const { type, object } of saved) {
+        const { name, labels = {}, annotations = {} } = object.metadata;
+        rig.api.put(type, { ...object, metadata: { ...CLUSTER, name, labels, annotations } });
+      }
+      configure({ replicas, paused });
+      restartAll();
+      rig.start();
+      await pass();
+      const job = rig.jobs.only;
+      expect(job.metadata.ownerReferences).not.toEqual(old.metadata.ownerReferences);
+      expect(flagOf(job, '--cluster-id')).toBe(flagOf(old, '--cluster-id'));
+      expect(variableOf(job, 'ATOMIC_OWNER')).toBe(variableOf(old, 'ATOMIC_OWNER'));
+      await expectNewRange();
+    },
+  );
 });
 
 describe('the acceptance of a history conflict', () => {

@@ -8,7 +8,7 @@ import {
   type OwnerReference,
   type ResourceType,
 } from '../../controller/kubernetes-object.ts';
-import { ANNOTATIONS, commonLabels, LABELS, OPERATOR } from '../../api/names.ts';
+import { ANNOTATIONS, commonLabels, hasOwnershipLabels, OPERATOR } from '../../api/names.ts';
 import { isContained, type DesiredObject } from './desired-objects.ts';
 
 /**
@@ -170,6 +170,5 @@ export async function adopt(
  * Returns whether an object has the cluster's ownership labels, which the caches also select on.
  */
 export function hasLabels({ metadata }: KubernetesObject, cluster: string): boolean {
-  const { labels = {} } = metadata;
-  return labels[LABELS.managedBy] === OPERATOR && labels[LABELS.cluster] === cluster;
+  return hasOwnershipLabels(metadata.labels, cluster);
 }

@@ -3,6 +3,7 @@ import type { Observed } from '../../observation/observed.ts';
 import { planBlankClaims } from './blank-claims.ts';
 import { planBootstrap } from './bootstrap.ts';
 import { planClaims, planFullDisks, planVolumes, planExpansion } from './volumes.ts';
+import { withContinuity } from './continuity.ts';
 import { planCopiedVolumes } from './copied-volumes.ts';
 import { planMove } from './move.ts';
 import {
@@ -66,7 +67,7 @@ export function plan(observed: Observed): Plan {
 function nextStep(observed: Observed): Plan {
   for (const step of STEPS) {
     const next = step(observed);
-    if (next !== undefined) return withObstacles(observed, next);
+    if (next !== undefined) return withObstacles(observed, withContinuity(observed, next));
   }
   return withObstacles(observed, { requeueAfterMs: REQUEUE_IDLE_MS });
 }

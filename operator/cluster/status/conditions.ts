@@ -14,7 +14,7 @@ import { type ConditionState, condition } from './condition-state.ts';
 import { fullDisks, problemsOf, recentTermination } from './member-problems.ts';
 import { cutOffMembers, dataIntact, limitReached } from './problem-conditions.ts';
 import { restored } from './restore-condition.ts';
-import { sequencesReady } from './sequences-condition.ts';
+import { readyExceptSequences, sequencesReady } from './sequences-condition.ts';
 import { readOnlyText, shortfallOf } from './shortfall.ts';
 import { spreadDegraded } from './spread-condition.ts';
 import { storageReady } from './storage-condition.ts';
@@ -70,7 +70,6 @@ const NEED_THE_OPERATOR: readonly ReasonOf<'Ready'>[] = [
   'Replacing',
   'Growing',
   'Hibernated',
-  'SequencesClosed',
 ];
 
 const NO_LEADER = 'no leader is confirmed by a quorum';
@@ -79,7 +78,7 @@ const QUORUM_LOST =
 const HIBERNATE_SET = 'spec.hibernate is set';
 
 function ready(observed: Observed, plan: Plan): ConditionState {
-  const { yes, no } = condition('Ready');
+  const { no } = condition('Ready');
   const { group, spec } = observed;
   if (isHibernated(observed)) return hibernatedReadiness(observed, plan);
   const blocked = blockedReadiness(observed, plan);
@@ -97,7 +96,12 @@ function ready(observed: Observed, plan: Plan): ConditionState {
     return no(isHeldUp ? 'Paused' : shortfall.reason, shortfall.message);
   }
   const message = `${group.voters.length} members are participating`;
-  return yes(spec.paused ? 'Paused' : 'Running', message);
+  return convergedReadiness(observed, message);
+}
+
+function convergedReadiness(observed: Observed, message: string): ConditionState {
+  const reason = observed.spec.paused ? 'Paused' : 'Running';
+  return readyExceptSequences(observed) ?? condition('Ready').yes(reason, message);
 }
 
 /** Returns Ready=True once the pods have stopped; tools that use kstatus wait for any other status. */

@@ -31,7 +31,7 @@ export function sequencesReady(observed: Observed): ConditionState {
   const [problem] = PROBLEMS.find(([state]) => rules.some((rule) => shownAs(rule) === state)) ?? [];
   const jobReason = failure && (JOB_REASONS.find((one) => one === failure.reason) ?? 'Failed');
   const reason = jobReason ?? problem;
-  if (reason !== undefined) return no(reason, problemText(observed, sequences));
+  if (reason !== undefined) return no(reason, problemText(sequences));
   const warnings = [...unusedRules(observed), ...(sequences.warnings ?? [])].map(
     (warning) => `warning: ${warning}`,
   );
@@ -49,7 +49,19 @@ export function closedSequences(observed: Observed): string | undefined {
   const { sequences } = observed.status;
   const isAwaited = (rule: RuleStatus): boolean =>
     rule.state === 'Closed' && (sequences?.failure === undefined || !rule.protected);
-  return sequences?.rules.some(isAwaited) === true ? problemText(observed, sequences) : undefined;
+  return sequences?.rules.some(isAwaited) === true ? problemText(sequences) : undefined;
+}
+
+/** Returns Ready=True with a reason that `kubectl get` shows, if a sequence may be rejecting adds. */
+export function readyExceptSequences({
+  status: { sequences },
+}: Observed): ConditionState | undefined {
+  if (sequences === undefined) return undefined;
+  const { yes } = condition('Ready');
+  const states = new Set(sequences.rules.map(({ state }) => state));
+  const message = `other keys are served; ${problemText(sequences)}`;
+  if (states.has('Closed') || states.has('Exhausted')) return yes('SequencesStopped', message);
+  return states.has('Low') ? yes('SequencesLow', message) : undefined;
 }
 
 /** A mistyped keyspace leaves the application's keys unprotected. */
@@ -61,7 +73,7 @@ function unusedRules({ spec: { sequences = [], users, allowAnonymous } }: Observ
     .map((rule) => `no user has the keyspace of ${ruleName(rule)}, so it protects no application`);
 }
 
-function problemText({ spec }: Observed, { rules, failure, destination }: SequencesStatus): string {
+function problemText({ rules, failure, destination }: SequencesStatus): string {
   const states = PROBLEMS.flatMap(([state, text]) => {
     const affected = rules.filter((rule) => shownAs(rule) === state);
     return affected.length === 0 ? [] : [`${namesOf(affected)}: ${text}`];
@@ -70,7 +82,7 @@ function problemText({ spec }: Observed, { rules, failure, destination }: Sequen
     failure === undefined
       ? `waiting for a range Job in ${destination}`
       : `the range Job failed and is retried: ${failure.message}`;
-  return [...states, spec.paused ? 'no Job starts while spec.paused is set' : job].join('; ');
+  return [...states, job].join('; ');
 }
 
 /** A range protects nothing until the present destination has it. */

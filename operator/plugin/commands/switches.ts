@@ -5,6 +5,9 @@ import { findCluster } from '../kube/clusters.ts';
 import { required } from '../kube/permissions.ts';
 
 const FIELD_MANAGER = 'kubectl-atomic';
+const SEQUENCES_PRICE =
+  'after waking, each sequence skips the rest of its range, and issues no number until a Job has ' +
+  'reached the backup bucket';
 
 /** The commands that set one boolean spec field, with their help and result messages. */
 export const SWITCHES = {
@@ -13,7 +16,8 @@ export const SWITCHES = {
     value: true,
     done: 'paused',
     description: 'Pause reconciliation; the members keep running.',
-    effect: 'the operator only observes; any operation in progress is suspended',
+    effect:
+      'the operator only observes and takes ranges for sequences; any operation in progress is suspended',
   },
   resume: {
     field: 'paused',
@@ -26,7 +30,7 @@ export const SWITCHES = {
     field: 'hibernate',
     value: true,
     done: 'hibernating',
-    description: 'Stop all pods; volumes and membership are kept.',
+    description: 'Stop all pods; volumes and membership are kept, but sequences skip numbers.',
     effect: 'all pods terminate, and no requests are served until you run kubectl atomic wake',
   },
   wake: {
@@ -65,5 +69,9 @@ export async function setSwitch(
   const hint = isStopped
     ? 'the cluster is paused, so this takes effect only after kubectl atomic resume'
     : `${effect}${isRecovering ? '; the recovery is suspended too' : ''}`;
-  terminal.print(`${object} ${done}: ${hint}`);
+  terminal.print(`${object} ${done}: ${hint}${priceOf(field, spec.sequences)}`);
+}
+
+function priceOf(field: 'paused' | 'hibernate', rules: readonly object[] = []): string {
+  return field === 'hibernate' && rules.length > 0 ? `; ${SEQUENCES_PRICE}` : '';
 }

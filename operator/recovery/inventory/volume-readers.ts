@@ -14,8 +14,9 @@ import { readingOf } from './volume-reading.ts';
 
 /** How long a pod must be idle before its volume is read, because it may just be slow to start. */
 const IDLE_MS = 15_000;
-/** When to retry a reader that has not succeeded. Longer than a reader Job may run. */
+/** When to retry a reader that has not succeeded. Longer than a first reader Job may run. */
 const RETRY_MS = 300_000;
+const TIME_FACTOR_MAX = 16;
 const NAME_HASH_LENGTH = 8;
 /** Matches the waiting reasons of a pod whose image cannot be pulled. */
 const IMAGE_ERROR = /^\w*Image/;
@@ -31,6 +32,12 @@ export type ReadersContext = {
   readonly mayStart: boolean;
   /** Monotonic time in milliseconds. */
   readonly nowMs: number;
+};
+
+type Attempt = {
+  readonly ordinal: number;
+  readonly reading: VolumeReading;
+  readonly ageMs: number;
 };
 
 export type ReaderImages = {
@@ -49,6 +56,8 @@ export class VolumeReaders {
   readonly #idle = new FactMemory();
   /** By Job name: when the Job was first seen, and its latest result. */
   readonly #known = new Map<string, { readonly atMs: number; readonly reading: VolumeReading }>();
+  /** By ordinal. Each retry gets twice the time, because its node may be slow or still starting. */
+  readonly #timeFactors = new Map<number, number>();
 
   /** `instance` must be unique to this operator process, also across restarts. */
   constructor(instance: string) {
@@ -56,6 +65,7 @@ export class VolumeReaders {
   }
 
   async deleteAll(context: ReadersContext): Promise<void> {
+    this.#timeFactors.clear();
     await this.#deleteOthers(new Map(), context);
   }
 
@@ -105,7 +115,7 @@ export class VolumeReaders {
     { ordinal, pod }: ObservedMember,
     context: ReadersContext,
   ): Promise<VolumeReading | undefined> {
-    const { observation, pods, api, nowMs, mayStart } = context;
+    const { observation, pods, nowMs, mayStart } = context;
     const reader = pods.find((one) => readerJobOf(observation.name, one) === job);
     const known = this.#known.get(job);
     const reading = reader === undefined ? known?.reading : readingOf(observation, ordinal, reader);
@@ -114,12 +124,28 @@ export class VolumeReaders {
     if (reading !== undefined) this.#known.set(job, { atMs, reading });
     if (reading?.type === 'read' || !mayStart) return reading;
     if (reading === undefined) {
-      const started = await startReader(job, { ordinal, pod }, context);
+      const started = await startReader(
+        job,
+        { ordinal, pod },
+        context,
+        this.#timeFactors.get(ordinal),
+      );
       this.#known.set(job, { atMs, reading: started });
       return started;
     }
-    if (nowMs - atMs >= RETRY_MS) await this.#deleteJob(job, observation, api);
+    await this.#retryIfDue(job, { ordinal, reading, ageMs: nowMs - atMs }, context);
     return reading;
+  }
+
+  async #retryIfDue(
+    job: string,
+    { ordinal, reading, ageMs }: Attempt,
+    { observation, api }: ReadersContext,
+  ): Promise<void> {
+    const factor = this.#timeFactors.get(ordinal) ?? 1;
+    if (ageMs < RETRY_MS * (reading.type === 'inProgress' ? factor : 1)) return;
+    await this.#deleteJob(job, observation, api);
+    this.#timeFactors.set(ordinal, Math.min(2 * factor, TIME_FACTOR_MAX));
   }
 
   async #deleteJob(
@@ -145,6 +171,7 @@ async function startReader(
   job: string,
   { ordinal, pod }: Pick<ObservedMember, 'ordinal' | 'pod'>,
   { observation, api, owner, images }: ReadersContext,
+  timeFactor = 1,
 ): Promise<VolumeReading> {
   const isImage = IMAGE_ERROR.test(pod?.error ?? '');
   const image = isImage ? images.operator : images.server;
@@ -152,7 +179,10 @@ async function startReader(
     const problem = await serviceAccountProblem(api, observation, owner.uid);
     if (problem !== undefined) return { type: 'failed', message: problem };
     const onAnyNode = pod !== undefined && pod.node === undefined;
-    await api.create(JOBS, readerJob(observation, { job, ordinal, image, owner, onAnyNode }));
+    await api.create(
+      JOBS,
+      readerJob(observation, { job, ordinal, image, owner, onAnyNode, timeFactor }),
+    );
   } catch (error) {
     if (!(error instanceof ApiError) || error.code === 0) throw error;
     // A conflict means that a previous operator process already created the Job.

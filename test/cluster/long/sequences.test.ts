@@ -133,6 +133,7 @@ describe('a sequence', () => {
         'default/invoices: no numbers left',
       );
       await cluster.ready(5);
+      await cluster.conditionIs('Ready', 'True/SequencesStopped');
       expect(await add('visits')).toBe(9n);
       await add('orders');
     } finally {

@@ -101,6 +101,9 @@ export class FakeBackupJobs {
   ): PodObject {
     const { metadata, spec } = this.only;
     const { namespace = '', name, uid = '' } = metadata;
+    const isUnscheduled = (status.conditions ?? []).some(
+      (one) => one.type === 'PodScheduled' && one.status === 'False',
+    );
     return this.#api.put(PODS, {
       metadata: {
         namespace,
@@ -108,7 +111,7 @@ export class FakeBackupJobs {
         labels: spec.template.metadata.labels ?? {},
         ownerReferences: [{ apiVersion: 'batch/v1', kind: 'Job', name, uid, controller: true }],
       },
-      spec: spec.template.spec,
+      spec: { ...spec.template.spec, ...(!isUnscheduled && { nodeName: 'node-0' }) },
       status: { containerStatuses: [{ name: CONTAINERS.job, state }], ...status },
     });
   }

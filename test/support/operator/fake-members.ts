@@ -21,6 +21,8 @@ export class FakeMembers {
   /** Disks by peer ID, so that a restarted server keeps its data. */
   readonly #disks = new Map<string, FakeDisk>();
   readonly #peers = new Map<string, string>();
+  /** Peers that have restarted since their leader last listed the rules. */
+  readonly #restarted = new Set<string>();
   readonly #resets = new FakeResets((peer) => this.#disks.get(peer));
   /** Pods whose servers are unreachable, both for the operator and for their peers. */
   readonly silent = new Set<string>();
@@ -43,6 +45,24 @@ export class FakeMembers {
     const peer = peerId(cluster, ordinal);
     if (!this.#disks.has(peer)) this.#format(cluster, ordinal, '');
     this.#peers.set(ip, peer);
+    this.restart(cluster, ordinal);
+  }
+
+  /** Restarts a server in its pod. If a majority does so together, the leader closes the rules. */
+  restart(cluster: ClusterName, ordinal: number): void {
+    const { peer, group } = this.disk(cluster, ordinal);
+    if (group !== undefined) this.#restarted.add(peer);
+  }
+
+  #checkContinuity({ voters }: FakeGroup): void {
+    const restarted = [...voters.keys()].filter((peer) => this.#restarted.has(peer));
+    for (const peer of restarted) this.#restarted.delete(peer);
+    if (restarted.length * 2 > voters.size) this.#closeRules();
+  }
+
+  #closeRules(): void {
+    const token = `token-${String(this.calls)}`;
+    this.sequences = this.sequences.map((rule) => ({ ...rule, state: 'closed', token }));
   }
 
   /** Gives a member the disk that a restore prepares: it is the only voter of a new group. */
@@ -108,10 +128,14 @@ export class FakeMembers {
         return make(own);
       });
     return {
-      listSequences: () => newer(() => [...this.sequences]),
+      listSequences: () =>
+        newer(({ group }) => {
+          if (group !== undefined) this.#checkContinuity(group);
+          return [...this.sequences];
+        }),
       closeSequences: () =>
         newer(() => {
-          this.sequences = this.sequences.map((rule) => ({ ...rule, state: 'closed' }));
+          this.#closeRules();
         }),
       prepareReopening: ({ lineage, raises }) =>
         newer((own) => {

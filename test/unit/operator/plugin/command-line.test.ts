@@ -64,7 +64,7 @@ describe('pause, resume, hibernate and wake', () => {
     [
       'pause',
       'paused',
-      'paused: the operator only observes; any operation in progress is suspended',
+      'paused: the operator only observes and takes ranges for sequences; any operation in progress is suspended',
     ],
     [
       'hibernate',
@@ -87,6 +87,11 @@ describe('pause, resume, hibernate and wake', () => {
     await run.run(set, 'c0');
     expect((await run.run(unset, 'c0')).code).toBe(0);
     expect(run.kubernetes.cluster(0)?.spec?.[field]).toBe(false);
+  });
+
+  it('hibernate states the price for sequences', async () => {
+    run.changeCluster({ spec: { sequences: [{ keyspace: 'shop', prefix: 'orders', step: 10 }] } });
+    expect((await run.run('hibernate', 'c0')).out).toMatch(/skips the rest of its range.*bucket/);
   });
 
   it('hibernate warns that it has no effect on a paused cluster', async () => {

@@ -77,8 +77,13 @@ describe('the pod of a backup Job', () => {
   ])('has enough memory if the limits of a member are %j', (ofMember, limits) => {
     const [container] = templateOf({}, { pod: { resources: { limits: ofMember } } }).spec
       .containers;
-    const requests = { cpu: '10m', memory: '256Mi' };
+    const requests = { cpu: '200m', memory: '256Mi' };
     expect(container).toHaveProperty('resources', { requests, ...(limits && { limits }) });
+  });
+
+  it.each(['100m', 0.1])('requests no more CPU than the limit %j', (cpu) => {
+    const { spec: pod } = templateOf({}, { pod: { resources: { limits: { cpu } } } });
+    expect(pod.containers[0]).toHaveProperty('resources.requests.cpu', '100m');
   });
 
   it('takes only the documented keys from the Secret', () => {

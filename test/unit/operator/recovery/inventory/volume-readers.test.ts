@@ -142,7 +142,7 @@ describe('the volume of a member whose pod cannot run', () => {
     expect(jobs()).toHaveLength(1);
   });
 
-  it('is read again five minutes after an unsuccessful attempt', async () => {
+  it('is read again five minutes after an unsuccessful attempt, with twice the time', async () => {
     await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
     const before = jobs()[0]?.metadata.uid;
     nowMs += 4 * MINUTES;
@@ -153,6 +153,12 @@ describe('the volume of a member whose pod cannot run', () => {
     await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
     expect(jobs()).toHaveLength(1);
     expect(jobs()[0]?.metadata.uid).not.toBe(before);
+    const [second] = jobs();
+    expect(second).toHaveProperty('spec.activeDeadlineSeconds', 360);
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
+    nowMs += 5 * MINUTES;
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
+    expect(jobs()).toEqual([second]);
   });
 
   it.each([
