@@ -19,7 +19,7 @@ import { SnapshotFormatError } from './atomic/snapshot/format.ts';
 import { AtomicStateMachine } from './atomic/state-machine.ts';
 import { timedFileSystem } from './observability/disk-timing.ts';
 import type { ServerGroup, ServerOptions } from './config/server-options.ts';
-import { HashClient } from './ports/grpc/counters/hash-client.ts';
+import { MaintenanceClient } from './ports/grpc/counters/maintenance-client.ts';
 import { OriginMetadata } from './ports/grpc/counters/origin.ts';
 import { SelfCheck } from './atomic/self-check.ts';
 import type { Recorder } from './ports/http/recorded-metrics.ts';
@@ -213,7 +213,7 @@ function serve(
     loopDelayMaxMs: deps.loopDelayMaxMs,
   });
   const clockSkews = new ClockSkews(clock);
-  const hashes = new HashClient(group, members, clockSkews);
+  const maintenance = new MaintenanceClient(group, members, clockSkews);
   const memoryBytes = memoryLimitBytes();
   const settings = desiredSettings(options, { memoryBytes, groups: options.groups.length });
   // A leader evaluates the scripts of all members, even if it has no Redis port itself.
@@ -228,10 +228,11 @@ function serve(
     problems,
     settings,
     keyspaceLimits: deps.keyspaceLimits,
-    fetchSettings: (peer) => hashes.fetchSettings(peer),
+    fetchSettings: (peer) => maintenance.fetchSettings(peer),
     sequences: {
       rules: options.sequences,
-      fetchRules: async (peer) => (await hashes.fetchSettings(peer)).sequences,
+      fetchRules: async (peer) => (await maintenance.fetchSettings(peer)).sequences,
+      fetchContinuity: (peer) => maintenance.fetchContinuity(peer),
       preparation: (lineage) => preparation.of(lineage),
     },
     checkTerm: options.checkTerm,
@@ -253,7 +254,13 @@ function serve(
   const ping: Ping = (call) => {
     router.ping(call);
   };
-  const availability = new Availability({ node, ping, problems, logger });
+  const availability = new Availability({
+    node,
+    ping,
+    sequences: service.sequences,
+    problems,
+    logger,
+  });
   const leadershipTransfer = new LeadershipTransfer({
     node,
     logger,
@@ -273,7 +280,7 @@ function serve(
     clock,
     logger,
     problems,
-    fetchHash: (peer, index) => hashes.fetchHash(peer, index),
+    fetchHash: (peer, index) => maintenance.fetchHash(peer, index),
     onResult: (result) => {
       deps.recorder.recordStateCheck(group, result);
     },

@@ -33,6 +33,8 @@ export const FORMAT_OF = {
   administeredSequences: 7,
   /** The state keeps the ends of ranges for prefixes that have no rule. */
   formerRanges: 7,
+  /** Members confirm a new leader's log, and closing a rule invalidates its request IDs. */
+  continuity: 7,
 } as const;
 
 export type Feature = keyof typeof FORMAT_OF;

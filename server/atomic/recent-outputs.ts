@@ -48,7 +48,7 @@ export class RecentOutputs {
       )?.outputs;
   }
 
-  /** Drops the outputs of a keyspace whose sessions have been deleted. */
+  /** Drops the outputs of a keyspace. */
   delete(keyspace: string): void {
     this.#bytes -= this.#partitions.get(keyspace)?.bytes ?? 0;
     this.#partitions.delete(keyspace);

@@ -328,6 +328,10 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
         });
       }
     });
+    if (change.type === 'close') {
+      // They may contain numbers that a lost history has given to another caller.
+      for (const { keyspace } of this.#state.sequences.rules) this.outputs.delete(keyspace);
+    }
     if (proposal === undefined) return;
     if (typeof result === 'boolean') proposal.existed = result;
     else proposal.setResults = result;

@@ -3,6 +3,8 @@ export { RaftError, type RaftErrorCode } from '../../common/model/error.ts';
 export { fail, unreachable } from './core/assert.ts';
 export type { ReadConsistency } from './core/event.ts';
 export type { FormatStatus } from './core/format-version.ts';
+export type { LogContinuity } from './core/log-continuity.ts';
+export { hasQuorum } from './core/quorum.ts';
 export {
   Incarnation,
   Lineage,

@@ -18,7 +18,7 @@ import {
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { ClockSkews } from '../../server/atomic/clock-skews.ts';
-import { HashClient } from '../../server/ports/grpc/counters/hash-client.ts';
+import { MaintenanceClient } from '../../server/ports/grpc/counters/maintenance-client.ts';
 import { sessionRequestFrom } from '../../server/ports/grpc/counters/definition.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
@@ -432,11 +432,11 @@ describe('atomic.v1.MaintenanceService', () => {
       openSnapshot: () => folder.reader(7),
     });
     using members = new MemberChannels(credentials.createInsecure());
-    const client = new HashClient('Atomic', members, new ClockSkews(systemClock));
+    const client = new MaintenanceClient('Atomic', members, new ClockSkews(systemClock));
     const address = peer(rig.address);
     expect(await client.fetchHash(address, 7)).toBe(2n ** 63n + 5n);
     expect(await client.fetchHash(address, 8)).toBeUndefined();
-    const other = new HashClient('Other', members, new ClockSkews(systemClock));
+    const other = new MaintenanceClient('Other', members, new ClockSkews(systemClock));
     await expect(other.fetchHash(address, 7)).rejects.toThrow(/no group "Other"/);
 
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());

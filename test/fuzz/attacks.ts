@@ -31,7 +31,7 @@ const METADATA = [
 const METADATA_VALUES = ['Atomic', 'gzip', 'deflate', '1n', '0S', '99999999H'];
 /** Admin methods that do not change the group. Only these may be sent with the real group name. */
 const HARMLESS =
-  /\/(GetLeader|ListPeers|GetStatus|GetReplica|Snapshot|GetStateHash|GetDesiredSettings|Backup)$/;
+  /\/(GetLeader|ListPeers|GetStatus|GetReplica|Snapshot|GetStateHash|GetDesiredSettings|GetContinuity|Backup)$/;
 
 /** Generates well-formed requests with awkward values, for every method, command and port. */
 export function awkwardAttacks(

@@ -30,6 +30,8 @@ const CLOSED_STATES: Partial<Record<NodeStatus['state'], string>> = {
 type AvailabilityDependencies = {
   readonly node: Pick<NodeApi<unknown>, 'group' | 'status'>;
   readonly ping: Ping;
+  /** See `SequenceSync.notReadyReason`. */
+  readonly sequences?: { notReadyReason(): string | undefined };
   /** Receives LeaderUnreachable. */
   readonly problems: Pick<Problems, 'raise' | 'resolve'>;
   readonly logger: Logger;
@@ -130,7 +132,9 @@ export class Availability {
       this.#isEstablished = false;
       this.#probe.forget();
     }
-    const waiting = this.#isEstablished ? undefined : this.#startingReason(status, rejectionCause);
+    const waiting = this.#isEstablished
+      ? undefined
+      : (this.#startingReason(status, rejectionCause) ?? this.#deps.sequences?.notReadyReason());
     this.#isEstablished = waiting === undefined;
     this.#notReadyReason = problemOf(status) ?? waiting;
   }

@@ -20,11 +20,13 @@ import { Draft, type DraftTime } from './draft.ts';
 import {
   BATCH_FAILURES,
   RESULT_LOST,
+  SEQUENCES_UNDECIDED,
   failureOfRead,
   failureOfWrite,
   notLeader,
 } from './failures.ts';
 import { PendingWrite } from './pending-write.ts';
+import type { SequenceSync } from './sequence-sync.ts';
 import { ProcedureQueue } from './procedure-queue.ts';
 import { confirmTerm } from './unchanged-writes.ts';
 
@@ -52,8 +54,7 @@ export type Evaluator = (
 
 export type EvaluationDependencies = BatcherDependencies & {
   readonly evaluator: Evaluator;
-  /** See `SequenceSync.opening`. */
-  readonly opening: () => Promise<void> | undefined;
+  readonly sequences: Pick<SequenceSync, 'opening' | 'isUndecided'>;
   /** The largest log entry that the node accepts. */
   readonly entryBytesMax: number;
 };
@@ -174,6 +175,10 @@ export class Evaluations {
 
   #takeCandidates(keyspace: string, bytes: number): PendingBatch[] {
     const taken = this.#waiting.take(keyspace, bytes);
+    if (this.#deps.sequences.isUndecided(keyspace)) {
+      for (const pending of taken) pending.fail(SEQUENCES_UNDECIDED);
+      return [];
+    }
     for (const pending of taken) if (pending.hasExpired) pending.fail(RESULT_LOST);
     return taken.filter(({ hasExpired }) => !hasExpired);
   }
@@ -220,7 +225,7 @@ export class Evaluations {
 
   /** Drafts from before the opening of a lineage have lost numbers, so their batches are evaluated again. */
   #awaitOpening(parts: readonly Part[]): Promise<void> | undefined {
-    return this.#deps.opening()?.then(
+    return this.#deps.sequences.opening()?.then(
       () => {
         this.#evaluateAgain(batchesOf(parts));
       },

@@ -19,6 +19,12 @@ export function notLeader(leader: string | undefined): Failure {
   return notProposed({ code: 'precondition', reason: 'EPERM', message, leader });
 }
 
+export const SEQUENCES_UNDECIDED: Failure = notProposed({
+  code: 'unavailable',
+  reason: 'EAGAIN',
+  message: 'the new leader is confirming that the sequences have lost no numbers; try again',
+});
+
 export const SESSION_EXPIRED: Failure = notProposed({
   code: 'precondition',
   reason: 'SESSION_EXPIRED',

@@ -16,6 +16,7 @@ import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeSequenceChange } from '../state/command.ts';
 import type { Preparation, SequenceChange } from '../state/sequences/sequence-encoding.ts';
 import { isOrphaned } from '../state/sequences/sequences.ts';
+import { Continuity, type ContinuityReport } from './continuity.ts';
 import type { ServiceNode } from './service-node.ts';
 
 /** What a member knows about sequences besides the replicated state. */
@@ -24,6 +25,7 @@ export type SequenceOptions = {
   readonly rules: readonly SequenceRule[];
   /** Fetches the rules of another member. */
   readonly fetchRules: (peer: PeerId) => Promise<readonly SequenceRule[]>;
+  readonly fetchContinuity: (peer: PeerId) => Promise<ContinuityReport>;
   /** Returns what was stored for the start of the member's lineage, and discards the raises of any other. */
   readonly preparation: (lineage: string) => Preparation | undefined;
   /** Returns a text that no other history draws. */
@@ -48,9 +50,11 @@ const FORMAT_POLL_MS = 25;
 
 /**
  * Commits the opening of each lineage before any write, and repeats it to start a newer format version.
- * It then keeps the replicated rules in line with the members' flags. See docs/design/sequences.md.
+ * It closes the rules if the log may have lost numbers, and keeps them in line with the members' flags.
+ * See docs/design/sequences.md.
  */
 export class SequenceSync {
+  readonly continuity: Continuity;
   readonly #deps: Dependencies;
   #opening: Promise<void> | undefined;
   /** A term in which writes need not wait. */
@@ -63,32 +67,47 @@ export class SequenceSync {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.continuity = new Continuity(deps);
+  }
+
+  /** Whether the keyspace has rules, and this leader does not know yet whether they stay open. */
+  isUndecided(keyspace: string): boolean {
+    const { keyspaces } = this.#deps.stateMachine.state;
+    return this.continuity.verdict() === 'unknown' && keyspaces.sequencesOf(keyspace).length > 0;
+  }
+
+  /** Returns why a member that has just started or returned should not become ready yet. */
+  notReadyReason(): string | undefined {
+    if (!this.hasRules() || !this.continuity.isCatchingUp()) return undefined;
+    return 'catching up with the leader, so that a failover keeps the sequences open';
+  }
+
+  /** Whether this member's flag or its state has a rule. */
+  hasRules(): boolean {
+    return this.rules.length > 0 || this.#deps.stateMachine.state.sequences.rules.length > 0;
   }
 
   /**
-   * Returns undefined if writes may be proposed. Otherwise the leader opens the lineage, and the promise
-   * resolves once that is applied. It rejects with a RaftError whose outcome is `notProposed`.
+   * Returns undefined if writes may be proposed. Otherwise the leader opens the lineage or closes the
+   * rules, and the promise resolves once that is applied.
+   * It rejects with a RaftError whose outcome is `notProposed`.
    */
   opening(): Promise<void> | undefined {
-    const { stateMachine, rules } = this.#deps;
+    const { stateMachine } = this.#deps;
     const term = stateMachine.leaderTerm;
     if (this.#opening !== undefined || term === undefined || term === this.#readyTerm)
       return this.#opening;
+    const verdict = this.continuity.verdict();
+    if (verdict === 'doubtful') {
+      return this.#holdWrites(this.continuity.awaitClosing(this.#closeAfterLoss(term)));
+    }
     if (this.#isOpen()) {
       // Raft may raise an older version during the term.
-      if (stateMachine.state.format === NEWEST_FORMAT) this.#readyTerm = term;
+      if (verdict === 'intact' && stateMachine.state.format === NEWEST_FORMAT)
+        this.#readyTerm = term;
       return undefined;
     }
-    // A new group must not reject a text only because it has not raised its format yet.
-    const isNew = stateMachine.state.settings === undefined;
-    const mayOpen =
-      term !== this.#upgradingTerm && (isNew || rules.length > 0 || this.#hasFormat());
-    if (mayOpen || this.#hasLineage() || this.#prepared() !== undefined) {
-      this.#opening = this.#open(term)
-        .catch(throwAsNotProposed)
-        .finally(() => (this.#opening = undefined));
-    }
-    return this.#opening;
+    return this.#mustOpen(term) ? this.#holdWrites(this.#open(term)) : undefined;
   }
 
   /** Starts a refresh if this member is the leader and one is due. */
@@ -97,6 +116,7 @@ export class SequenceSync {
     const term = stateMachine.leaderTerm;
     // A member that has left the lineage of its preparation must discard that.
     this.#prepared();
+    if (this.hasRules()) this.continuity.poll();
     if (term === undefined || clock.now() < this.#dueAt) return;
     this.#dueAt = Infinity;
     this.#refresh(term)
@@ -118,7 +138,7 @@ export class SequenceSync {
    */
   async list(): Promise<Required<SequenceStatus>[]> {
     const { node, stateMachine } = this.#deps;
-    if (stateMachine.leaderTerm === undefined) throw new RaftError('EPERM', 'not the leader');
+    await this.#settle();
     // A newer format changes no rule, and cannot start while the group rejects writes.
     if (!this.#hasLineage()) await this.opening();
     await node.readIndex({ consistency: 'linearizable' });
@@ -166,8 +186,58 @@ export class SequenceSync {
     await this.change({ type: 'close', token: this.#deps.drawToken() });
   }
 
+  #mustOpen(term: Term): boolean {
+    const { stateMachine, rules } = this.#deps;
+    // A new group must not reject a text only because it has not raised its format yet.
+    const isNew = stateMachine.state.settings === undefined;
+    const mayOpen =
+      term !== this.#upgradingTerm && (isNew || rules.length > 0 || this.#hasFormat());
+    return mayOpen || this.#hasLineage() || this.#prepared() !== undefined;
+  }
+
+  #holdWrites(work: Promise<void>): Promise<void> {
+    this.#opening = work
+      .catch(throwAsNotProposed)
+      .finally(() => (this.#opening = undefined))
+      // The verdict may have arrived meanwhile, and writes of sequences with it.
+      .then(() => (this.continuity.verdict() === 'doubtful' ? this.opening() : undefined));
+    return this.#opening;
+  }
+
+  /** Waits until this leader has kept the rules open, or has closed them. @throws as `list`. */
+  async #settle(): Promise<void> {
+    const { continuity } = this;
+    await continuity.decided();
+    if (continuity.verdict() === 'doubtful') await this.opening();
+    if (continuity.verdict() !== 'intact') throw new RaftError('EPERM', 'not the leader');
+  }
+
+  async #closeAfterLoss(term: Term): Promise<void> {
+    const { node, logger, drawToken } = this.#deps;
+    if (!this.#hasLineage()) return this.#open(term);
+    if (!this.#isOpen()) await this.#open(term);
+    await this.#endRemovedRules(term);
+    const data = encodeSequenceChange({ type: 'close', token: drawToken() });
+    await node.apply({ data, expectedTerm: term });
+    logger.warn(
+      'closed the sequences until their next ranges: too few members have kept running to confirm ' +
+        'that no disk is an older copy; without the operator, run `atomic admin take_ranges`',
+    );
+  }
+
+  /** A closed rule outlasts its flag, and a group of one member restarts for each change of that. */
+  async #endRemovedRules(term: Term): Promise<void> {
+    const { node, stateMachine, rules } = this.#deps;
+    const all = stateMachine.state.sequences.rules;
+    const kept = rules.filter((rule) => all.some((old) => overlaps(rule, old)));
+    if (all.some((old) => old.state === 'open' && !kept.some((rule) => overlaps(rule, old)))) {
+      await this.#setRules(kept, (data) => node.apply({ data, expectedTerm: term }));
+    }
+  }
+
   async #refresh(term: Term): Promise<void> {
-    const { stateMachine, logger, rules, drawToken, propose } = this.#deps;
+    const { stateMachine, rules, propose } = this.#deps;
+    await this.#settle();
     await this.opening();
     if (!this.#isOpen()) {
       if (!this.#hasFormat()) return;
@@ -180,14 +250,22 @@ export class SequenceSync {
       'these sequences stay closed until --sequences has them, or grant_range opens them',
       kept.map(ruleText),
     );
-    const current = all
-      .filter((rule) => !kept.includes(rule))
+    await this.#setRules(rules, (data) => propose({ data, expectedTerm: term }));
+  }
+
+  async #setRules(
+    rules: readonly SequenceRule[],
+    commit: (data: Uint8Array) => Promise<unknown>,
+  ): Promise<void> {
+    const { stateMachine, logger, drawToken } = this.#deps;
+    const current = stateMachine.state.sequences.rules
+      .filter((rule) => !isOrphaned(rule, rules))
       .map(({ keyspace, prefix, step }) => ({ keyspace, prefix, step }));
     if (isDeepStrictEqual(current, rules)) return;
     // Any member may be the survivor that has to close a rule which its state lacks.
     if (!(await this.#isAgreed())) return;
     const data = encodeSequenceChange({ type: 'setRules', token: drawToken(), rules: [...rules] });
-    await propose({ data, expectedTerm: term });
+    await commit(data);
     const removed = current.filter((old) => !rules.some((rule) => covers(rule, old)));
     logger.info('the group uses these rules of sequences', { rules: JSON.stringify(rules) });
     if (removed.length > 0)

@@ -54,6 +54,7 @@ import {
 import {
   REGISTRATION_FAILURES,
   RESULT_LOST,
+  SEQUENCES_UNDECIDED,
   WRITE_TIMED_OUT,
   failureOfWrite,
   notLeader,
@@ -170,7 +171,7 @@ export class AtomicServiceCore implements GroupService {
     this.#writes = new WriteBatcher({
       ...shared,
       apply: this.#apply,
-      opening: () => this.sequences.opening(),
+      sequences: this.sequences,
       entryOperationsMax: limits.entryOperationsMax,
       entryBytesMax: limits.inFlightBytesMax,
       evaluator: options.evaluator ?? (() => []),
@@ -273,6 +274,7 @@ export class AtomicServiceCore implements GroupService {
     const load = { requests, operations, cost, bytes: batchBytes(keyspace, batch) };
     const rejection =
       this.#checkLeader(call.deadline) ??
+      (this.sequences.isUndecided(keyspace) ? SEQUENCES_UNDECIDED : undefined) ??
       this.#formats.check(batch.rows, this.#options.stateMachine.leaderTerm) ??
       checkBatch(batch) ??
       this.#admission.admit(keyspace, load.cost, load.bytes);
@@ -371,7 +373,9 @@ export class AtomicServiceCore implements GroupService {
   };
 
   readonly #apply: WriteBatcherDependencies['apply'] = (taskOf) => {
-    const { node, stateMachine, checkTerm = true } = this.#options;
+    const { node, stateMachine } = this.#options;
+    // In a later term, an add could come before the entry that closes its rule.
+    const checkTerm = this.#options.checkTerm !== false || this.sequences.hasRules();
     const expectedTerm = stateMachine.leaderTerm;
     const propose = () =>
       node.apply(
@@ -492,6 +496,7 @@ function sequenceSyncOf(
     configuring: () => settings.configuring(),
     rules: [],
     fetchRules: () => Promise.resolve(sequences.rules ?? []),
+    fetchContinuity: (peer) => Promise.reject(new RaftError('EINVAL', `cannot call ${peer}`)),
     preparation: () => undefined,
     drawToken: () => randomBytes(TOKEN_BYTES).toString('hex'),
     ...sequences,

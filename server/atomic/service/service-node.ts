@@ -13,4 +13,5 @@ export type ServiceNode = Pick<
   | 'formatStatus'
   | 'commitPosition'
   | 'lacksPosition'
+  | 'logContinuity'
 >;

@@ -10,6 +10,7 @@ import { fingerprintOf, type LoggedBatch } from './fingerprint.ts';
 import type { Keyspace } from './keyspace.ts';
 import type { Keyspaces } from './keyspaces.ts';
 import { ScratchResults, type Results } from './results.ts';
+import { withholdOutdatedNumbers } from './sequences/replayed-numbers.ts';
 import type { Pausable } from './pausable.ts';
 
 const WRITTEN = new ScratchResults();
@@ -46,7 +47,11 @@ export function* executeBatch(keyspaces: Keyspaces, execution: Execution): Pausa
   const numbered = { sequence: writeId.sequence, count: rows.count, fingerprint, results, at };
   const memberBytes = keyspace.sessions.bytesOf(true);
   const session = keyspace.sessions.admit(writeId, numbered, index);
-  if (session === undefined) return;
+  if (session === undefined) {
+    if (keyspace.sequences.length > 0)
+      withholdOutdatedNumbers((row) => keyspace.counters.sequenceOfAdd(row), execution);
+    return;
+  }
   yield* executeRequest(keyspaces, keyspace, execution);
   keyspace.sessions.record(session, numbered);
   keyspaces.limitSessions(keyspace, session.isMember, memberBytes);

@@ -22,7 +22,7 @@ import type { KeyVersions } from './table/key-versions.ts';
 import { NEVER, isExpired, setRowKey } from './table/record.ts';
 import { Reservations, reportPlain } from './reservations/reservations.ts';
 import { Results } from './results.ts';
-import { sequenceOf } from './sequences/sequence.ts';
+import { sequenceOf, type Sequence } from './sequences/sequence.ts';
 import { Settlements } from './reservations/settlements.ts';
 import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
@@ -233,17 +233,22 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return raiseSequence(current, sequenceOf(this.#environment.sequences, current.record), value);
   }
 
-  /** Returns a number that changes when a sequence among the keys of the rows is closed by a new lineage. */
+  /** Returns a number that changes when a sequence among the keys of the rows is closed after a loss. */
   openingsOf({ bytes }: Rows): number {
     const { sequences } = this.#environment;
-    const { record } = this.#current;
     let openings = 0;
     for (const row = new RowReader(bytes); sequences.length > 0 && row.next();) {
-      if (row.layout.type !== 'add') continue;
-      setRowKey(record, row, 0);
-      openings += sequenceOf(sequences, record)?.openings ?? 0;
+      openings += this.sequenceOfAdd(row)?.openings ?? 0;
     }
     return openings;
+  }
+
+  /** Returns the sequence from which a row draws numbers, if it does. */
+  sequenceOfAdd(row: RowReader): Sequence | undefined {
+    if (row.layout.type !== 'add') return undefined;
+    const { record } = this.#current;
+    setRowKey(record, row, 0);
+    return sequenceOf(this.#environment.sequences, record);
   }
 
   /** Returns the generation of a key while reservations hold amounts in it. */

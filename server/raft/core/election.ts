@@ -202,6 +202,7 @@ function becomeLeader(state: RaftState, out: Outbox, votes: Tally['granted']): v
   const leader: Leader = {
     type: 'leader',
     electedAt: state.now,
+    electedIn: configurationOfState(state),
     startIndex,
     progress: new Map(),
     selfMatch: LogIndex(Math.min(state.durableIndex, state.log.lastIndex())),

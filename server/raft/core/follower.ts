@@ -1,3 +1,4 @@
+import { recordLogReset, recordVoters } from './log-continuity.ts';
 import { commitTo } from './commit.ts';
 import type { LogEntry, LogWrite } from './entry.ts';
 import type { OfferedSnapshot } from './event.ts';
@@ -136,6 +137,7 @@ export function handleSnapshotDownloaded(
   const resetLog = !state.log.holds(meta.lastIncluded);
   const base = { ...meta.configuration, index: meta.configurationIndex };
   if (resetLog) {
+    recordLogReset(state, meta);
     state.log.reset(meta.lastIncluded);
     state.durableIndex = meta.lastIncluded.index;
     state.recoveredCommitIndex = LogIndex(0);
@@ -208,6 +210,7 @@ function reconcile(state: RaftState, entries: readonly LogEntry[]): LogWrite {
 function appendAsFollower(state: RaftState, out: Outbox, write: LogWrite): void {
   const { truncateFrom, entries } = write;
   if (truncateFrom !== undefined) {
+    state.logBreaks++;
     state.log.truncateFrom(truncateFrom);
     state.durableIndex = LogIndex(Math.min(state.durableIndex, truncateFrom - 1));
     state.recoveredCommitIndex = LogIndex(Math.min(state.recoveredCommitIndex, truncateFrom - 1));
@@ -219,6 +222,7 @@ function appendAsFollower(state: RaftState, out: Outbox, write: LogWrite): void 
   for (const entry of entries) {
     if (entry.kind !== 'configuration') continue;
     const { index, term } = entry.id;
+    recordVoters(state, entry.configuration.configuration, term);
     state.configurations.append({ ...entry.configuration, index }, term);
   }
 }

@@ -1,3 +1,4 @@
+import { recordVoters } from './log-continuity.ts';
 import { membersOf } from './configuration.ts';
 import { entryBytes, type LogEntry } from './entry.ts';
 import { formatMismatch } from './format-version.ts';
@@ -37,6 +38,7 @@ export function appendAsLeader(
   for (const entry of entries) {
     if (entry.kind !== 'configuration') continue;
     const { index, term } = entry.id;
+    recordVoters(state, entry.configuration.configuration, term);
     state.configurations.append({ ...entry.configuration, index }, term);
     raiseReadonlyIndexes(leader, index);
     // The new configuration may have voters that have not granted a follower lease yet.

@@ -92,6 +92,7 @@ export type Leader = {
   /** Index of the first entry of this term. No read is served before it is applied (§8). */
   readonly startIndex: LogIndex;
   readonly electedAt: MonotonicMs;
+  readonly electedIn: Configuration;
   /** One entry per other member and per peer that is catching up; none for the leader itself. */
   readonly progress: Map<PeerId, Progress>;
   /** The leader's own match index: the last durable entry. Never above the last log index. */
@@ -190,6 +191,10 @@ export type RaftState = {
   readonly announcedFormats: Map<PeerId, number>;
   /** The last `leaseEpoch` assigned. Only increases. */
   leaseEpochs: number;
+  /** See `LogContinuity.breaks`. */
+  logBreaks: number;
+  /** The two highest terms in which this process has seen the voters change, in ascending order. */
+  voterChangeTerms: readonly Term[];
 };
 
 /** Creates the state of a starting node, which is always a follower (§5.2). */
@@ -245,6 +250,8 @@ export function createState(options: CoreOptions, recovered: Recovered): RaftSta
     memberReads: { epoch: undefined, byRequestId: new Map() },
     announcedFormats: new Map(),
     leaseEpochs: 0,
+    logBreaks: 0,
+    voterChangeTerms: [],
   };
 }
 

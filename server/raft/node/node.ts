@@ -1,6 +1,7 @@
 import { isUint8Array } from 'node:util/types';
 import type { CommitPosition } from '../../../common/model/commit-position.ts';
 import { formatStatus, type FormatStatus } from '../core/format-version.ts';
+import { logContinuity, type LogContinuity } from '../core/log-continuity.ts';
 import { isLeaseValid, isReadonly } from '../core/observe.ts';
 import { LogIndex, Term, type LogId, type PeerId } from '../../../common/model/ids.ts';
 import type { Origin } from '../../../common/model/lineage-path.ts';
@@ -413,6 +414,11 @@ export class Node<Context = unknown> {
   lacksPosition(position: CommitPosition): boolean {
     const engine = this.#engine;
     return engine === undefined || lacksPosition(engine.state, engine.identity(), position);
+  }
+
+  /** Describes what this process has observed of its log. Undefined while the node is down. */
+  logContinuity(): LogContinuity | undefined {
+    return this.#engine && logContinuity(this.#engine.state);
   }
 
   enterReadonlyMode(): Promise<void> {

@@ -266,7 +266,8 @@ function reservationsOf(keyspace: Keyspace) {
   );
 }
 
-function filesOn(disk: FileSystem): CreateFile {
+/** Creates the state machine's snapshot files on a simulated disk. */
+export function filesOn(disk: FileSystem): CreateFile {
   return async (path) => {
     const file = await disk.open(path, 'create');
     let end = 0;

@@ -163,6 +163,7 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.#server.addService(MaintenanceServiceService, {
       getStateHash: unimplemented,
       getDesiredSettings: unimplemented,
+      getContinuity: unimplemented,
       listKeyspaces: unimplemented,
       deleteKeyspace: unimplemented,
       listSequences: unimplemented,

@@ -8,10 +8,12 @@ import {
   type ApplyIterator,
   type CommitPosition,
   type FormatStatus,
+  type LogContinuity,
   type NodeApi,
   type PeerId,
   type Task,
 } from '../../../server/raft/index.ts';
+import { configurationOf } from '../../../server/raft/core/configuration.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 
@@ -90,6 +92,7 @@ export class FakeAtomicNode implements Pick<
   | 'formatStatus'
   | 'commitPosition'
   | 'lacksPosition'
+  | 'logContinuity'
 > {
   readonly peer = SELF;
   readonly machine: AtomicStateMachine;
@@ -148,6 +151,19 @@ export class FakeAtomicNode implements Pick<
 
   lacksPosition({ lineage, term, index }: CommitPosition): boolean {
     return lineage === this.currentOrigin.lineage && (term !== 1 || index > this.#index);
+  }
+
+  logContinuity(): LogContinuity {
+    const index = LogIndex(this.#index);
+    return {
+      term: this.machine.leaderTerm ?? Term(1),
+      leader: this.leader,
+      lastIndex: index,
+      commitIndex: index,
+      breaks: 0,
+      votersChangedIn: Term(0),
+      election: { configuration: configurationOf(new Set(this.voters)), matched: [] },
+    };
   }
 
   formatStatus(): FormatStatus {

@@ -23,6 +23,7 @@ export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
   '/atomic.v1.MaintenanceService/DeleteSequence': '0.3.0',
   '/atomic.v1.MaintenanceService/PrepareReopening': '0.3.0',
   '/atomic.v1.MaintenanceService/SetSequences': '0.4.0',
+  '/atomic.v1.MaintenanceService/GetContinuity': '0.4.0',
 };
 
 const COUNTERS = api.AtomicServiceService;
@@ -161,7 +162,7 @@ async function discovery(target: Target): Promise<void> {
 }
 
 /** The target serves these calls, and relays them to each other member. */
-async function reports({ member, leader, others, keyspace }: Target): Promise<void> {
+async function reports({ member, leader, others, keyspace, memberHas }: Target): Promise<void> {
   const groupId = group;
   for (const relayTo of [member.server, ...others]) {
     const call: typeof member.call = (method, request) => member.call(method, request, { relayTo });
@@ -181,6 +182,8 @@ async function reports({ member, leader, others, keyspace }: Target): Promise<vo
       expect.objectContaining({ name: keyspace, limitBytes: 2 ** 20 }),
     );
   }
+  if (memberHas('0.4.0'))
+    expect((await member.call(MAINTENANCE.getContinuity, { group })).leader).toBe(leader.peer);
   const { peers } = await member.call(CLI.listPeers, { groupId }, { relayTo: leader });
   expect(peers).toHaveLength(others.length + 1);
   const activity = { group, samplesMax: 1 };

@@ -52,7 +52,7 @@ export const PUBLIC_METHODS = [
 /** Only administrators or members may use these. */
 export const RESTRICTED_METHODS = Object.entries({
   'atomic.v1.MaintenanceService':
-    'GetStateHash GetDesiredSettings Backup ListKeyspaces DeleteKeyspace ' +
+    'GetStateHash GetDesiredSettings GetContinuity Backup ListKeyspaces DeleteKeyspace ' +
     'ListSequences GrantRange CloseSequences DeleteSequence SetSequences PrepareReopening',
   'atomic.v1.MonitoringService': 'GetActivity',
   'raft.v1.CliService':

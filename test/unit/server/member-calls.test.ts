@@ -8,7 +8,7 @@ import { toPeerId } from '../../../common/model/peer-id.ts';
 import { AdminRelay } from '../../../server/admin-relay.ts';
 import { ClockSkews } from '../../../server/atomic/clock-skews.ts';
 import { observePeer } from '../../../server/observability/peer-observer.ts';
-import { HashClient } from '../../../server/ports/grpc/counters/hash-client.ts';
+import { MaintenanceClient } from '../../../server/ports/grpc/counters/maintenance-client.ts';
 import { connectToLeader } from '../../../server/ports/grpc/counters/leader-connection.ts';
 import {
   peerAddress,
@@ -32,7 +32,7 @@ type Caller = {
 };
 
 const hashClient = ({ members }: NetworkTransport) =>
-  new HashClient(group, members, new ClockSkews(clock));
+  new MaintenanceClient(group, members, new ClockSkews(clock));
 
 /** Each function starts one call, and does not wait for its result. */
 const KINDS: Record<string, (caller: Caller) => unknown> = {

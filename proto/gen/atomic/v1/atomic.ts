@@ -690,6 +690,27 @@ export interface GetDesiredSettingsResponse {
   sequences: SequenceRule[];
 }
 
+export interface GetContinuityRequest {
+  group: string;
+}
+
+export interface GetContinuityResponse {
+  term: number;
+  /** The peer ID of the leader of `term`, or empty if it is unknown. */
+  leader: string;
+  /** The server has caught up with a leader since it started, and has dropped no entry since then. */
+  isContinuous: boolean;
+  /**
+   * Only from a leader that has kept the rules open or closed them: a follower is continuous once it
+   * has committed this index.
+   */
+  catchUpIndex?:
+    | number
+    | undefined;
+  /** The server leads and must close the rules, but the group rejects writes. */
+  cannotClose: boolean;
+}
+
 export interface ListKeyspacesRequest {
   group: string;
 }
@@ -5249,6 +5270,170 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
   },
 };
 
+function createBaseGetContinuityRequest(): GetContinuityRequest {
+  return { group: "" };
+}
+
+export const GetContinuityRequest: MessageFns<GetContinuityRequest> = {
+  encode(message: GetContinuityRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetContinuityRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetContinuityRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GetContinuityRequest>): GetContinuityRequest {
+    return GetContinuityRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GetContinuityRequest>): GetContinuityRequest {
+    const message = createBaseGetContinuityRequest();
+    message.group = object.group ?? "";
+    return message;
+  },
+};
+
+function createBaseGetContinuityResponse(): GetContinuityResponse {
+  return { term: 0, leader: "", isContinuous: false, catchUpIndex: undefined, cannotClose: false };
+}
+
+export const GetContinuityResponse: MessageFns<GetContinuityResponse> = {
+  encode(message: GetContinuityResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.term !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.term)) !== BigInt(message.term)) {
+        throw new globalThis.Error("value provided for field BigInt(message.term) of type uint64 too large");
+      }
+      writer.uint32(8).uint64(BigInt(message.term));
+    }
+    if (message.leader !== "") {
+      writer.uint32(18).string(message.leader);
+    }
+    if (message.isContinuous !== false) {
+      writer.uint32(24).bool(message.isContinuous);
+    }
+    if (message.catchUpIndex !== undefined) {
+      if (BigInt.asUintN(64, message.catchUpIndex) !== message.catchUpIndex) {
+        throw new globalThis.Error("value provided for field message.catchUpIndex of type uint64 too large");
+      }
+      writer.uint32(32).uint64(message.catchUpIndex);
+    }
+    if (message.cannotClose !== false) {
+      writer.uint32(40).bool(message.cannotClose);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetContinuityResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetContinuityResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.term = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.leader = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isContinuous = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.catchUpIndex = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.cannotClose = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GetContinuityResponse>): GetContinuityResponse {
+    return GetContinuityResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GetContinuityResponse>): GetContinuityResponse {
+    const message = createBaseGetContinuityResponse();
+    message.term = object.term ?? 0;
+    message.leader = object.leader ?? "";
+    message.isContinuous = object.isContinuous ?? false;
+    message.catchUpIndex = object.catchUpIndex ?? undefined;
+    message.cannotClose = object.cannotClose ?? false;
+    return message;
+  },
+};
+
 function createBaseListKeyspacesRequest(): ListKeyspacesRequest {
   return { group: "" };
 }
@@ -7701,6 +7886,20 @@ export const MaintenanceServiceService = {
     responseDeserialize: (value: Buffer): GetDesiredSettingsResponse => GetDesiredSettingsResponse.decode(value),
   },
   /**
+   * Returns what this server's process knows about lost entries. Members call it to decide whether
+   * the sequences stay open after an election.
+   */
+  getContinuity: {
+    path: "/atomic.v1.MaintenanceService/GetContinuity" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GetContinuityRequest): Buffer => Buffer.from(GetContinuityRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GetContinuityRequest => GetContinuityRequest.decode(value),
+    responseSerialize: (value: GetContinuityResponse): Buffer =>
+      Buffer.from(GetContinuityResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): GetContinuityResponse => GetContinuityResponse.decode(value),
+  },
+  /**
    * Streams a snapshot that includes every write acknowledged before the call. Any member can serve
    * it. Fails with UNAVAILABLE if the member cannot confirm with the leader that it is up to date.
    */
@@ -7831,6 +8030,11 @@ export interface MaintenanceServiceServer extends UntypedServiceImplementation {
    */
   getDesiredSettings: handleUnaryCall<GetDesiredSettingsRequest, GetDesiredSettingsResponse>;
   /**
+   * Returns what this server's process knows about lost entries. Members call it to decide whether
+   * the sequences stay open after an election.
+   */
+  getContinuity: handleUnaryCall<GetContinuityRequest, GetContinuityResponse>;
+  /**
    * Streams a snapshot that includes every write acknowledged before the call. Any member can serve
    * it. Fails with UNAVAILABLE if the member cannot confirm with the leader that it is up to date.
    */
@@ -7904,6 +8108,25 @@ export interface MaintenanceServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetDesiredSettingsResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Returns what this server's process knows about lost entries. Members call it to decide whether
+   * the sequences stay open after an election.
+   */
+  getContinuity(
+    request: GetContinuityRequest,
+    callback: (error: ServiceError | null, response: GetContinuityResponse) => void,
+  ): ClientUnaryCall;
+  getContinuity(
+    request: GetContinuityRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: GetContinuityResponse) => void,
+  ): ClientUnaryCall;
+  getContinuity(
+    request: GetContinuityRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: GetContinuityResponse) => void,
   ): ClientUnaryCall;
   /**
    * Streams a snapshot that includes every write acknowledged before the call. Any member can serve

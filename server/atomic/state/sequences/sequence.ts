@@ -31,7 +31,7 @@ const ADOPTED_MAX = 2n ** 62n;
 /** An earlier key from this value on may be a Unix time, so only an add makes it count for its rule. */
 const TIMESTAMP_MIN = 10n ** 9n;
 
-/** `openings` counts the new lineages in which the rule was closed. */
+/** `openings` counts the possible losses after which the rule was closed. */
 export type SequenceImage = SequenceStatus & { readonly openings: number };
 
 /** The replicated state of one rule, which decides what its keys may do. See docs/design/sequences.md. */
@@ -128,6 +128,16 @@ export class Sequence {
     this.#image = { ...image, state: 'open', floor, ceiling: to, isRecorded };
     this.reach(floor);
     return true;
+  }
+
+  /** Whether a number that this rule has issued may have been issued by another history too. */
+  isOutdated(issued: bigint): boolean {
+    return this.#image.state === 'closed' || issued <= this.#image.floor;
+  }
+
+  /** Makes the stored request IDs of this rule's adds count as reused. */
+  invalidateRequests(): void {
+    this.#image = { ...this.#image, openings: this.#image.openings + 1 };
   }
 
   /** Stops the rule until its next grant. */

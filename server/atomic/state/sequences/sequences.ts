@@ -88,7 +88,7 @@ export class Sequences {
         ]);
         return true;
       case 'close':
-        for (const sequence of this.#all) sequence.close(change.token);
+        this.#close(change.token);
         return true;
       case 'grant':
         return this.#all.find(({ image }) => isSame(image, change))?.grant(change) ?? false;
@@ -98,6 +98,13 @@ export class Sequences {
           .counters.deleteSequence(canonicalKey(change.key), change.database);
       case 'setKeys':
         return this.#setKeys(change);
+    }
+  }
+
+  #close(token: string): void {
+    for (const sequence of this.#all) {
+      sequence.close(token);
+      if (supports(this.format, 'continuity')) sequence.invalidateRequests();
     }
   }
 

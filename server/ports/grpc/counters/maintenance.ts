@@ -106,6 +106,7 @@ export function createMaintenanceService(
           wallTimeMs: Date.now(),
         });
     },
+    getContinuity: unary(({ service }) => Promise.resolve(service.sequences.continuity.report())),
     listKeyspaces: unary(async ({ service }) => {
       const keyspaces = await service.listKeyspaces();
       return {

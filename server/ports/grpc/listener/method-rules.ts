@@ -58,6 +58,7 @@ export const METHOD_RULES = {
   maintenance: rules(ADMIN, {
     getStateHash: ADMIN_QUERY,
     getDesiredSettings: ADMIN_QUERY,
+    getContinuity: ADMIN_QUERY,
     listKeyspaces: ADMIN_QUERY,
     listSequences: ADMIN_QUERY,
   }),

@@ -134,6 +134,7 @@ describe('a sequence', () => {
     expect(await set(group, 'orders', 101n)).toBe(status.DONE);
     await expect(group.setSequence('orders', 102n)).rejects.toThrow('upgrade');
     const upgraded = await start({ log: group.log });
+    expect(await upgraded.listSequences()).toMatchObject([{ state: 'closed' }]);
     expect(await set(upgraded, 'orders', 102n)).toBe(status.NOT_FOR_SEQUENCE);
     expect((await get(upgraded, 'orders'))?.value).toBe(101n);
   });

@@ -1,14 +1,15 @@
 import { MaintenanceServiceService as METHODS } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { PeerId } from '../../../raft/index.ts';
 import type { ClockSkews } from '../../../atomic/clock-skews.ts';
+import type { ContinuityReport } from '../../../atomic/service/continuity.ts';
 import type { MemberSettings } from '../../../atomic/state/settings.ts';
 import type { MemberChannels } from '../../../raft/transport/member-channels.ts';
 import type { SequenceRule } from '../../../../common/counters/sequences.ts';
 
 const TIMEOUT_MS = 2_000;
 
-/** Calls the maintenance service of other members, for the self-check and the settings. */
-export class HashClient {
+/** Calls the maintenance service of other members, for the self-check, the settings and the sequences. */
+export class MaintenanceClient {
   readonly #group: string;
   readonly #members: MemberChannels;
   readonly #skews: ClockSkews;
@@ -31,6 +32,11 @@ export class HashClient {
       TIMEOUT_MS,
     );
     return found ? hash : undefined;
+  }
+
+  /** Rejects if the member does not respond. */
+  async fetchContinuity(peer: PeerId): Promise<ContinuityReport> {
+    return this.#members.call(peer, METHODS.getContinuity, { group: this.#group }, TIMEOUT_MS);
   }
 
   /**

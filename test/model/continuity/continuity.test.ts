@@ -1,0 +1,378 @@
+// See "Continuity" in docs/design/sequences.md.
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { Continuity } from '../../../server/atomic/service/continuity.ts';
+import { SequenceSync } from '../../../server/atomic/service/sequence-sync.ts';
+import { Sequence } from '../../../server/atomic/state/sequences/sequence.ts';
+import { configurationOf } from '../../../server/raft/core/configuration.ts';
+import { Node, Term, type LogContinuity } from '../../../server/raft/index.ts';
+import { budget } from '../../support/budget.ts';
+import { peer } from '../../support/raft/core-cluster.ts';
+import { Group, RULE, type Draw, type Member } from './group.ts';
+import { runRandomFaults } from './random-faults.ts';
+
+const SEEDS = budget({ short: 32, long: 1_000 });
+
+type Election = NonNullable<LogContinuity['election']>;
+
+type Trap = {
+  readonly letters: string;
+  /** Issues the number 1, and returns a leader whose log lacks it. */
+  readonly lose: (group: Group) => Promise<Member>;
+  /** Skips the rule that prevents a repeat. */
+  readonly mutate: () => void;
+};
+
+afterEach(() => {
+  jest.restoreAllMocks();
+});
+
+const peers = (letters: string) => new Set(letters.split('').map(peer));
+
+function changeLogs(change: (log: LogContinuity) => Partial<LogContinuity>): void {
+  const real = Reflect.get(Node.prototype, 'logContinuity');
+  jest.spyOn(Node.prototype, 'logContinuity').mockImplementation(function (this: Node) {
+    const log = real.call(this);
+    return log && { ...log, ...change(log) };
+  });
+}
+
+function changeElections(change: (election: Election) => Partial<Election>): void {
+  changeLogs(({ election }) => ({ election: election && { ...election, ...change(election) } }));
+}
+
+function trustDisks(): void {
+  jest.spyOn(Continuity.prototype, 'verdict').mockReturnValue('intact');
+}
+
+/** Waits for the verdict, takes a range if one is due, and draws. */
+async function next(group: Group, leader: Member, draw?: Draw): Promise<bigint | undefined> {
+  await group.takeRange(leader);
+  return group.draw(leader, draw);
+}
+
+/** Issues a number without the members `lagging`, and gives the members `restored` their disks of before. */
+async function loseNumber(group: Group, lagging: string, restored: string): Promise<void> {
+  const copies = group.copyDisks();
+  group.isolate(lagging);
+  expect(await group.draw(group.member('a'))).toBe(1n);
+  await group.putBack(restored, copies);
+  group.isolate('');
+}
+
+/** Two snapshots, because the log keeps the entries since the one before the last. */
+async function compact(group: Group, member: Member, leader = member): Promise<void> {
+  for (let count = 0; count < 2; count++) {
+    await group.draw(leader, { keyspace: 'other' });
+    await group.scheduler.sleep(200);
+    await member.node.snapshot();
+  }
+}
+
+/** Leaves the number only in the log of `b`, and gives `c` a newer entry, but no verdict. */
+async function overtake(group: Group, whileLeading?: (leader: Member) => Promise<void>) {
+  await loseNumber(group, 'c', 'a');
+  group.isolate('b');
+  group.areReportsLost = true;
+  const leader = await group.elect('c');
+  await whileLeading?.(leader);
+  group.kill('a');
+  await group.until('c steps down', () => group.leaders().length === 0);
+  group.areReportsLost = false;
+  group.isolate('');
+  return group.elect('c');
+}
+
+const TRAPS: Readonly<Record<string, Trap>> = {
+  'all disks are older copies': {
+    letters: 'abc',
+    lose: (group) => loseNumber(group, '', 'abc').then(() => group.elect('a')),
+    mutate: trustDisks,
+  },
+  'the only disk is an older copy': {
+    letters: 'a',
+    lose: (group) => loseNumber(group, '', 'a').then(() => group.elect('a')),
+    mutate: trustDisks,
+  },
+  'a call arrives before the verdict': {
+    letters: 'abc',
+    lose: async (group) => {
+      await loseNumber(group, 'c', 'ab');
+      group.areReportsLost = true;
+      return group.elect('c');
+    },
+    mutate: () => jest.spyOn(SequenceSync.prototype, 'isUndecided').mockReturnValue(false),
+  },
+  'older disks elect the only continuous member': {
+    letters: 'abc',
+    lose: (group) => loseNumber(group, 'c', 'ab').then(() => group.elect('c')),
+    mutate: () => changeElections(() => ({ configuration: configurationOf(peers('c')) })),
+  },
+  'the entry of a leader without a verdict replaces the number': {
+    letters: 'abc',
+    lose: overtake,
+    mutate: () => changeLogs(() => ({ breaks: 0 })),
+  },
+  'the snapshot of a leader without a verdict replaces the number': {
+    letters: 'abc',
+    lose: (group) => overtake(group, (leader) => compact(group, leader)),
+    mutate: () => changeLogs(() => ({ breaks: 0 })),
+  },
+  'a member is continuous in a history that has closed the rule': {
+    letters: 'abc',
+    lose: async (group) => {
+      const copies = group.copyDisks();
+      await loseNumber(group, 'c', 'ab');
+      group.isolate('c');
+      await next(group, await group.elect('a'));
+      await group.scheduler.sleep(1_000);
+      await group.putBack('a', copies);
+      group.isolate('');
+      return group.elect('c');
+    },
+    mutate: trustDisks,
+  },
+  'a member follows the new leader, but has yet to drop the number': {
+    letters: 'abc',
+    lose: async (group) => {
+      await loseNumber(group, 'c', 'a');
+      group.drops = ({ type, to }) => type === 'appendRequest' && to === peer('b');
+      return group.elect('c');
+    },
+    mutate: () => changeElections(() => ({ matched: [...peers('ab')] })),
+  },
+  'a leader without a verdict removes the members with older disks': {
+    letters: 'abcde',
+    lose: async (group) => {
+      await loseNumber(group, 'de', 'abc');
+      group.areReportsLost = true;
+      const { node } = await group.elect('d');
+      await node.changePeers(peers('cde'));
+      group.favour('e');
+      await node.transferLeadershipTo(peer('e'));
+      const leader = await group.elect('e');
+      group.areReportsLost = false;
+      return leader;
+    },
+    mutate: () => changeLogs(() => ({ votersChangedIn: Term(0) })),
+  },
+  'only the new half of a joint configuration is continuous': {
+    letters: 'abcde',
+    lose: async (group) => {
+      const copies = group.copyDisks();
+      group.isolate('ab');
+      await expect(group.member('a').node.changePeers(peers('abc'))).rejects.toThrow(/stepped/);
+      expect(await next(group, await group.elect('c'))).toBe(1n);
+      await group.putBack('cde', copies);
+      group.isolate('');
+      return group.elect('a');
+    },
+    mutate: () =>
+      changeElections(({ configuration }) => ({
+        configuration: configurationOf(configuration.voters),
+      })),
+  },
+  'an entry commits with the acknowledgement of an earlier process': {
+    letters: 'abcde',
+    lose: async (group) => {
+      const copies = group.copyDisks();
+      const replicateTo = (letters: string): void => {
+        group.drops = ({ type, to }) => type === 'appendRequest' && !peers(letters).has(to);
+      };
+      replicateTo('b');
+      const drawing = group.draw(group.member('a'));
+      await group.scheduler.sleep(100);
+      replicateTo('');
+      await group.putBack('b', copies);
+      await group.scheduler.sleep(1_000);
+      replicateTo('c');
+      expect(await drawing).toBe(1n);
+      group.kill('ac');
+      replicateTo('bde');
+      return group.elect('d');
+    },
+    mutate: () => changeLogs(({ commitIndex }) => ({ lastIndex: commitIndex })),
+  },
+};
+
+describe.each(Object.entries(TRAPS))('if %s', (_, { letters, lose, mutate }) => {
+  async function repeatedNumbers(): Promise<bigint[]> {
+    const group = new Group(letters);
+    await group.run(async () => {
+      const leader = await lose(group);
+      await group.draw(leader);
+      expect(await next(group, leader)).toBeDefined();
+    });
+    return group.repeated;
+  }
+
+  it('no number repeats', async () => {
+    expect(await repeatedNumbers()).toEqual([]);
+  });
+
+  it('a mutant repeats one', async () => {
+    mutate();
+    expect(await repeatedNumbers()).toContain(1n);
+  });
+});
+
+describe.each<[string, (sessionId: number, sequence: number) => Draw, () => void]>([
+  [
+    'a request ID',
+    (_, sequence) => ({ requestId: String(sequence) }),
+    () => jest.spyOn(Sequence.prototype, 'invalidateRequests').mockReturnValue(),
+  ],
+  [
+    'a session',
+    (sessionId, sequence) => ({ writeId: { sessionId, sequence, lowestPending: 1 } }),
+    () => jest.spyOn(Sequence.prototype, 'isOutdated').mockReturnValue(false),
+  ],
+  [
+    'a session and a transaction',
+    (sessionId, sequence) => ({
+      transaction: true,
+      writeId: { sessionId, sequence, lowestPending: 1 },
+    }),
+    () => jest.spyOn(Sequence.prototype, 'isOutdated').mockReturnValue(false),
+  ],
+])('a retry with %s, whose entry the lost history had replaced,', (_, identityOf, mutate) => {
+  async function repeatedNumbers(): Promise<bigint[]> {
+    const group = new Group('abc');
+    await group.run(async () => {
+      const first = group.member('a');
+      const sessionId = await group.call<number>(first, (call) => {
+        first.core.registerSession(RULE.keyspace, call);
+      });
+      const draw = identityOf(sessionId ?? 0, 1);
+      const plain = { ...identityOf(sessionId ?? 0, 2), key: 'views' };
+      await group.scheduler.sleep(100);
+      group.isolate('a');
+      await Promise.all([group.draw(first, draw), group.draw(first, plain)]);
+      const copies = group.copyDisks();
+      expect(await next(group, await group.elect('b'))).toBe(1n);
+      await group.putBack('abc', copies);
+      group.isolate('');
+      const leader = await group.elect('a');
+      await next(group, leader, draw);
+      expect(await group.draw(leader, plain)).toBe(1n);
+    });
+    return group.repeated;
+  }
+
+  it('gets no stored number, while other retries apply once', async () => {
+    expect(await repeatedNumbers()).toEqual([]);
+  });
+
+  it('gets it from a mutant', async () => {
+    mutate();
+    expect(await repeatedNumbers()).toContain(1n);
+  });
+});
+
+describe('no number is skipped after', () => {
+  it.each<[string, (group: Group) => Promise<Member>]>([
+    [
+      'a failover',
+      (group) => {
+        group.kill('a');
+        return group.elect('b');
+      },
+    ],
+    [
+      'a partition of the leader',
+      (group) => {
+        group.isolate('a');
+        return group.elect('b');
+      },
+    ],
+    [
+      'a crash of a leader that wins again, and gets late responses',
+      async (group) => {
+        group.kill('a');
+        await group.start('a');
+        group.areReportsLost = true;
+        const leader = await group.elect('a');
+        expect(await group.draw(leader, { keyspace: 'other' })).toBe(1n);
+        await group.scheduler.sleep(2_000);
+        group.areReportsLost = false;
+        return leader;
+      },
+    ],
+    [
+      'a failover with a follower that needs a snapshot',
+      async (group) => {
+        group.isolate('c');
+        await compact(group, group.member('b'), group.member('a'));
+        group.kill('a');
+        group.isolate('');
+        const leader = await group.elect('b');
+        expect(group.member('c').node.status().snapshotIndex).toBeGreaterThan(0);
+        return leader;
+      },
+    ],
+    [
+      'the removal of the leader',
+      async (group) => {
+        group.favour('b');
+        await group.member('a').node.changePeers(peers('bc'));
+        return group.elect('b');
+      },
+    ],
+    [
+      'restarts of one member as soon as the one before is ready',
+      async (group) => {
+        group.favour(undefined);
+        for (const letter of 'bacabcacb') {
+          group.kill(letter);
+          await group.start(letter);
+          const { sequences } = group.member(letter).core;
+          await group.until(`${letter} is ready`, () => sequences.notReadyReason() === undefined);
+        }
+        return group.member(group.leaders()[0]?.letter ?? '');
+      },
+    ],
+  ])('%s', async (_, fault) => {
+    const group = new Group('abc');
+    await group.run(async () => {
+      expect(await group.draw(group.member('a'))).toBe(1n);
+      await group.scheduler.sleep(100);
+      expect(await next(group, await fault(group))).toBe(2n);
+    });
+  });
+});
+
+it('a group that cannot close its rule is ready for reads, and closes it before a write', async () => {
+  const group = new Group('abc');
+  await group.run(async () => {
+    await loseNumber(group, '', 'abc');
+    await group.member('a').node.enterReadonlyMode();
+    const leader = await group.elect('a');
+    await group.until('all members are ready', () =>
+      [...group.members.values()].every(
+        ({ core }) => core.sequences.notReadyReason() === undefined,
+      ),
+    );
+    await expect(leader.core.sequences.list()).rejects.toMatchObject({ code: 'EREADONLY' });
+    await leader.node.leaveReadonlyMode();
+    expect(await group.draw(leader)).toBeUndefined();
+    expect(await next(group, leader)).toBe(1_001n);
+  });
+});
+
+describe('random faults with older disks', () => {
+  it('repeat no number', async () => {
+    let issued = 0;
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const group = await runRandomFaults(seed);
+      expect({ seed, repeated: group.repeated }).toEqual({ seed, repeated: [] });
+      issued += group.issued.size;
+    }
+    expect(issued).toBeGreaterThan(SEEDS * 50);
+  });
+
+  it('repeat one if leaders trust the disks', async () => {
+    trustDisks();
+    let seed = 1;
+    while (seed <= SEEDS && (await runRandomFaults(seed)).repeated.length === 0) seed++;
+    expect(seed).toBeLessThanOrEqual(SEEDS);
+  });
+});
