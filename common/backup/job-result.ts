@@ -18,7 +18,7 @@ export const FAILURE_REASONS = [
   'TargetNotEmpty',
   /** The destination holds unrelated or diverged backups, so none of them is the newest. */
   'Ambiguous',
-  /** The storage overwrites an object despite `If-None-Match`, so it cannot protect sequences. */
+  /** Only from version 0.3.0, which takes no ranges in a storage that ignores `If-None-Match`. */
   'ConditionalWritesIgnored',
   /** The destination belongs to a cluster with another name. */
   'DestinationOwned',

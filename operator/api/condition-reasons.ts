@@ -366,7 +366,8 @@ export const CONDITIONS = {
       AccessDenied: "The Job's credentials are missing or wrong, or lack a permission.",
       NotFound: 'The bucket does not exist, or it lacks the last range of a closed rule.',
       StorageUnavailable: 'The storage cannot be reached, is full or returns errors.',
-      ConditionalWritesIgnored: 'The storage ignores If-None-Match, so it cannot hold ranges.',
+      ConditionalWritesIgnored:
+        'The storage ignores If-None-Match, which version 0.3.0 needs for ranges.',
       DestinationOwned: 'The destination belongs to a cluster with another namespace or name.',
       CannotStart: 'Kubernetes rejects the Job or cannot start its pod.',
       Failed: 'The Job failed for another reason, or did not finish in time.',

@@ -19,6 +19,7 @@ export type Facility =
   | 'linux'
   | 'loopDevice'
   | 'memoryCgroup'
+  | 'micromamba'
   | 'nginx'
   | 'openssl'
   | 'php'
@@ -79,6 +80,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     remedy: 'apt-get install e2fsprogs; in a container: run it with --privileged',
   },
   memoryCgroup: { isMet: hasMemoryCgroups, remedy: 'in a container: run it with --privileged' },
+  micromamba: { isMet: () => isOnPath('micromamba'), remedy: 'install micromamba' },
   nginx: {
     isMet: () => isOnPath('nginx'),
     remedy: 'apt-get install nginx-light, and put /usr/sbin on the PATH',

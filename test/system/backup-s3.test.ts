@@ -20,6 +20,7 @@ import { applyRetention } from '../../server/cli/backup/retention.ts';
 import { findBackup } from '../../server/cli/backup/selection.ts';
 import type { S3Options } from '../../server/cli/backup/s3-connection.ts';
 import { readText, type BackupFolder, type ByteStream } from '../../server/cli/backup/store.ts';
+import { RangeRecords } from '../../server/cli/sequences/range-records.ts';
 import { connect } from '../../client/index.ts';
 import { jobResultSchema, type JobResult } from '../../common/backup/job-result.ts';
 import { TestAuthority, type Pem } from '../../scripts/certificate-authority.ts';
@@ -31,6 +32,9 @@ import {
   saveSample,
 } from '../support/backup/backup-samples.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { expectSeparateRanges } from '../support/backup/range-races.ts';
+import { buildCommit } from '../support/releases/commit-build.ts';
+import { RELEASES } from '../support/releases/releases.ts';
 import { requires } from '../support/requires.ts';
 import { S3Server } from '../support/backup/s3-server.ts';
 
@@ -97,11 +101,19 @@ async function* mebibytes(count: number, before?: (number: number) => unknown): 
 /** Receives a response of the S3 server, and returns true if it has dealt with the client. */
 type Fault = (call: string, from: IncomingMessage, to: ServerResponse) => boolean;
 
+/** Returns the status and the body for a request that must not reach the S3 server. */
+type Rejection = (request: IncomingMessage) => readonly [number, string] | undefined;
+
 /** Starts a proxy to the S3 server and returns its endpoint. `call` is the method and the URL. */
-async function proxy(fault: Fault, tls?: Pem): Promise<string> {
+async function proxy(fault: Fault, tls?: Pem, reject?: Rejection): Promise<string> {
   const listener: Server = tls === undefined ? createServer() : createTlsServer(tls);
   listener.on('request', (incoming, to) => {
     const { method = '', url = '', headers } = incoming;
+    const [status, body] = reject?.(incoming) ?? [];
+    if (status !== undefined) {
+      incoming.resume().on('end', () => to.writeHead(status).end(body));
+      return;
+    }
     const upstream = request(`${server.endpoint}${url}`, { method, headers }, (from) => {
       if (!fault(`${method} ${url}`, from, to))
         from.pipe(to.writeHead(from.statusCode ?? 500, from.headers));
@@ -286,6 +298,62 @@ describe('a backup in S3', () => {
   });
 });
 
+describe('a store with other rules', () => {
+  const rejecting = (reject: Rejection) => proxy(() => false, undefined, reject);
+  const errorOf = (code: string, message: string): string =>
+    `<Error><Code>${code}</Code><Message>${message}</Message></Error>`;
+  const unsupported = [501, errorOf('NotImplemented', 'Unknown header.')] as const;
+  const hasChecksum = ({ headers }: IncomingMessage): boolean =>
+    Object.keys(headers).some((name) => /md5|checksum/.test(name));
+  const conditions: Rejection = ({ headers }) =>
+    'if-none-match' in headers ? unsupported : undefined;
+  const locked: Rejection = (incoming) =>
+    incoming.method === 'PUT' && !hasChecksum(incoming)
+      ? [400, errorOf('InvalidRequest', 'Object Lock needs Content-MD5')]
+      : undefined;
+  const stores: Record<string, Rejection> = {
+    'rejects conditions': conditions,
+    'requires checksums': locked,
+    'does both': (incoming) => conditions(incoming) ?? locked(incoming),
+    'rejects checksums': (incoming) => (hasChecksum(incoming) ? unsupported : undefined),
+  };
+
+  for (const [name, reject] of Object.entries(stores)) {
+    it(`holds backups and records if it ${name}`, async () => {
+      const endpoint = await rejecting(reject);
+      // Each client meets the rejection in another kind of request.
+      const folder = (path: string) => open(`${name.replace(' ', '-')}/${path}`, { endpoint });
+      expect(await save(await folder('small'))).toEqual(await verifyBackup(await folder('small')));
+      const writer = await (await folder('large')).openWriter();
+      await saveBackup(sampleSource(mebibytes(9)), writer, () => Promise.resolve(0));
+      const destination = await folder('owned');
+      await claimDestination(destination, { owner: 'a' });
+      await expect(claimDestination(destination, { owner: 'b' })).rejects.toThrow('cluster a');
+    });
+  }
+
+  it('is quoted in errors, and keeps getting conditions after an unrelated 501', async () => {
+    let response: ReturnType<Rejection>;
+    const folder = await open('quoted', { endpoint: await rejecting(() => response) });
+    const create = () => folder.createFile('a', Buffer.from('1'));
+    const cases = [
+      [unsupported, '(HTTP 501, NotImplemented: Unknown header); the service lacks'],
+      [
+        [400, errorOf('BadDigest', 'Wrong MD5')],
+        '(HTTP 400, BadDigest: Wrong MD5); the service rejected',
+      ],
+      [[507, 'no space\nleft\n'], '(HTTP 507, no space left); check the health'],
+      [[400, errorOf('Long', 'x'.repeat(9_000))], /Long: x{1,600}\)/],
+    ] as const;
+    for (const [given, text] of cases) {
+      response = given;
+      await expect(create()).rejects.toThrow(text);
+    }
+    response = undefined;
+    expect([await create(), await create()]).toEqual([true, false]);
+  });
+});
+
 describe('a small file in S3', () => {
   it('is created by one call only, even with the same content', async () => {
     const folder = await open('small');
@@ -310,6 +378,21 @@ describe('a small file in S3', () => {
 });
 
 describe('a destination in S3', () => {
+  it('gives different ranges to this version and 0.3.0, which race', async () => {
+    const { commit = '' } = RELEASES.find(({ version }) => version === '0.3.0') ?? {};
+    const cli = join((await buildCommit(commit)).clientModule, '../../server/cli');
+    const old = {
+      ...(await import(join(cli, 'backup/location.ts'))),
+      ...(await import(join(cli, 'sequences/range-records.ts'))),
+    } as { openLocation: typeof openLocation; RangeRecords: typeof RangeRecords };
+    using location = await old.openLocation('s3://backups/mixed', {});
+    const ours = { Records: RangeRecords, destination: await open('mixed') };
+    await expectSeparateRanges(
+      [{ Records: old.RangeRecords, destination: location.folder }, ours, ours],
+      12,
+    );
+  });
+
   it('is listed completely and in order across pages', async () => {
     const files = ['1-a', '1.json', '2.json', '3.json'];
     for (const key of [...files, '1/data', '1/more', '2/data']) {
@@ -354,8 +437,8 @@ describe('a destination in S3', () => {
 });
 
 describe('the commands', () => {
-  function newCluster(clusterId: string): ClusterProcess {
-    const flags = [`--cluster_id=${clusterId}`];
+  function newCluster(clusterId: string, ...more: string[]): ClusterProcess {
+    const flags = [`--cluster_id=${clusterId}`, ...more];
     const cluster = new ClusterProcess({ size: 1, electionTimeoutMs: 500, flags });
     cleanups.push(() => cluster.stop());
     return cluster;
@@ -535,6 +618,46 @@ describe('the commands', () => {
     expect(await run(...asShop)).toMatchObject(owned);
   });
 
+  it('move a destination as the guide says, and repeat no number of an old backup', async () => {
+    const rules = '--sequences=[{"keyspace":"default","prefix":"orders","step":100}]';
+    const [first, second] = [newCluster('first', rules), newCluster('second', rules)];
+    const [old, moved] = ['s3://backups/old', 's3://backups/new'];
+    const run = (...args: string[]) => startJob(first, ...args).result;
+    const write = (command: string, { conf }: ClusterProcess, url: string) =>
+      run(command, `--conf=${conf}`, `--into=${url}`, '--owner=shop/c');
+    await first.start();
+    await write('take_ranges', first, old);
+    await write('backup', first, old);
+
+    const retire = ['check_destination', `--from=${old}`, '--owner=retired', '--claim-in-use'];
+    const [claim = ''] = /shop\/c@\w+/.exec(JSON.stringify(await run(...retire))) ?? [];
+    expect(await run(...retire, `--take-over-from=${claim}`)).toMatchObject({
+      reason: 'TargetNotEmpty',
+    });
+    for (const key of await keysIn('old/sequences')) {
+      await s3.copyObject({
+        Bucket,
+        CopySource: `${Bucket}/old/sequences/${key}`,
+        Key: `new/sequences/${key}`,
+      });
+    }
+    await using client = connect({ servers: first.conf, timeoutMs: 60_000 });
+    await client.add('orders', 50n);
+    expect(await write('take_ranges', first, moved)).toMatchObject({ ok: true, warnings: [] });
+
+    await run(
+      'restore',
+      `--from=${old}`,
+      `--data-path=${join(second.folder, '0')}`,
+      '--restore-id=r',
+    );
+    await second.start();
+    expect(await write('take_ranges', second, old)).toMatchObject({ reason: 'DestinationOwned' });
+    await write('take_ranges', second, moved);
+    await using restored = connect({ servers: second.conf, timeoutMs: 60_000 });
+    expect((await restored.add('orders')).value).toBe(201n);
+  });
+
   it('report a shared destination until the backups of the other cluster are gone', async () => {
     const cluster = newCluster('first');
     await cluster.start();
@@ -595,7 +718,10 @@ describe('the commands', () => {
     const flags = [`--conf=${cluster.conf}`, `--s3-endpoint=${endpoint}`, '--owner=shop/c'];
     const job = startJob(cluster, 'backup', '--into=s3://backups/late', ...flags);
     expect(await job.result).toMatchObject({ reason: 'DestinationOwned' });
-    expect(await keysIn('late')).toEqual(['owner/1.json']);
+    expect(await keysIn('late')).toEqual([
+      expect.stringMatching(/^owner\/.*intent$/),
+      'owner/1.json',
+    ]);
   });
 
   it('explain a line break in the credentials, as `echo | base64` leaves in a Secret', async () => {

@@ -25,12 +25,13 @@ import { messageOf, systemErrorCode } from '../../../common/model/error.ts';
 import { lockDirectory } from '../../raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../raft/storage/fs/node-file-system.ts';
 import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';
-import type {
-  BackupFolder,
-  BackupReader,
-  BackupWriter,
-  ByteStream,
-  FolderListing,
+import {
+  backOff,
+  type BackupFolder,
+  type BackupReader,
+  type BackupWriter,
+  type ByteStream,
+  type FolderListing,
 } from './store.ts';
 
 const READ_BYTES = 1 << 18;
@@ -64,6 +65,7 @@ export function directoryFolder(folder: string, signal?: AbortSignal): BackupFol
     list: () => listDirectory(folder),
     openWriter: () => directoryWriter(folder, signal),
     createFile: (name, bytes) => writing(folder, () => createFile(resolve(folder, name), bytes)),
+    backOff: (losses) => backOff(losses, signal),
     deleteFile: (name) =>
       writing(folder, async () => {
         await rm(join(folder, name), { force: true });

@@ -1,17 +1,13 @@
-// Records who may write to a destination, as DESTINATION/owner/NUMBER.json. The highest number
-// counts. Only one writer can create the next one, so concurrent changes are serialized.
+// Records who may write to a destination, as DESTINATION/owner/NUMBER.json.
 import { randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { messageOf } from '../../../common/model/error.ts';
-import { BackupError, isAccessFailure } from './backup-error.ts';
-import { readText, type BackupFolder } from './store.ts';
+import { BackupError } from './backup-error.ts';
+import { RecordSeries, type SeriesFormat } from './record-series.ts';
+import type { BackupFolder } from './store.ts';
 
 const FOLDER = 'owner';
-const RECORD_NAME = /^[1-9]\d{0,14}\.json$/;
-/** A writer may still be reading a record that others have just replaced. */
-const RECORDS_KEPT = 4;
 const WRITERS_MAX = 8;
-const ATTEMPTS_MAX = 10;
 /** Two clusters with one schedule write in any order, so one of them can write twice in a row. */
 const REPORTS_PER_WRITE = 2;
 
@@ -35,6 +31,16 @@ const recordSchema = z.object({
 
 type OwnerRecord = z.output<typeof recordSchema>;
 
+const FORMAT: SeriesFormat<OwnerRecord> = {
+  digits: 1,
+  recordsKept: 4,
+  parse: (text) => recordSchema.parse(JSON.parse(text)),
+  corruptionText: (location, cause) => {
+    const problem = cause instanceof z.ZodError ? 'its fields are invalid' : messageOf(cause);
+    return `cannot read the owner in ${location} (${problem}); if this persists, delete that file`;
+  },
+};
+
 /**
  * Checks that a writer could claim a destination, without changing it. Returns whether that would
  * change the owner.
@@ -42,7 +48,9 @@ type OwnerRecord = z.output<typeof recordSchema>;
  * @throws BackupError DestinationOwned with the choices, or the failure of the storage.
  */
 export async function checkOwner(destination: BackupFolder, writer: Writer): Promise<boolean> {
-  return (await permittedRecord(destination, writer)).record?.owner !== writer.owner;
+  const record = await new RecordSeries(destination.child(FOLDER), FORMAT).last();
+  checkPermitted(destination, writer, record);
+  return record?.owner !== writer.owner;
 }
 
 /**
@@ -58,21 +66,23 @@ export async function claimDestination(
   hasRivals?: boolean,
 ): Promise<{ readonly isShared: boolean }> {
   const { owner, writerId } = writer;
-  const folder = destination.child(FOLDER);
-  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    const { number, record } = await permittedRecord(destination, writer);
+  if (owner === undefined) {
+    await checkOwner(destination, writer);
+    return { isShared: false };
+  }
+  const series = new RecordSeries(destination.child(FOLDER), FORMAT);
+  // The owner writes too, because the record that names it may be about to lose a race.
+  const isShared = await series.append((record) => {
+    checkPermitted(destination, writer, record);
     const own = record?.owner === owner ? record : undefined;
-    if (owner === undefined || (own !== undefined && writerId === undefined)) {
-      return { isShared: false };
-    }
     const { claim = `${owner}@${randomBytes(4).toString('hex')}`, writers = [] } = own ?? {};
     const next = { owner, claim, writers: afterWrite(writers, writerId, hasRivals) };
-    if (await append(folder, number + 1, next)) {
-      return { isShared: writers.some(({ id, reports }) => id === writerId && reports > 0) };
-    }
-  }
-  const text = `other commands keep changing ${folder.location}; stop them, and try again`;
-  throw new BackupError('StorageUnavailable', text);
+    const result = writers.some(({ id, reports }) => id === writerId && reports > 0);
+    return { bytes: Buffer.from(JSON.stringify(next)), result };
+  });
+  // Old records do no harm, and retention reports a storage that rejects deletions.
+  await series.prune().catch(() => undefined);
+  return { isShared };
 }
 
 function afterWrite(writers: OwnerRecord['writers'], id: string | undefined, hasRivals = false) {
@@ -86,28 +96,14 @@ function afterWrite(writers: OwnerRecord['writers'], id: string | undefined, has
   );
 }
 
-/** Returns whether the record is the newest. A slow writer can recreate a deleted number. */
-async function append(folder: BackupFolder, number: number, record: OwnerRecord): Promise<boolean> {
-  const bytes = Buffer.from(JSON.stringify(record));
-  if (!(await folder.createFile(`${number}.json`, bytes))) return false;
-  const numbers = await numbersIn(folder);
-  // Old records do no harm, and retention reports a storage that rejects deletions.
-  const old = numbers.slice(0, -RECORDS_KEPT).slice(-RECORDS_KEPT);
-  await Promise.allSettled(old.map((one) => folder.deleteFile(`${one}.json`)));
-  return numbers.every((one) => one <= number);
-}
-
-/** Returns the newest record and its number, which is 0 if there is none. */
-async function permittedRecord(
+function checkPermitted(
   destination: BackupFolder,
   { owner, takeOverFrom }: Writer,
-): Promise<{ readonly number: number; readonly record?: OwnerRecord }> {
-  const folder = destination.child(FOLDER);
-  const number = (await numbersIn(folder)).at(-1);
-  if (number === undefined) return { number: 0 };
-  const record = await readRecord(folder, `${number}.json`);
+  record: OwnerRecord | undefined,
+): void {
+  if (record === undefined) return;
   const isTakeover = owner !== undefined && record.claim === takeOverFrom;
-  if (record.owner === owner || isTakeover) return { number, record };
+  if (record.owner === owner || isTakeover) return;
   const remedy =
     owner === undefined
       ? `if this is that cluster, give --owner=${record.owner}; otherwise use another destination`
@@ -116,20 +112,4 @@ async function permittedRecord(
         `ranges: set spec.backup.takeOverFrom (--take-over-from) to ${record.claim}`;
   const text = `${destination.location} belongs to the cluster ${record.owner}; ${remedy}`;
   throw new BackupError('DestinationOwned', text);
-}
-
-async function readRecord(folder: BackupFolder, name: string): Promise<OwnerRecord> {
-  try {
-    return recordSchema.parse(JSON.parse(await readText(folder, name)));
-  } catch (cause) {
-    if (isAccessFailure(cause)) throw cause;
-    const problem = cause instanceof z.ZodError ? 'its fields are invalid' : messageOf(cause);
-    const text = `cannot read the owner in ${folder.location}/${name} (${problem})`;
-    throw new BackupError('Corrupt', `${text}; if this persists, delete that file`, { cause });
-  }
-}
-
-async function numbersIn(folder: BackupFolder): Promise<number[]> {
-  const names = (await folder.list()).files.filter((name) => RECORD_NAME.test(name));
-  return names.map((name) => Number.parseInt(name, 10)).sort((a, b) => a - b);
 }

@@ -2,8 +2,10 @@ import type { Agent } from 'node:http';
 import { env, getBuiltinModule } from 'node:process';
 import type { PutObjectRequest, S3 } from '@aws-sdk/client-s3';
 import type { FailureReason } from '../../../common/backup/job-result.ts';
-import { messageOf, systemErrorCode } from '../../../common/model/error.ts';
+import { systemErrorCode } from '../../../common/model/error.ts';
 import { BackupError } from './backup-error.ts';
+import { adaptWrites } from './s3-dialect.ts';
+import { failureText, httpStatusOf, isNotImplemented, s3ErrorCode } from './s3-response.ts';
 
 export type S3Options = {
   /** URL of an S3-compatible service. Default: AWS_ENDPOINT_URL, or Amazon S3. */
@@ -88,6 +90,7 @@ export async function connectToS3(bucket: string, options: S3Options): Promise<S
       requestChecksumCalculation: 'WHEN_REQUIRED',
     }),
   });
+  adaptWrites(s3);
   return { s3, bucket, service: endpoint ?? 'Amazon S3', encryption, pageKeys, signal };
 }
 
@@ -110,23 +113,13 @@ function proxyAgents(): { readonly httpAgent?: Agent; readonly httpsAgent?: Agen
 
 /** Explains the failure of a request. `action` completes "cannot ...". */
 export function s3Failure({ service }: S3Connection, action: string, cause: unknown): BackupError {
-  const code = s3ErrorCode(cause);
-  const [reason, remedy] = DIAGNOSES[code] ?? diagnosisOf(cause);
-  // The SDK adds lines of advice for programmers to some messages.
-  const [message = ''] = messageOf(cause).split('\n');
-  const detail = (code === 'Error' ? message : `${code}: ${message}`).replace(/\.$/, '');
-  return new BackupError(reason, `cannot ${action} at ${service} (${detail}); ${remedy}`, {
-    cause,
-  });
-}
-
-/** Returns the error code of S3, such as NoSuchKey, or the name of any other error. */
-export function s3ErrorCode(error: unknown): string {
-  return typeof error === 'object' && error !== null && 'name' in error ? String(error.name) : '';
+  const [reason, remedy] = DIAGNOSES[s3ErrorCode(cause)] ?? diagnosisOf(cause);
+  const text = `cannot ${action} at ${service} (${failureText(cause)}); ${remedy}`;
+  return new BackupError(reason, text, { cause });
 }
 
 function diagnosisOf(error: unknown): Diagnosis {
-  const status = httpStatusOf(error);
+  const status = httpStatusOf(error) ?? 0;
   if (status === 401 || status === 403) {
     const remedy = 'check the credentials and their permissions for this bucket';
     return ['AccessDenied', `${remedy}, and whether its policy requires an encryption or a key`];
@@ -138,15 +131,22 @@ function diagnosisOf(error: unknown): Diagnosis {
     const remedy = 'check its certificate; name a private CA in NODE_EXTRA_CA_CERTS';
     return ['StorageUnavailable', `${remedy}, or on Kubernetes in ca.crt of the Secret`];
   }
+  if (isNotImplemented(error)) {
+    return [
+      'StorageUnavailable',
+      'the service lacks a feature; check the encryption settings, or use another store',
+    ];
+  }
+  if (status >= 500 || status === 429) {
+    return ['StorageUnavailable', 'check the health, the load and the free space of the service'];
+  }
+  if (status >= 300 && s3ErrorCode(error) !== 'RequestTimeout') {
+    return [
+      'StorageUnavailable',
+      'the service rejected the request; check the endpoint and the settings of the bucket',
+    ];
+  }
   return ['StorageUnavailable', 'check the endpoint, the network and the health of the service'];
-}
-
-function httpStatusOf(error: unknown): unknown {
-  if (typeof error !== 'object' || error === null || !('$metadata' in error)) return undefined;
-  const { $metadata: metadata } = error;
-  const hasStatus =
-    typeof metadata === 'object' && metadata !== null && 'httpStatusCode' in metadata;
-  return hasStatus ? metadata.httpStatusCode : undefined;
 }
 
 function checkEndpoint(endpoint: string): void {

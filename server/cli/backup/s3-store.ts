@@ -4,14 +4,15 @@ import { setTimeout } from 'node:timers/promises';
 import { MANIFEST_FILE } from '../../../common/backup/manifest.ts';
 import { backoffMs } from '../../../common/session/retry.ts';
 import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';
+import { connectToS3, s3Failure, type S3Connection, type S3Options } from './s3-connection.ts';
+import { s3ErrorCode } from './s3-response.ts';
 import {
-  connectToS3,
-  s3ErrorCode,
-  s3Failure,
-  type S3Connection,
-  type S3Options,
-} from './s3-connection.ts';
-import type { BackupFolder, BackupWriter, ByteStream, FolderListing } from './store.ts';
+  backOff,
+  type BackupFolder,
+  type BackupWriter,
+  type ByteStream,
+  type FolderListing,
+} from './store.ts';
 
 /** S3 allows 10,000 parts, so a file may have 78 GiB. */
 const PART_BYTES = 8 << 20;
@@ -123,6 +124,10 @@ class S3Folder implements BackupFolder {
 
   createFile(name: string, bytes: Uint8Array): Promise<boolean> {
     return new S3Writer(this.#connection, this.#prefix, this).create(name, bytes);
+  }
+
+  backOff(losses: number): Promise<void> {
+    return backOff(losses, this.#connection.signal);
   }
 
   async deleteFile(name: string): Promise<void> {

@@ -1,4 +1,10 @@
+import { setTimeout } from 'node:timers/promises';
+import { checkNotInterrupted } from './backup-error.ts';
+
 const TEXT_BYTES_MAX = 1 << 20;
+const BACKOFF_UNIT_MS = 50;
+/** Several times what a change of a record takes on a distant store. */
+const BACKOFF_MAX_MS = 4_000;
 
 /** The bytes of one file, in order. The consumer may keep each chunk. */
 export type ByteStream = AsyncIterable<Uint8Array>;
@@ -13,7 +19,7 @@ export type BackupReader = {
 
 /** A location that held no backup when it was opened. Errors name the location and the cause. */
 export type BackupWriter = BackupReader & {
-  /** Creates a file and resolves once it is durable. Never overwrites a file. */
+  /** Creates a file and resolves once it is durable. Overwrites none, if the store has an atomic create. */
   readonly write: (name: string, bytes: ByteStream) => Promise<void>;
   /** Completes the backup by storing its manifest, atomically and durably. */
   readonly commit: (manifest: Uint8Array) => Promise<void>;
@@ -35,10 +41,12 @@ export type BackupFolder = BackupReader & {
   readonly openWriter: () => Promise<BackupWriter>;
   /**
    * Creates one small file atomically and durably, and the folder if necessary. Resolves with false
-   * if the file exists, even with the same content. An S3 service that ignores conditional writes
-   * replaces the file instead.
+   * if the file exists, even with the same content. An S3 service without an atomic create
+   * may replace the file instead.
    */
   readonly createFile: (name: string, bytes: Uint8Array) => Promise<boolean>;
+  /** Waits after `losses` lost races in a row, so that another writer can finish. */
+  readonly backOff: (losses: number) => Promise<void>;
   /** Deletes a file durably, if it exists. */
   readonly deleteFile: (name: string) => Promise<void>;
   /** Deletes the folder itself, unless it holds anything. */
@@ -46,6 +54,13 @@ export type BackupFolder = BackupReader & {
   /** Discards the parts of unfinished uploads to the selected child folders, which no listing shows. */
   readonly abortUploads: (isSelected: (child: string) => boolean) => Promise<void>;
 };
+
+/** Implements `BackupFolder.backOff` with a random delay that grows. */
+export async function backOff(losses: number, signal: AbortSignal | undefined): Promise<void> {
+  const delayMs = Math.random() * Math.min(BACKOFF_MAX_MS, BACKOFF_UNIT_MS * 2 ** losses);
+  await setTimeout(delayMs, undefined, { signal }).catch(() => undefined);
+  checkNotInterrupted(signal);
+}
 
 /**
  * Reads a small file as UTF-8.

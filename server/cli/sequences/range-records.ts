@@ -13,88 +13,63 @@ import { messageOf } from '../../../common/model/error.ts';
 import { checkKeyspaceName } from '../../../common/model/keyspace.ts';
 import { sealedJson, unsealedJson } from '../../../common/files/sealed-json.ts';
 import { BackupError, isAccessFailure } from '../backup/backup-error.ts';
-
-import { readText, type BackupFolder } from '../backup/store.ts';
+import { RecordSeries, type SeriesFormat } from '../backup/record-series.ts';
+import type { BackupFolder } from '../backup/store.ts';
 
 const FOLDER = 'sequences';
-const PROBE = 'probe.json';
-const DIGITS = 12;
-const NAME_PATTERN = /^\d{12}\.json$/;
-/** A record is deleted only once this many later ones exist. */
-const RECORDS_KEPT = 32;
-/** Each lost race means that another writer has succeeded. */
-const ATTEMPTS_MAX = 20;
 
 const recordSchema = z.object({ format: z.literal(1), ends: rangeEndsSchema });
+
+const FORMAT: SeriesFormat<readonly RangeEnd[]> = {
+  digits: 12,
+  // Version 0.3.0 needs this many to notice that it has created a deleted record again.
+  recordsKept: 32,
+  parse: (text) => recordSchema.parse(unsealedJson(text)).ends,
+  corruptionText: (location, cause) =>
+    `cannot read ${location}: ${messageOf(cause)}; restore that file; without it, numbers of its range could repeat`,
+};
 
 /** The numbers above `from`, up to and including `to`. */
 export type Range = { readonly from: bigint; readonly to: bigint };
 
 /** The records of one keyspace. Its methods reject with a `BackupError`. */
 export class RangeRecords {
-  readonly #folder: BackupFolder;
+  readonly #series: RecordSeries<readonly RangeEnd[]>;
 
   constructor(destination: BackupFolder, keyspace: string) {
-    this.#folder = destination.child(FOLDER).child(keyspace);
+    this.#series = new RecordSeries(destination.child(FOLDER).child(keyspace), FORMAT);
   }
 
-  /** Returns the last record. It never falls back to an earlier one, which would repeat numbers. */
-  async last(): Promise<{ readonly number: number; readonly ends: readonly RangeEnd[] }> {
-    const number = (await this.#numbers()).at(-1);
-    if (number === undefined) return { number: 0, ends: [] };
-    try {
-      const text = await readText(this.#folder, nameOf(number));
-      return { number, ends: recordSchema.parse(unsealedJson(text)).ends };
-    } catch (cause) {
-      if (isAccessFailure(cause)) throw cause;
-      const problem = `cannot read ${this.#folder.location}/${nameOf(number)}: ${messageOf(cause)}`;
-      const remedy = 'restore that file; without it, numbers of its range could repeat';
-      throw new BackupError('Corrupt', `${problem}; ${remedy}`, { cause });
-    }
+  /** Returns the last record, which covers every range that was granted. */
+  async last(): Promise<{ readonly ends: readonly RangeEnd[] }> {
+    return { ends: (await this.#series.last()) ?? [] };
   }
 
   /** Records a range for a rule that no other writer gets. It also covers the rule's own ceiling. */
-  async take(status: SequenceStatus): Promise<Range> {
+  take(status: SequenceStatus): Promise<Range> {
     const { keyspace, prefix, token, ceiling, highest, step } = status;
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const last = await this.last();
-      const recorded = endFor(status, last.ends);
+    return this.#series.append((last = []) => {
+      const recorded = endFor(status, last);
       // A range that starts at the ceiling would let the rule use up its last one.
       const isForeign =
-        status.state === 'open' && recorded === ceiling && !hasLastRange(status, last.ends);
+        status.state === 'open' && recorded === ceiling && !hasLastRange(status, last);
       const from = isForeign && ceiling < INT64_MAX ? ceiling + 1n : largest(recorded, ceiling);
       const end = largest(from, highest) + BigInt(step);
       const to = end > INT64_MAX ? INT64_MAX : end;
-      const others = last.ends.filter((other) => other.prefix !== prefix);
+      const others = last.filter((other) => other.prefix !== prefix);
       if (from === INT64_MAX || others.length >= RANGE_ENDS_MAX) {
         const cause = from === INT64_MAX ? 'its numbers' : "the keyspace's prefixes";
         const problem = `${ruleText(status)} gets no range, because ${cause} are used up`;
         throw new BackupError('Failed', `${problem}; use another keyspace`);
       }
       const ends = [...others, { keyspace, prefix, to: String(to), token }];
-      if (await this.#create(last.number + 1, sealedJson({ format: 1, ends }))) return { from, to };
-    }
-    const problem = `other writers keep taking the ranges in ${this.#folder.location}`;
-    throw new BackupError('StorageUnavailable', `${problem}; try again`);
+      return { bytes: sealedJson({ format: 1, ends }), result: { from, to } };
+    });
   }
 
-  /** Deletes old records. */
-  async prune(): Promise<void> {
-    for (const number of (await this.#numbers()).slice(0, -RECORDS_KEPT)) {
-      await this.#folder.deleteFile(nameOf(number));
-    }
-  }
-
-  /** Returns false if another writer has created the record first. */
-  async #create(number: number, content: Uint8Array): Promise<boolean> {
-    if (!(await this.#folder.createFile(nameOf(number), content))) return false;
-    // A slow writer may have created a record again that was deleted meanwhile.
-    return (await this.#numbers()).every((other) => other < number + RECORDS_KEPT);
-  }
-
-  async #numbers(): Promise<number[]> {
-    const { files } = await this.#folder.list();
-    return files.filter((name) => NAME_PATTERN.test(name)).map((name) => parseInt(name, 10));
+  /** Deletes old records, after `take`. */
+  prune(): Promise<void> {
+    return this.#series.prune();
   }
 }
 
@@ -104,17 +79,6 @@ export function hasLastRange(status: SequenceStatus, ends: readonly RangeEnd[]):
     ({ prefix, token }) => prefix === status.prefix && token === status.token,
   );
   return isOwn && endFor(status, ends) === status.ceiling;
-}
-
-/** @throws BackupError unless the storage rejects the creation of a file that exists. */
-export async function checkConditionalWrites(destination: BackupFolder): Promise<void> {
-  const create = () => destination.child(FOLDER).createFile(PROBE, sealedJson({ format: 1 }));
-  if (!(await create()) || !(await create())) return;
-  throw new BackupError(
-    'ConditionalWritesIgnored',
-    `the storage of ${destination.location} overwrites an object despite If-None-Match, so two ` +
-      'groups could take the same range; use a storage that supports conditional writes',
-  );
 }
 
 /** The ends of the ranges in a destination, and the reasons why some may be missing. */
@@ -137,8 +101,4 @@ export async function readRangeEnds(destination: BackupFolder): Promise<RangeEnd
     throw new BackupError('Failed', `${problem}; move those of unused keyspaces out of ${FOLDER}/`);
   }
   return { ends, problems };
-}
-
-function nameOf(number: number): string {
-  return `${String(number).padStart(DIGITS, '0')}.json`;
 }

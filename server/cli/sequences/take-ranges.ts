@@ -11,12 +11,7 @@ import {
 import { messageOf } from '../../../common/model/error.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import type { BackupFolder } from '../backup/store.ts';
-import {
-  RangeRecords,
-  checkConditionalWrites,
-  hasLastRange,
-  readRangeEnds,
-} from './range-records.ts';
+import { RangeRecords, hasLastRange, readRangeEnds } from './range-records.ts';
 
 /** A grant can be too late, and a busy rule can need its next range at once. */
 const ROUNDS_MAX = 5;
@@ -43,10 +38,7 @@ export async function takeRanges(group: Group, destination: BackupFolder): Promi
     const rules = listed.filter(({ isOrphaned }) => isOrphaned !== true);
     if (round === 1) taken.warnings.push(...missingRules(listed));
     if (rules.length === 0) return taken;
-    if (round === 1) {
-      await checkConditionalWrites(destination);
-      taken.warnings.push(...(await mistypedRules(rules, destination)));
-    }
+    if (round === 1) taken.warnings.push(...(await mistypedRules(rules, destination)));
     const due = round === 1 ? rules : rules.filter(needsRange);
     const { failures, isRejected } = await takeEach(due, group, destination, taken);
     if (failures[0] !== undefined) throw failures[0];

@@ -161,34 +161,6 @@ const MUTANTS: Record<string, { all?: () => void; each?: (world: World) => void 
       changeFolders(world, (folder) => ({ ...folder, createFile: () => Promise.resolve(true) }));
     },
   },
-  'takes a record that another writer has created for its own': {
-    each: (world) => {
-      changeFolders(world, (folder) => ({
-        ...folder,
-        createFile: (name, bytes) => folder.createFile(name, bytes).then(() => true),
-      }));
-    },
-  },
-  'does not look for later records': {
-    each: (world) => {
-      changeFolders(world, (folder) => {
-        let hasCreated = false;
-        return {
-          ...folder,
-          createFile: async (name, bytes) => {
-            const isCreated = await folder.createFile(name, bytes);
-            hasCreated ||= isCreated;
-            return isCreated;
-          },
-          list: () => {
-            if (!hasCreated) return folder.list();
-            hasCreated = false;
-            return Promise.resolve({ files: [], folders: [] });
-          },
-        };
-      });
-    },
-  },
   'does not record a ceiling that the destination lacks': {
     each: (world) => {
       world.mutateGroup = (group) => ({

@@ -13,7 +13,7 @@ import { takeRanges } from '../../../server/cli/sequences/take-ranges.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
 import { SequenceGroup } from '../../support/counters/sequence-group.ts';
 import { settled } from '../../support/manual-clock.ts';
-import { MemoryBucket, type Gate } from './memory-bucket.ts';
+import { MemoryBucket, STORE_KINDS, type Gate } from './memory-bucket.ts';
 
 const KEY = 'orders:a';
 const KEYS = [KEY, 'orders:b'];
@@ -28,7 +28,7 @@ type Slot = { group: SequenceGroup; isNewLineage: boolean };
 type Waiting = { readonly slot: Slot; readonly dueAt: number; run(): Promise<unknown> };
 
 export class World {
-  readonly bucket = new MemoryBucket();
+  readonly bucket: MemoryBucket;
   /** Each number that a protected key has returned, as `KEY NUMBER`. */
   readonly issued = new Set<string>();
   repeated: string | undefined;
@@ -37,6 +37,7 @@ export class World {
   readonly #random: SimulationRandom;
   readonly #slots: Slot[] = [];
   readonly #backups: Uint8Array[][] = [[]];
+  readonly #grants: RangeGrant[] = [];
   readonly #waiting: Waiting[] = [];
   readonly #disasterChance: number;
   #rules: readonly SequenceRule[] = [];
@@ -44,6 +45,8 @@ export class World {
   #names = 0;
 
   constructor(seed: number) {
+    const kinds = Object.values(STORE_KINDS);
+    this.bucket = new MemoryBucket(kinds[seed % kinds.length], seed);
     this.#random = new SimulationRandom(seed);
     this.#disasterChance = this.#pick([0.01, 0.04, 0.1]);
   }
@@ -137,6 +140,8 @@ export class World {
     const { log } = source.group;
     if (kind === 'deletion') {
       await slot.group.finish(slot.group.core.deleteKeyspace(DEFAULT_KEYSPACE));
+      // A deletion keeps the token, so copies of earlier grants still match it.
+      for (const grant of this.#grants.slice(-4)) this.#delay(slot, 10, () => slot.group.grantRange(grant));
     } else if (kind === 'pause') {
       await this.#pauseCommand(slot, source);
     } else if (kind === 'lateRule') {
@@ -183,7 +188,7 @@ export class World {
   async #pauseCommand(slot: Slot, other: Slot): Promise<void> {
     await this.#rebuild(slot, []);
     this.#startCommand(slot);
-    await this.#runRequests(this.#random.integer(7, 11));
+    await this.#runRequests(this.#random.integer(9, 18));
     for (let count = 0; count < 70; count++) {
       await this.#write(other, { type: 'add', key: KEY, delta: 2n });
       await takeRanges(other.group, this.bucket.folder());
@@ -223,6 +228,7 @@ export class World {
     const group = {
       listSequences: () => gate(() => slot.group.listSequences()),
       grantRange: (grant: RangeGrant) => {
+        this.#grants.push(grant);
         // A copy arrives later, also at another group with the same address.
         if (this.#random.chance(0.2)) this.#delay(slot, 40, () => slot.group.grantRange(grant));
         return gate(() => slot.group.grantRange(grant));

@@ -6,7 +6,7 @@ import { needsRange, type SequenceRule } from '../../../../common/counters/seque
 import { RaftError } from '../../../../common/model/error.ts';
 import type { SequenceOptions } from '../../../../server/atomic/service/sequence-sync.ts';
 import { takeRanges } from '../../../../server/cli/sequences/take-ranges.ts';
-import { MemoryBucket } from '../../../model/sequences/memory-bucket.ts';
+import { MemoryBucket, STORE_KINDS } from '../../../model/sequences/memory-bucket.ts';
 import { OTHER } from '../../../support/counters/atomic-node.ts';
 import {
   SequenceGroup,
@@ -414,15 +414,15 @@ describe('a rule that is added to a running group', () => {
 });
 
 describe('takeRanges', () => {
-  it('reports a store that ignores conditions, and grants nothing', async () => {
-    const bucket = new MemoryBucket();
-    bucket.honoursConditions = false;
-    const group = await start();
-    await expect(takeRanges(group, bucket.folder())).rejects.toMatchObject({
-      reason: 'ConditionalWritesIgnored',
-    });
-    expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
-  });
+  it.each(Object.entries(STORE_KINDS))(
+    'gives two groups consecutive ranges in a store that is %s',
+    async (_, kind) => {
+      const bucket = new MemoryBucket(kind);
+      const first = await opened({}, bucket);
+      const second = await opened({ lineage: 'second' }, bucket);
+      expect([await add(first, 'orders'), await add(second, 'orders')]).toEqual([1n, 101n]);
+    },
+  );
 
   it('records the ceiling in a destination that lacks it, and says so', async () => {
     const bucket = new MemoryBucket();
@@ -481,7 +481,8 @@ describe('takeRanges', () => {
     await opened({}, bucket);
     for (let count = 0; count < 40; count++)
       await opened({ rules: [{ ...ORDERS, prefix: 'bills' }] }, bucket);
-    expect([...bucket.objects.keys()].filter((key) => key.includes('/default/'))).toHaveLength(32);
+    for (const ending of ['.json', '.intent'])
+      expect([...bucket.objects.keys()].filter((key) => key.endsWith(ending))).toHaveLength(32);
     expect(await add(await opened({}, bucket), 'orders')).toBe(101n);
   });
 });

@@ -58,6 +58,7 @@ describe('a destination', () => {
   it('is not given to a slow writer that recreates a deleted record', async () => {
     const records = destination.child('owner');
     const createFile: BackupFolder['createFile'] = async (name, bytes) => {
+      if (name.endsWith('.intent')) return records.createFile(name, bytes);
       for (let count = 0; count < 9; count++) await claim({ owner: 'a', writerId: '1' });
       expect((await records.list()).files).not.toContain(name);
       return records.createFile(name, bytes);
@@ -69,6 +70,11 @@ describe('a destination', () => {
   it('is not free if its record is corrupt', async () => {
     await destination.child('owner').createFile('1.json', Buffer.from('{}'));
     await expect(claim({ owner: 'a' })).rejects.toMatchObject({ reason: 'Corrupt' });
+  });
+
+  it('is not free if an intent shows that many records are missing', async () => {
+    await destination.child('owner').createFile('000000000005000-ab.intent', Buffer.from('{}'));
+    await expect(claim({ owner: 'a' })).rejects.toThrow('lacks the records 1 to 5000');
   });
 
   // Each letter is a write of one cluster, in upper case if that reports the other.
