@@ -36,9 +36,9 @@ describe.each(Object.entries(STORES))('%s', (_, start) => {
 
   afterAll(() => resources.disposeAsync());
 
-  async function open(path: string): Promise<BackupFolder> {
+  async function open(path: string, pageKeys = 40): Promise<BackupFolder> {
     Object.assign(env, await (starting ??= start(resources)));
-    return resources.use(await openLocation(`s3://backups/${path}`, { pageKeys: 40 })).folder;
+    return resources.use(await openLocation(`s3://backups/${path}`, { pageKeys })).folder;
   }
 
   it('holds backups, and deletes old ones', async () => {
@@ -52,6 +52,15 @@ describe.each(Object.entries(STORES))('%s', (_, start) => {
       { name },
     ]);
     expect(await verifyBackup(cluster.child(name))).toMatchObject({ counters: 1 });
+  });
+
+  it('lists all pages of a nested folder', async () => {
+    const folder = await open('paged/a/b', 3);
+    const files = Array.from('0123456789', (digit) => `${digit}.json`);
+    const folders = Array.from('pqrstuv');
+    for (const name of files) await folder.createFile(name, Buffer.from('x'));
+    for (const name of folders) await folder.child(name).createFile('data', Buffer.from('x'));
+    expect(await folder.list()).toEqual({ files, folders });
   });
 
   it('gives different ranges to writers that race', async () => {

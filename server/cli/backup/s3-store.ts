@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
+import type { ListObjectsV2Request } from '@aws-sdk/client-s3';
 import { MANIFEST_FILE } from '../../../common/backup/manifest.ts';
 import { backoffMs } from '../../../common/session/retry.ts';
 import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';
@@ -99,9 +100,10 @@ class S3Folder implements BackupFolder {
     const Prefix = this.#prefix;
     const files = new Set<string>();
     const folders = new Set<string>();
-    let ContinuationToken: string | undefined;
+    const isListed = (name: string): boolean => files.has(name) || folders.has(name);
+    let cursor: Cursor | undefined = {};
     do {
-      const input = { Bucket, Prefix, Delimiter: '/', MaxKeys, ContinuationToken };
+      const input: ListObjectsV2Request = { Bucket, Prefix, Delimiter: '/', MaxKeys, ...cursor };
       const page = await this.#request(`list ${this.location}`, (options) =>
         s3.listObjectsV2(input, options),
       );
@@ -109,8 +111,9 @@ class S3Folder implements BackupFolder {
       for (const { Prefix: path = '' } of page.CommonPrefixes ?? []) {
         folders.add(path.slice(Prefix.length, -1));
       }
-      ContinuationToken = page.IsTruncated === true ? page.NextContinuationToken : undefined;
-    } while (ContinuationToken !== undefined);
+      const token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
+      cursor = token === undefined ? undefined : cursorOf(token, Prefix, isListed);
+    } while (cursor !== undefined);
     // Consoles represent a folder by an object with the name of its prefix.
     files.delete('');
     return { files: [...files].sort(), folders: [...folders].sort() };
@@ -265,6 +268,19 @@ class S3Writer implements BackupWriter {
     const object = await s3.headObject({ Bucket, Key }).catch(() => undefined);
     return object?.Metadata?.[WRITER_METADATA] === this.#id;
   }
+}
+
+type Cursor = Pick<ListObjectsV2Request, 'ContinuationToken' | 'StartAfter'>;
+
+/**
+ * Returns how to request the next page. A token of SeaweedFS 4.09 is the last key with its folder
+ * repeated, and would skip keys; see findings/seaweedfs-continuation-token.sh.
+ */
+function cursorOf(token: string, prefix: string, isListed: (name: string) => boolean): Cursor {
+  const repeated = `${prefix}${prefix.split('/').at(-2) ?? ''}/`;
+  const name = token.slice(repeated.length).replace(/\/$/, '');
+  const isFaulty = token.startsWith(repeated) && name !== '' && isListed(name);
+  return isFaulty ? { StartAfter: prefix + name } : { ContinuationToken: token };
 }
 
 type RequestOptions = { readonly abortSignal?: AbortSignal };

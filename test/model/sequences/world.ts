@@ -141,7 +141,8 @@ export class World {
     if (kind === 'deletion') {
       await slot.group.finish(slot.group.core.deleteKeyspace(DEFAULT_KEYSPACE));
       // A deletion keeps the token, so copies of earlier grants still match it.
-      for (const grant of this.#grants.slice(-4)) this.#delay(slot, 10, () => slot.group.grantRange(grant));
+      for (const grant of this.#grants.slice(-4))
+        this.#delay(slot, 10, () => slot.group.grantRange(grant));
     } else if (kind === 'pause') {
       await this.#pauseCommand(slot, source);
     } else if (kind === 'lateRule') {
