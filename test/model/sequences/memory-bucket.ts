@@ -5,6 +5,12 @@ import { SimulationRandom } from '../../simulation/random.ts';
 /** Runs one request of a command at a time that the test chooses. It may lose the response. */
 export type Gate = <Result>(request: () => Result | Promise<Result>) => Promise<Result>;
 
+/** A command may fail, but only with a `BackupError`. */
+export function ignoreFailure(error: unknown): undefined {
+  if (!(error instanceof BackupError)) throw error;
+  return undefined;
+}
+
 export type StoreKind = {
   /** `racy` checks the condition and writes in two steps. `ignored` also stands for a rejected one. */
   readonly create: 'atomic' | 'racy' | 'ignored';

@@ -8,7 +8,13 @@ import { RecordSeries, type SeriesFormat } from '../../../server/cli/backup/reco
 import { readText, type BackupFolder } from '../../../server/cli/backup/store.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
 import { budget } from '../../support/budget.ts';
-import { MemoryBucket, STORE_KINDS, type Gate, type StoreKind } from './memory-bucket.ts';
+import {
+  MemoryBucket,
+  STORE_KINDS,
+  ignoreFailure,
+  type Gate,
+  type StoreKind,
+} from './memory-bucket.ts';
 
 const SEEDS = budget({ short: 100, long: 5_000 });
 const MUTANT_SEEDS = 2_000;
@@ -55,11 +61,6 @@ const appendAsOld: Append = async (folder, change) => {
   if (!(await folder.createFile(`${base + 1}.json`, Buffer.from(record)))) return undefined;
   return (await highest()) < base + 1 + FORMAT.recordsKept ? record : undefined;
 };
-
-function ignoreFailure(error: unknown): undefined {
-  if (!(error instanceof BackupError)) throw error;
-  return undefined;
-}
 
 /** Runs all writers, one request at a time. A request whose writer has crashed still arrives. */
 async function race(

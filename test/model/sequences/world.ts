@@ -13,7 +13,7 @@ import { takeRanges } from '../../../server/cli/sequences/take-ranges.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
 import { SequenceGroup } from '../../support/counters/sequence-group.ts';
 import { settled } from '../../support/manual-clock.ts';
-import { MemoryBucket, STORE_KINDS, type Gate } from './memory-bucket.ts';
+import { MemoryBucket, STORE_KINDS, ignoreFailure, type Gate } from './memory-bucket.ts';
 
 const KEY = 'orders:a';
 const KEYS = [KEY, 'orders:b'];
@@ -192,7 +192,7 @@ export class World {
     await this.#runRequests(this.#random.integer(9, 18));
     for (let count = 0; count < 70; count++) {
       await this.#write(other, { type: 'add', key: KEY, delta: 2n });
-      await takeRanges(other.group, this.bucket.folder());
+      await takeRanges(other.group, this.bucket.folder()).catch(ignoreFailure);
     }
     await this.#runRequests(Infinity);
     await this.#write(slot, this.#add(KEY));
@@ -235,9 +235,7 @@ export class World {
         return gate(() => slot.group.grantRange(grant));
       },
     };
-    takeRanges(this.mutateGroup(group), this.bucket.folder(gate)).catch((error: unknown) => {
-      if (!(error instanceof BackupError)) throw error;
-    });
+    takeRanges(this.mutateGroup(group), this.bucket.folder(gate)).catch(ignoreFailure);
   }
 
   #gateOf(slot: Slot): Gate {
