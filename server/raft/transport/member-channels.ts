@@ -1,6 +1,13 @@
-import { Client, type ChannelCredentials, type ChannelOptions, type Metadata } from '@grpc/grpc-js';
+import {
+  Client,
+  connectivityState,
+  status,
+  type ChannelCredentials,
+  type ChannelOptions,
+  type Metadata,
+} from '@grpc/grpc-js';
 import { ChannelPool } from '../../../common/grpc/channel-pool.ts';
-import { unaryCall, type UnaryMethod } from '../../../common/grpc/unary-call.ts';
+import { isServiceError, unaryCall, type UnaryMethod } from '../../../common/grpc/unary-call.ts';
 import type { PeerId } from '../../../common/model/ids.ts';
 import { peerAddress } from '../../../common/model/peer-id.ts';
 import { metadataWith, type SharedSecret } from './shared-secret.ts';
@@ -43,15 +50,26 @@ export class MemberChannels extends ChannelPool<Client> {
     return metadataWith(this.#secret);
   }
 
-  /** Makes one call as this member. @throws ServiceError */
-  call<Request, Response>(
+  /** Makes one call as this member. A timeout replaces an established connection. @throws ServiceError */
+  async call<Request, Response>(
     peer: PeerId,
     method: UnaryMethod<Request, Response>,
     request: NoInfer<Request>,
     timeoutMs: number,
   ): Promise<Response> {
     const options = { metadata: this.metadata(), timeoutMs };
-    return unaryCall(this.to(peerAddress(peer)), method, request, options);
+    const address = peerAddress(peer);
+    const client = this.to(address);
+    try {
+      return await unaryCall(client, method, request, options);
+    } catch (error) {
+      // A dead node closes no connection, and TCP retries for minutes while the member runs elsewhere.
+      const hasTimedOut = isServiceError(error) && error.code === status.DEADLINE_EXCEEDED;
+      // A channel that was already replaced is shut down.
+      const state = client.getChannel().getConnectivityState(false);
+      if (hasTimedOut && state === connectivityState.READY) this.drop(address);
+      throw error;
+    }
   }
 
   /** Returns channels with connections of their own, which delay no other call. Dispose of them. */

@@ -1,5 +1,13 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { Metadata } from '@grpc/grpc-js';
+import {
+  Metadata,
+  Server,
+  ServerCredentials,
+  status as Status,
+  type handleUnaryCall,
+} from '@grpc/grpc-js';
+import { promisify } from 'node:util';
+import { MaintenanceServiceService } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { until } from '../../../scripts/until.ts';
 import { CliServiceService } from '../../../proto/gen/raft/v1/cli.ts';
 import { RELAY_METADATA } from '../../../common/grpc/unary-call.ts';
@@ -31,7 +39,7 @@ type Caller = {
   readonly owned: AsyncDisposableStack;
 };
 
-const hashClient = ({ members }: NetworkTransport) =>
+const maintenanceClient = ({ members }: NetworkTransport) =>
   new MaintenanceClient(group, members, new ClockSkews(clock));
 
 /** Each function starts one call, and does not wait for its result. */
@@ -61,8 +69,9 @@ const KINDS: Record<string, (caller: Caller) => unknown> = {
     const { getStatus = jest.fn() } = relay.wrap(CliServiceService, { getStatus: jest.fn() });
     Reflect.apply(getStatus, undefined, [{ metadata, request: { groupId: group } }, jest.fn()]);
   },
-  'the self-check': ({ transport, peer }) => hashClient(transport).fetchHash(peer, 1),
-  'the query for settings': ({ transport, peer }) => hashClient(transport).fetchSettings(peer),
+  'the self-check': ({ transport, peer }) => maintenanceClient(transport).fetchHash(peer, 1),
+  'the query for settings': ({ transport, peer }) =>
+    maintenanceClient(transport).fetchSettings(peer),
   'the status page': ({ transport, peer }) => observePeer(transport.members, group, peer, 1),
 };
 
@@ -96,4 +105,36 @@ it('replaces a connection attempt that gets no response, and closes its socket',
     await transport.members.call(peer, CliServiceService.getStatus, request, 50).catch(() => 0);
     return member.sockets.length > 1 && member.sockets[0]?.closed === true;
   });
+});
+
+it('replaces a connection that has become silent, and keeps one that responds', async () => {
+  const report = { term: 1, leader: '', isContinuous: true, cannotClose: false };
+  const connections = new Set<string>();
+  let silent = new Set<string>();
+  const getContinuity: handleUnaryCall<unknown, typeof report> = (call, respond) => {
+    connections.add(call.getPeer());
+    if (!silent.has(call.getPeer())) respond(null, report);
+  };
+  await using owned = new AsyncDisposableStack();
+  const server = owned.adopt(new Server(), (started) => {
+    started.forceShutdown();
+  });
+  server.addService(MaintenanceServiceService, { getContinuity });
+  const bind = promisify(server.bindAsync.bind(server));
+  const peer = toPeerId(
+    `127.0.0.1:${await bind('127.0.0.1:0', ServerCredentials.createInsecure())}`,
+  );
+  const client = maintenanceClient(
+    owned.use(new NetworkTransport({ clock, logger: silentLogger })),
+  );
+  await client.fetchContinuity(peer);
+  await expect(client.fetchHash(peer, 1)).rejects.toMatchObject({ code: Status.UNIMPLEMENTED });
+  await client.fetchContinuity(peer);
+  expect(connections.size).toBe(1);
+
+  silent = new Set(connections);
+  await expect(client.fetchContinuity(peer)).rejects.toMatchObject({
+    code: Status.DEADLINE_EXCEEDED,
+  });
+  expect(await client.fetchContinuity(peer)).toMatchObject(report);
 });
