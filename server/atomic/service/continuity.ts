@@ -1,8 +1,11 @@
 import { FORMAT_OF, supports } from '../../../common/counters/format.ts';
+import { LogLimiter } from '../../../common/logging/log-limiter.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import {
   hasQuorum,
   type Clock,
   type LogContinuity,
+  type Logger,
   type PeerId,
   type Term,
 } from '../../raft/index.ts';
@@ -14,7 +17,7 @@ export type ContinuityReport = {
   readonly term: number;
   readonly leader: string;
   readonly isContinuous: boolean;
-  readonly catchUpIndex?: number | undefined;
+  readonly catchUpIndex: number;
   readonly cannotClose: boolean;
 };
 
@@ -28,6 +31,7 @@ type Dependencies = {
   readonly node: ServiceNode;
   readonly stateMachine: AtomicStateMachine;
   readonly clock: Clock;
+  readonly logger: Logger;
   /** Rejects if the member does not respond within a timeout. */
   readonly fetchContinuity: (peer: PeerId) => Promise<ContinuityReport>;
 };
@@ -38,7 +42,13 @@ type Leadership = { readonly term: Term; verdict: Verdict; cannotClose: boolean 
 const CONFIRMATION_WAIT_MS = 5_000;
 const RETRY_MS = 25;
 
-const NODE_IS_DOWN = { term: 0, leader: '', isContinuous: false, cannotClose: false };
+const NODE_IS_DOWN = {
+  term: 0,
+  leader: '',
+  isContinuous: false,
+  catchUpIndex: 0,
+  cannotClose: false,
+};
 
 /**
  * Decides whether a new leader may keep the rules of sequences open. Any disk may be an older copy, so
@@ -46,6 +56,7 @@ const NODE_IS_DOWN = { term: 0, leader: '', isContinuous: false, cannotClose: fa
  */
 export class Continuity {
   readonly #deps: Dependencies;
+  readonly #limited: LogLimiter;
   /** When this member last caught up with a leader whose log is intact. */
   #caughtUp: Pick<LogContinuity, 'term' | 'breaks'> | undefined;
   /** The last response of a leader to this follower. */
@@ -56,6 +67,7 @@ export class Continuity {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.#limited = new LogLimiter(deps.clock, deps.logger);
   }
 
   /** Returns the verdict of this leader. The first call of a term starts to ask the other members. */
@@ -96,7 +108,7 @@ export class Continuity {
       leader: log.leader ?? '',
       isContinuous: this.#isContinuous(log),
       // Not the commit index: the follower's earlier process may have acknowledged any entry.
-      catchUpIndex: isIntact && leadership !== undefined ? log.lastIndex : undefined,
+      catchUpIndex: isIntact && leadership !== undefined ? log.lastIndex : 0,
       cannotClose: !isIntact && leadership?.cannotClose === true,
     };
   }
@@ -117,7 +129,12 @@ export class Continuity {
     if (this.#catchUpIndexIn(log) !== undefined) return;
     this.#isFetching = true;
     void fetchContinuity(log.leader)
-      .catch(() => undefined)
+      .catch((error: unknown) => {
+        this.#limited.warn('cannot ask the leader how far to catch up', {
+          reason: messageOf(error),
+        });
+        return undefined;
+      })
       .then((report) => {
         this.#leaderReport = report;
         this.#isFetching = false;
@@ -137,7 +154,8 @@ export class Continuity {
   #catchUpIndexIn(log: LogContinuity): number | undefined {
     if (log.leader !== undefined && this.#olderMembers().includes(log.leader)) return 0;
     const report = this.#leaderReport;
-    return report !== undefined && hasSameLeader(report, log) ? report.catchUpIndex : undefined;
+    if (report === undefined || report.catchUpIndex === 0) return undefined;
+    return hasSameLeader(report, log) ? report.catchUpIndex : undefined;
   }
 
   #isContinuous({ breaks, votersChangedIn }: LogContinuity): boolean {

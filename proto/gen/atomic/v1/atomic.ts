@@ -702,11 +702,9 @@ export interface GetContinuityResponse {
   isContinuous: boolean;
   /**
    * Only from a leader that has kept the rules open or closed them: a follower is continuous once it
-   * has committed this index.
+   * has committed this index. Otherwise 0.
    */
-  catchUpIndex?:
-    | number
-    | undefined;
+  catchUpIndex: number;
   /** The server leads and must close the rules, but the group rejects writes. */
   cannotClose: boolean;
 }
@@ -5326,7 +5324,7 @@ export const GetContinuityRequest: MessageFns<GetContinuityRequest> = {
 };
 
 function createBaseGetContinuityResponse(): GetContinuityResponse {
-  return { term: 0, leader: "", isContinuous: false, catchUpIndex: undefined, cannotClose: false };
+  return { term: 0, leader: "", isContinuous: false, catchUpIndex: 0, cannotClose: false };
 }
 
 export const GetContinuityResponse: MessageFns<GetContinuityResponse> = {
@@ -5343,11 +5341,11 @@ export const GetContinuityResponse: MessageFns<GetContinuityResponse> = {
     if (message.isContinuous !== false) {
       writer.uint32(24).bool(message.isContinuous);
     }
-    if (message.catchUpIndex !== undefined) {
-      if (BigInt.asUintN(64, message.catchUpIndex) !== message.catchUpIndex) {
-        throw new globalThis.Error("value provided for field message.catchUpIndex of type uint64 too large");
+    if (message.catchUpIndex !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.catchUpIndex)) !== BigInt(message.catchUpIndex)) {
+        throw new globalThis.Error("value provided for field BigInt(message.catchUpIndex) of type uint64 too large");
       }
-      writer.uint32(32).uint64(message.catchUpIndex);
+      writer.uint32(32).uint64(BigInt(message.catchUpIndex));
     }
     if (message.cannotClose !== false) {
       writer.uint32(40).bool(message.cannotClose);
@@ -5428,7 +5426,7 @@ export const GetContinuityResponse: MessageFns<GetContinuityResponse> = {
     message.term = object.term ?? 0;
     message.leader = object.leader ?? "";
     message.isContinuous = object.isContinuous ?? false;
-    message.catchUpIndex = object.catchUpIndex ?? undefined;
+    message.catchUpIndex = object.catchUpIndex ?? 0;
     message.cannotClose = object.cannotClose ?? false;
     return message;
   },
