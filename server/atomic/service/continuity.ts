@@ -128,11 +128,10 @@ export class Continuity {
     if (log?.leader === undefined || log.leader === node.peer || this.#isFetching) return;
     if (this.#catchUpIndexIn(log) !== undefined) return;
     this.#isFetching = true;
-    void fetchContinuity(log.leader)
+    const peer = log.leader;
+    void fetchContinuity(peer)
       .catch((error: unknown) => {
-        this.#limited.warn('cannot ask the leader how far to catch up', {
-          reason: messageOf(error),
-        });
+        this.#limited.warn('cannot ask the leader how far to catch up', peer, messageOf(error));
         return undefined;
       })
       .then((report) => {

@@ -71,7 +71,9 @@ export async function claimDestination(
     return { isShared: false };
   }
   const series = new RecordSeries(destination.child(FOLDER), FORMAT);
-  // The owner writes too, because the record that names it may be about to lose a race.
+  // The owner can restore from a store that is full or read-only.
+  if (writerId === undefined && (await series.settled())?.owner === owner)
+    return { isShared: false };
   const isShared = await series.append((record) => {
     checkPermitted(destination, writer, record);
     const own = record?.owner === owner ? record : undefined;

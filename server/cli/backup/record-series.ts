@@ -53,6 +53,13 @@ export class RecordSeries<Value> {
     return (await this.#current()).last.value;
   }
 
+  /** Returns the last record if it is certain to count, because no writer has announced a later one. */
+  async settled(): Promise<Value | undefined> {
+    const { files, last } = await this.#current();
+    const isListed = files.some(({ isRecord, number }) => isRecord && number === last.number);
+    return isListed && files.at(-1)?.number === last.number ? last.value : undefined;
+  }
+
   /**
    * Adds a record from which every later one derives. After a lost race, `change` is called again,
    * possibly with its own earlier output. If its first call throws, nothing is written.

@@ -143,16 +143,26 @@ it.each<StoreKind>(Object.values(STORE_KINDS))('keeps the first owner with %j', 
     const bucket = new MemoryBucket(kind, seed);
     const owners: string[] = [];
     await race(seed, async (gate, owner) => {
-      await claimDestination(bucket.folder(gate), { owner }).then(
-        () => owners.push(owner),
+      // One command of a cluster can read the unfinished record of another.
+      const name = WRITERS.indexOf(owner) < 2 ? 'twin' : owner;
+      await claimDestination(bucket.folder(gate), { owner: name }).then(
+        () => owners.push(name),
         ignoreFailure,
       );
     });
-    expect({ seed, others: owners.slice(1) }).toEqual({ seed, others: [] });
+    expect({ seed, others: [...new Set(owners)].slice(1) }).toEqual({ seed, others: [] });
     for (const owner of owners) expect(await checkOwner(bucket.folder(), { owner })).toBe(false);
     total += owners.length;
   }
   expect(total).toBeGreaterThan(SEEDS / 2);
+});
+
+it('confirms the owner without a write', async () => {
+  const folder = new MemoryBucket().folder();
+  await claimDestination(folder, { owner: 'first' });
+  const before = await folder.child('owner').list();
+  await claimDestination(folder, { owner: 'first' });
+  expect(await folder.child('owner').list()).toEqual(before);
 });
 
 /** Hides files from the listing that follows the creation of a file. */
