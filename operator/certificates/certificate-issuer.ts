@@ -165,7 +165,7 @@ async function startingPoint(
     // Pods return from hibernation with the former Secret, and get the issued one only if they cannot start.
     return (
       `the members' Secret ${former} cannot be used (${messageOf(error)}): restore it until they have ` +
-      'restarted, or delete it and set spec.hibernate until all pods are gone'
+      'restarted, or delete it and stop all pods once with kubectl atomic hibernate'
     );
   }
 }

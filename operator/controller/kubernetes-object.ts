@@ -19,6 +19,14 @@ export type ObjectMeta = {
   readonly finalizers?: readonly string[];
 };
 
+/** An entry of `metadata.managedFields`: the fields that one manager has set, each named `f:NAME`. */
+export type ManagedFields = {
+  readonly manager?: string;
+  readonly operation?: 'Apply' | 'Update';
+  readonly time?: string;
+  readonly fieldsV1?: Readonly<Record<string, object>>;
+};
+
 export type OwnerReference = {
   readonly apiVersion: string;
   readonly kind: string;

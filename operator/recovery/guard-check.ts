@@ -3,7 +3,11 @@ import { APPROVALS_GUARD, approvalsGuard, type GuardObject } from '../api/guard-
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import type { Clock } from '../controller/clock.ts';
-import { keyText, type KubernetesObject } from '../controller/kubernetes-object.ts';
+import {
+  keyText,
+  type KubernetesObject,
+  type ManagedFields,
+} from '../controller/kubernetes-object.ts';
 import { ADMISSION_POLICIES, ADMISSION_POLICY_BINDINGS } from '../resources/resource-types.ts';
 
 /** How long a result is cached, which saves requests while a recovery waits for the policy. */
@@ -112,7 +116,7 @@ function lastChange(objects: readonly (Found | undefined)[]): string {
 
 type Found = KubernetesObject & {
   readonly metadata: {
-    readonly managedFields?: readonly { readonly time?: string; readonly fieldsV1?: object }[];
+    readonly managedFields?: readonly ManagedFields[];
   };
   readonly spec?: Readonly<Record<string, unknown>>;
 };

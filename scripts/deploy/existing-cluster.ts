@@ -1,3 +1,4 @@
+import { ADMIN_MANAGER } from '../../operator/api/field-manager.ts';
 import { BUILDER_NAMES, buildImage, findBuilder } from './builder.ts';
 import type { DeployFlags } from './flags.ts';
 import { referenceText, type ImageReference } from './image-reference.ts';
@@ -133,7 +134,9 @@ async function printNextSteps(
   if (outdated.length > 0) print('Existing clusters keep their version. To update them:');
   const patch = shellWord(JSON.stringify({ spec: { version: image.tag } }));
   for (const { namespace, name } of outdated) {
-    print(`  ${kubectl} -n ${namespace} patch ac/${name} --type=merge -p ${patch}`);
+    print(
+      `  ${kubectl} -n ${namespace} patch ac/${name} --type=merge -p ${patch} --field-manager=${ADMIN_MANAGER}`,
+    );
   }
 }
 

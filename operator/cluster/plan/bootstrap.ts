@@ -1,3 +1,4 @@
+import { changeCommand } from '../../api/field-manager.ts';
 import type { Plan } from './action.ts';
 import type { MemberReport, Observed } from '../../observation/observed.ts';
 import { podOf, podsOfClaims, wasBootstrapped } from '../../observation/group/membership.ts';
@@ -76,7 +77,7 @@ function isEmpty(report: MemberReport, clusterId: string | undefined): boolean {
   return (report.clusterId === '' || report.clusterId === clusterId) && report.lastIndex === 0;
 }
 
-function foreignDisks({ claims, name, status, spec }: Observed, reported = ''): Plan {
+function foreignDisks({ claims, name, namespace, status, spec }: Observed, reported = ''): Plan {
   const ids = new Set(claims.flatMap(({ clusterId }) => clusterId ?? []));
   if (reported !== '') ids.add(reported);
   ids.delete(status.clusterID ?? '');
@@ -85,7 +86,7 @@ function foreignDisks({ claims, name, status, spec }: Observed, reported = ''): 
   const { policy, restoreFrom } = spec.bootstrap ?? {};
   const isRestore = restoreFrom !== undefined || policy === 'RestoreIfPresent';
   const keep = `to ${isRestore ? 'restore' : 'start empty'} and keep their data, give the AtomicCluster another name`;
-  const command = `kubectl annotate ac/${name} atomicraft.dev/adopt-cluster-id=${first ?? ''}`;
+  const command = `${changeCommand('annotate', { name, namespace })} atomicraft.dev/adopt-cluster-id=${first ?? ''}`;
   const adopt = isRestore ? 'to use their data and restore nothing' : 'to adopt them';
   const remedies = [
     ...(first === undefined ? [] : [`${adopt}, run ${command}`]),

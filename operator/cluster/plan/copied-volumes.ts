@@ -14,7 +14,7 @@ export function planCopiedVolumes(observed: Observed): Plan | undefined {
   if (found === undefined) return undefined;
   const retain =
     spec.storage.retention.whenDeleted === 'Delete'
-      ? 'set spec.storage.retention.whenDeleted to Retain, then '
+      ? 'set spec.storage.retention.whenDeleted to Retain in your manifest and apply it, then '
       : '';
   const message = `${found.cause}: ${retain}delete the AtomicCluster, which keeps the claims, and ${found.remedy}`;
   const stalled = { reason: 'CopiedVolumes', message } as const;

@@ -3,6 +3,7 @@
 // majority is the intact one. The evidence can disappear as logs grow and members stop, so
 // the operator records it in the status and keeps it until an administrator decides.
 import { createHash } from 'node:crypto';
+import { changeCommand } from '../../api/field-manager.ts';
 import type { HistoryConflict } from '../../api/atomic-cluster.ts';
 import { ANNOTATIONS, podName } from '../../api/names.ts';
 import { lineageOf } from './lineage.ts';
@@ -50,7 +51,7 @@ export function conflictText({ name, namespace }: Observed, conflict: HistoryCon
     `acknowledged writes may be lost: ${evidence.join('; ')}. Delete no volume, because it may ` +
     'hold the only copy; the operator replaces no member until you decide. Back up both ' +
     'histories first (docs/runbooks/history-conflict.md). To continue with the ' +
-    `leader's history and give up the other, run kubectl annotate ac/${name} -n ${namespace} ` +
+    `leader's history and give up the other, run ${changeCommand('annotate', { name, namespace })} ` +
     `--overwrite ${ANNOTATIONS.acceptHistory}=${id}`
   );
 }

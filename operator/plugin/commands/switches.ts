@@ -1,10 +1,11 @@
+import { ADMIN_MANAGER } from '../../api/field-manager.ts';
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
+import type { ManagedFields, ObjectMeta } from '../../controller/kubernetes-object.ts';
 import type { CommandContext } from '../io/dependencies.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { required } from '../kube/permissions.ts';
 
-const FIELD_MANAGER = 'kubectl-atomic';
 const SEQUENCES_PRICE =
   'after waking, each sequence skips the rest of its range, and issues no number until a Job has ' +
   'reached the backup bucket';
@@ -51,7 +52,7 @@ export async function setSwitch(
   { deps, terminal }: CommandContext,
 ): Promise<void> {
   const { field, value, done, effect } = SWITCHES[which];
-  const { spec = {}, status } = await findCluster(name, deps);
+  const { metadata, spec = {}, status } = await findCluster(name, deps);
   const object = `${ATOMIC_CLUSTER.kind.toLowerCase()}.${ATOMIC_CLUSTER.group}/${name}`;
   if ((spec[field] ?? false) === value) {
     terminal.print(`${object} unchanged (already ${done})`);
@@ -62,7 +63,7 @@ export async function setSwitch(
   await required(deps.api).patch(
     ATOMIC_CLUSTER,
     { namespace, name },
-    { body, fieldManager: FIELD_MANAGER },
+    { body, fieldManager: ADMIN_MANAGER },
   );
   const isStopped = field === 'hibernate' && spec.paused === true;
   const isRecovering = value && conditionOf(status, 'RecoveryRequired')?.status === 'True';
@@ -70,6 +71,24 @@ export async function setSwitch(
     ? 'the cluster is paused, so this takes effect only after kubectl atomic resume'
     : `${effect}${isRecovering ? '; the recovery is suspended too' : ''}`;
   terminal.print(`${object} ${done}: ${hint}${priceOf(field, spec.sequences)}`);
+  const applier = applierOf(field, metadata);
+  if (applier !== undefined) {
+    terminal.warn(
+      `warning: the manifest that ${applier} applies sets spec.${field}, so its next apply can ` +
+        'undo this change; remove the field from the manifest, or change it there',
+    );
+  }
+}
+
+/** Returns the manager that sets a spec field by server-side apply, as Flux and Helm 4 do. */
+function applierOf(
+  field: string,
+  { managedFields = [] }: ObjectMeta & { readonly managedFields?: readonly ManagedFields[] },
+): string | undefined {
+  return managedFields.find(
+    ({ operation, fieldsV1 }) =>
+      operation === 'Apply' && `f:${field}` in (fieldsV1?.['f:spec'] ?? {}),
+  )?.manager;
 }
 
 function priceOf(field: 'paused' | 'hibernate', rules: readonly object[] = []): string {

@@ -1,3 +1,4 @@
+import { changeCommand } from '../../api/field-manager.ts';
 import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
 import type { ConditionType, ReasonOf } from '../../api/condition-reasons.ts';
 import { conditionOf } from '../../api/condition.ts';
@@ -45,7 +46,7 @@ const BACKUP_ADVICE: Readonly<
 };
 
 function editBackupSpec(name: string, namespace: string): string {
-  return `correct spec.backup: kubectl edit ac/${name} -n ${namespace}`;
+  return `correct spec.backup: ${changeCommand('edit', { name, namespace })}`;
 }
 
 /** Returns the suggested command if backups are failing. */

@@ -1,3 +1,4 @@
+import { ADMIN_MANAGER } from '../../api/field-manager.ts';
 import { APPROVE_VERB, ATOMIC_CLUSTER_RECOVERY } from '../../api/atomic-cluster-recovery.ts';
 import { APPROVER_ROLE } from '../../api/guard-policy.ts';
 import { ApiError } from '../../controller/api-error.ts';
@@ -48,7 +49,7 @@ function patch(
   return required(api).patch<RecoveryObject>(
     ATOMIC_CLUSTER_RECOVERY,
     { namespace, name },
-    { body, fieldManager: 'kubectl-atomic' },
+    { body, fieldManager: ADMIN_MANAGER },
   );
 }
 

@@ -1,3 +1,4 @@
+import { changeCommand } from '../../api/field-manager.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { claimName, podName } from '../../api/names.ts';
@@ -9,8 +10,7 @@ type StalledReason = NonNullable<Plan['stalled']>['reason'];
 
 /** The suggested action for each reason why the operator can be stalled. */
 const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string>> = {
-  SpecInvalid: ({ namespace, name }) =>
-    `correct the fields shown above: kubectl edit ac/${name} -n ${namespace}`,
+  SpecInvalid: (observed) => `correct the fields shown above: ${changeCommand('edit', observed)}`,
   ForeignDisks: () =>
     'adopt the volumes with the annotation, or give the AtomicCluster another name to start empty',
   CopiedVolumes: () =>
@@ -28,10 +28,10 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
   HistoryConflict: () =>
     'stop the writers and delete no volume; back up both histories, then choose one as ' +
     'docs/runbooks/history-conflict.md describes',
-  RolloutFailed: ({ namespace, name }) =>
-    `correct spec.version or the other changed fields: kubectl edit ac/${name} -n ${namespace}`,
-  PodFailing: ({ namespace, name }) =>
-    `fix the cause shown above, or correct the spec: kubectl edit ac/${name} -n ${namespace}`,
+  RolloutFailed: (observed) =>
+    `correct spec.version or the other changed fields: ${changeCommand('edit', observed)}`,
+  PodFailing: (observed) =>
+    `fix the cause shown above, or correct the spec: ${changeCommand('edit', observed)}`,
   InvalidReport: () =>
     'check that the pod runs an Atomicraft image, and that no voter was added to the group by hand',
   QuorumLost: () =>

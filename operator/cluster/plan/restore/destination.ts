@@ -1,4 +1,5 @@
 // Keeps a new cluster from counting from the start while its destination holds a later state.
+import { changeCommand } from '../../../api/field-manager.ts';
 import type { JobResult } from '../../../../common/backup/job-result.ts';
 import type { BackupLocation, DestinationCheck } from '../../../api/backup-spec.ts';
 import type { Observed } from '../../../observation/observed.ts';
@@ -107,9 +108,11 @@ export function recordCheck(destination: BackupLocation, result: DestinationChec
 }
 
 /** Returns how to continue without the backups in the destination. */
-export function ignoreChoice({ spec, uid }: Restoring): string {
+export function ignoreChoice(observed: Restoring): string {
+  const { spec, uid } = observed;
   const goal = spec.bootstrap?.restoreFrom === undefined ? 'start empty' : 'use restoreFrom anyway';
-  return `to ${goal}, at the risk of repeating an earlier cluster's numbers, set spec.bootstrap.ignoreBackupsFor: ${uid}`;
+  const command = `${changeCommand('patch', observed)} --type=merge -p 'spec: {bootstrap: {ignoreBackupsFor: ${uid}}}'`;
+  return `to ${goal}, at the risk of repeating an earlier cluster's numbers, run ${command}`;
 }
 
 function choicesOf(observed: Restoring, { s3 }: BackupLocation): readonly string[] {
