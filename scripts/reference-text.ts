@@ -42,7 +42,10 @@ type Conditions = Readonly<
 
 /** Renders the AtomicCluster reference: fields, columns, conditions and reasons. */
 export function clusterReference(): string {
-  return referenceText(atomicClusterDefinition() as Definition, CONDITIONS);
+  return referenceText(atomicClusterDefinition() as Definition, CONDITIONS, [
+    'The status [omits conditions](../concepts/operator.md#status) that do not apply.',
+    '',
+  ]);
 }
 
 /** Renders the AtomicClusterRecovery reference: fields, states, columns, conditions and reasons. */

@@ -360,7 +360,7 @@ groups:
           summary: A volume of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not ready ({{ $labels.reason }}).
           runbook_url: docs/runbooks/alerts.md#atomicstoragenotready
       - alert: AtomicTLSNotReady
-        expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="TLSReady", status="False", reason!="Disabled"}) == 1
+        expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="TLSReady", status="False"}) == 1
         for: 15m
         labels:
           severity: warning
@@ -401,7 +401,7 @@ groups:
           summary: The users of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may differ from the spec ({{ $labels.reason }}).
           runbook_url: docs/runbooks/alerts.md#atomicusersnotready
       - alert: AtomicClusterNotMonitored
-        expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Monitored", status="False", reason!="Disabled"}) == 1
+        expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Monitored", status="False"}) == 1
         for: 15m
         labels:
           severity: warning
@@ -436,7 +436,7 @@ groups:
           runbook_url: docs/runbooks/alerts.md#atomicsequencerunningout
       # It omits the reason, whose changes would restart the timer.
       - alert: AtomicSequencesNotReady
-        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="SequencesReady", status="False", reason!="Disabled"}) == 1
+        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="SequencesReady", status="False"}) == 1
         for: 15m
         labels:
           severity: warning

@@ -15,6 +15,7 @@ export const CONDITIONS = {
       Rolling: 'Members are being restarted with a new version or settings.',
       Replacing: 'A member that lost its disk, or is on another storage class, is being replaced.',
       Growing: 'Volumes are being expanded.',
+      Repairing: 'Every voter is healthy, but another pod or object does not match the spec yet.',
       MembersMissing: 'Some members are not ready or not participating; the message says why.',
       HistoryConflict: 'The group may have lost acknowledged writes; see the DataIntact condition.',
       DiskFull: 'The disk of a member is full: increase spec.storage.size.',
@@ -106,8 +107,8 @@ export const CONDITIONS = {
         'administrator chooses a history.',
       RolloutFailed: 'The new template failed and was rolled back; the message gives the cause.',
       PodFailing:
-        'A pod has failed to start or to become ready for longer than the canary deadline; the ' +
-        'message quotes Kubernetes.',
+        'A pod has failed to start or to become ready for longer than the canary deadline, or has ' +
+        'found no node with room in ten minutes; the message quotes Kubernetes.',
       InvalidReport:
         "A member's report is outside the limits or names a voter that cannot be one of the " +
         "cluster's pods; the operator treats that member as unresponsive.",
@@ -128,12 +129,8 @@ export const CONDITIONS = {
   QuorumLost: {
     meaning: 'A majority of the voters has been unavailable for longer than the grace period.',
     reasons: {
-      QuorumPresent: 'A quorum is participating.',
       MajorityMissing:
         'Too few voters are participating; the operator takes no destructive action.',
-      WithinGracePeriod: 'No leader is known, but the grace period has not expired.',
-      Hibernated: 'spec.hibernate has stopped the pods.',
-      Creating: 'The group does not exist yet.',
       Unknown: 'The operator could not observe the cluster.',
     },
   },
@@ -142,7 +139,6 @@ export const CONDITIONS = {
       'A majority has been unavailable for longer than the grace period: restore members or ' +
       'approve a recovery.',
     reasons: {
-      NotNeeded: 'A quorum is participating, or is not known to be lost.',
       MajorityLost: 'A majority is lost and no recovery is in progress.',
       Planning: 'An AtomicClusterRecovery is inspecting the disks; the message names it.',
       Incomplete:
@@ -211,7 +207,6 @@ export const CONDITIONS = {
       'A member was terminated for lack of resources within the last hour, and its pod template ' +
       'has not changed since. The message gives the remedy.',
     reasons: {
-      NoTermination: 'No such termination was observed.',
       OOMKilled: 'A container ran out of memory.',
       Evicted: 'The kubelet evicted a pod.',
       Preempted: 'A pod with a higher priority displaced a pod.',
@@ -221,7 +216,6 @@ export const CONDITIONS = {
   LimitReached: {
     meaning: 'A member rejected connections or dropped log lines within the last 15 minutes.',
     reasons: {
-      WithinLimits: 'No responding member reports a limit.',
       ConnectionLimit:
         'Client connections were rejected to keep file descriptors for storage and peers.',
       LogLinesDropped: 'Log lines could not be written.',
@@ -263,11 +257,11 @@ export const CONDITIONS = {
         'rolling updates pause, because a restarted pod would have none.',
       CertificateExpired:
         "The members' certificate or its CA has expired, and the Secret has no usable one.",
-      Disabled: 'spec.tls is not set.',
       SecretMissing: 'The Secret does not exist; members that run without TLS continue to do so.',
       CertificateInvalid:
         'The certificate cannot be used; the message gives the cause. Members keep their ' +
         'current certificate.',
+      AwaitingTrust: 'Members do not accept the new certificate yet, as after a change of the CA.',
       Switching: 'Some members do not use TLS yet, so the others accept both TLS and plaintext.',
       Renewing: 'Some members still present a different certificate from the one in the Secret.',
       Unknown: 'The operator has not checked the certificates yet.',
@@ -295,7 +289,6 @@ export const CONDITIONS = {
     meaning: 'A ServiceMonitor configures Prometheus to scrape the members.',
     reasons: {
       Created: 'The ServiceMonitor exists and is up to date.',
-      Disabled: 'The spec does not enable a ServiceMonitor.',
       CRDMissing:
         'The ServiceMonitor CRD does not exist: the Prometheus operator is not installed.',
       ForeignObject: 'A ServiceMonitor with this name has another owner.',
@@ -307,7 +300,7 @@ export const CONDITIONS = {
     meaning: 'The group has started with the data of a backup or of copied volumes.',
     reasons: {
       Restored: 'The message gives the source, its log index and any warnings.',
-      NotRequested: 'No restore was requested when the group was created.',
+      NotRequested: 'spec.bootstrap.ignoreBackupsFor skipped the check of the destination.',
       DestinationEmpty: 'spec.backup.destination held no backups, so the cluster starts empty.',
       BackupsExist:
         'spec.backup.destination holds backups that the new cluster would not continue.',
@@ -335,7 +328,6 @@ export const CONDITIONS = {
       'condition does not affect Ready.',
     reasons: {
       Complete: 'status.backup.lastComplete describes the newest backup.',
-      Disabled: 'spec.backup is not set.',
       NoBackup: 'No backup is complete yet, and none is overdue.',
       Suspended: 'spec.backup.suspend or spec.hibernate suspends the schedule.',
       ScheduleInvalid: 'The schedule or its time zone cannot be used; the message gives the cause.',
@@ -356,7 +348,6 @@ export const CONDITIONS = {
       'succeeded. The reason of a failed Job takes precedence; the message names the rules.',
     reasons: {
       Protected: 'The message lists the rules, and any warnings of the last Job.',
-      Disabled: 'spec.sequences is not set.',
       Pending:
         'A rule is unprotected until all members have it and a Job has recorded its range in ' +
         'the present destination.',
@@ -378,7 +369,6 @@ export const CONDITIONS = {
     meaning: 'spec.paused keeps the operator from making changes.',
     reasons: {
       Paused: 'The operator only updates the status and takes ranges for sequences.',
-      Active: 'The operator reconciles the cluster.',
       Unknown: 'The operator could not observe the cluster.',
     },
   },
@@ -387,7 +377,6 @@ export const CONDITIONS = {
     reasons: {
       Hibernated: 'All pods have terminated.',
       Hibernating: 'Some pods have not stopped yet.',
-      Awake: 'spec.hibernate is not set.',
       Unknown: 'The operator could not observe the cluster.',
     },
   },

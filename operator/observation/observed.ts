@@ -118,7 +118,7 @@ export type PodRejection = {
 
 /** The reason and message of the BackedUp condition, and `status.backup`. */
 export type BackupReport = {
-  readonly reason: Exclude<ReasonOf<'BackedUp'>, 'Unknown'>;
+  readonly reason: Exclude<ReasonOf<'BackedUp'>, 'Unknown'> | 'Disabled';
   readonly message: string;
   readonly summary: BackupSummary | undefined;
 };

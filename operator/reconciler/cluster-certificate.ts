@@ -28,7 +28,7 @@ const RECHECK_SOON_MS = 10_000;
 const HANDSHAKE_TIMEOUT_MS = 1_000;
 /** Longer, because a failure of this handshake stalls the cluster. */
 const TRIAL_TIMEOUT_MS = 5_000;
-/** How long a member that does not respond keeps a removed CA trusted, whose key may have leaked. */
+/** How long members may take to change their CA. It is bounded: the old key may have leaked. */
 const CA_CHANGE_MS = 5 * 60_000;
 const CANNOT_REJOIN =
   'Running members keep their certificate, but a restarted pod cannot rejoin, so rolling updates are paused';
@@ -68,6 +68,7 @@ export class ClusterCertificate {
   #secretName = '';
   #readAtMs = -Infinity;
   #caChangedAtMs = -Infinity;
+  #rejectedSinceMs: number | undefined;
 
   constructor(cluster: ClusterName) {
     this.#cluster = cluster;
@@ -197,8 +198,12 @@ export class ClusterCertificate {
       const remedy =
         'members change to a new CA in their own Secret within four minutes; to change the Secret too, first put both CAs into both';
       const message = `a pod with the Secret ${this.#secretName} cannot connect to ${failure}: ${remedy}`;
-      return { reason: 'CertificateInvalid', message };
+      this.#rejectedSinceMs ??= this.#readAtMs;
+      const isRecent = this.#readAtMs - this.#rejectedSinceMs < CA_CHANGE_MS;
+      const willLoad = members.every(({ pod }) => isMounted(this.#secretName, [pod]));
+      return { reason: isRecent && willLoad ? 'AwaitingTrust' : 'CertificateInvalid', message };
     }
+    this.#rejectedSinceMs = undefined;
     const view = compareCertificates(identity, members);
     // A member that has missed the handshake may still present the previous CA's certificate.
     const isUncertain =

@@ -22,6 +22,7 @@ import {
 } from '../../operator/observation/template/template-state.ts';
 import { disruptionBudget } from '../../operator/resources/protection.ts';
 import { statusOf } from '../../operator/cluster/status/status.ts';
+import { contradictionIn } from '../support/operator/contradictions.ts';
 import type { SafetyChecker } from './safety-checker.ts';
 import { DEFAULT_CLASS, hashOf, type Objects, type PodObject, type World } from './kubernetes.ts';
 import { Rejected, wipe, type Server } from './raft-group.ts';
@@ -411,6 +412,8 @@ export class ModelOperator {
     const known = this.#cache.cluster;
     const same = cluster?.uid === known?.uid && cluster?.resourceVersion === known?.resourceVersion;
     if (!same) throw new Stale('status');
+    const contradiction = contradictionIn(conditions);
+    if (contradiction !== undefined) this.#options.checker.violations.push(contradiction);
     world.patchCluster({ status });
     this.#options.called('status');
   }

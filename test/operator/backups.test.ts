@@ -192,7 +192,7 @@ describe('a backup that cannot start', () => {
     await rig.request('member', { destination: { volume: { claimName: 'data-c0-0' } } });
     expect(rig.state('none')).toMatch(/^Failed\/DestinationInvalid: .*set spec.backup.destination/);
     expect(rig.state('member')).toMatch(/^Failed\/DestinationInvalid: .*use another claim/);
-    expect(rig.backedUp()).toMatch(/^False\/Disabled/);
+    expect(rig.kubernetes.condition('BackedUp')).toBeUndefined();
   });
 
   it('fails if Kubernetes rejects its Job, but not after a server error', async () => {

@@ -167,7 +167,7 @@ describe('an operator with many clusters', () => {
       kubernetes.applyClusters(1, {});
       await clock.advance(10 * SECONDS);
       expect(monitors()).toEqual([]);
-      expect(condition()?.reason).toBe('Disabled');
+      expect(condition()).toBeUndefined();
     });
 
     it('stays healthy and emits one event when the ServiceMonitor CRD is missing', async () => {

@@ -163,14 +163,18 @@ describe('a new cluster whose destination holds backups', () => {
   });
 
   it.each([
-    ['ignores the backups', () => ({ backup, bootstrap: { policy, ignoreBackupsFor: uid() } })],
-    ['has no destination', () => ({})],
-  ] as const)('starts on a new volume once its spec %s', async (_, spec) => {
+    [
+      'ignores the backups',
+      () => ({ backup, bootstrap: { policy, ignoreBackupsFor: uid() } }),
+      'NotRequested',
+    ],
+    ['has no destination', () => ({}), undefined],
+  ] as const)('starts on a new volume once its spec %s', async (_, spec, reason) => {
     await editAfterStaging(() => {
       run.kubernetes.applyClusters(1, { replicas: 1, ...spec() });
     });
     expect(lineage()).not.toContain('restored');
-    expect(restored()?.reason).toBe('NotRequested');
+    expect(restored()?.reason).toBe(reason);
     expect(run.kubernetes.cluster(0)?.status?.restore?.source).toBeUndefined();
   });
 

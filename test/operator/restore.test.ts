@@ -74,6 +74,7 @@ describe('a restore from a location', () => {
     run.jobs.fault = fault;
     run.create({ location });
     await run.untilStalled();
+    const jobsBefore = jobsCreated();
     for (let second = 0; second < 70; second++) {
       expect(restored()).toMatchObject({ reason, message: expect.stringContaining('the cause') });
       expect(run.kubernetes.condition('Stalled')?.reason).toBe('RestoreFailed');
@@ -81,10 +82,26 @@ describe('a restore from a location', () => {
     }
     expect(statefulSet()).toBeUndefined();
     expect(run.kubernetes.events('RestoreFailed')).toHaveLength(1);
-    expect(jobsCreated()).toBeLessThanOrEqual(3);
+    expect(jobsCreated() - jobsBefore).toBeLessThanOrEqual(3);
     run.jobs.fault = undefined;
     await run.untilReady();
     expect(restored()?.status).toBe('True');
+  });
+
+  it.each([
+    ['waits for a node', 590, { waiting: 'the pod cannot be scheduled: Insufficient cpu' }],
+    ['waits for its volume', 590, { waiting: 'FailedAttachVolume' }],
+    ['lacks its claim', 20, { waiting: 'the pod cannot be scheduled: claim "a" not found' }],
+    ['is killed', 110, { exitCode: 137, message: '' }],
+    ['gets no response', 110, exitWith({ ok: false, reason: 'StorageUnavailable', message: '' })],
+  ])('is stalled by a Job that %s only after more than %d s', async (_, seconds, fault) => {
+    run.jobs.fault = fault;
+    run.create({ location });
+    await wait(seconds);
+    expect(run.kubernetes.events('RestoreFailed')).toEqual([]);
+    expect(run.kubernetes.condition('Reconciling')?.status).toBe('True');
+    await wait(30);
+    expect(run.kubernetes.condition('Stalled')?.reason).toBe('RestoreFailed');
   });
 
   it('names the setting that enlarges a full volume', async () => {

@@ -138,7 +138,7 @@ describe('a new cluster with rules', () => {
 describe('a rule that is added to a running cluster', () => {
   it('is reported as unprotected until its first grant, also at a leader of 0.2.0', async () => {
     await rig.create();
-    expect(condition()).toMatch(/^False\/Disabled/);
+    expect(rig.kubernetes.condition('SequencesReady')).toBeUndefined();
     rig.kubernetes.members.old.add('c0-0');
     configure();
     await pass();
@@ -312,7 +312,7 @@ describe('a cluster with an open rule', () => {
     rig.kubernetes.members.sequences = [];
     await pass();
     expect(status()).not.toHaveProperty('sequences');
-    expect(condition()).toMatch(/^False\/Disabled/);
+    expect(rig.kubernetes.condition('SequencesReady')).toBeUndefined();
   });
 
   it('ignores a list of rules that is outside the limits', async () => {

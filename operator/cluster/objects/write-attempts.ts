@@ -5,8 +5,8 @@ import { REQUEUE_LATER_MS } from '../plan/waiting.ts';
 
 /** Delay before a rejected write is retried. */
 export const WRITE_RETRY_MS = 10_000;
-/** HTTP statuses of transient failures: conflict, throttling, unavailability and timeout. */
-const TRANSIENT_CODES = [409, 429, 503, 504];
+/** HTTP statuses of transient failures: conflict, throttling, server errors and timeout. */
+const TRANSIENT_CODES = [409, 429, 500, 502, 503, 504];
 
 /** The reason why an object could not be written. */
 export type WriteFailure = {

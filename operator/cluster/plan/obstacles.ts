@@ -6,7 +6,7 @@ import type { Plan, Action } from './action.ts';
 import { isRestart } from './new-pods.ts';
 import { isOverdue } from './pod-repair.ts';
 import { STORAGE_REMEDY } from './volumes.ts';
-import { QUOTA_DELAY_MS, REQUEUE_IDLE_MS, REQUEUE_LATER_MS } from './waiting.ts';
+import { NODE_WAIT_MS, QUOTA_DELAY_MS, REQUEUE_IDLE_MS, REQUEUE_LATER_MS } from './waiting.ts';
 import { lacksUsableCertificate } from '../../observation/pods/pod-tls.ts';
 
 type Stall = NonNullable<Plan['stalled']>;
@@ -79,7 +79,9 @@ function rejectedPod(observed: Observed): Stall | undefined {
 }
 
 function failingPod(observed: Observed, waitingFor: string): Stall | undefined {
+  const waitedMs = (pod: PodView): number => observed.facts.get(notReadyFact(pod))?.heldMs ?? 0;
   const [problem] = observed.pods
+    .filter((pod) => pod.lacksRoom !== true || waitedMs(pod) >= NODE_WAIT_MS)
     // The operator replaces a failed disk without an administrator.
     .filter((pod) => isOverdue(observed, notReadyFact(pod)) && !hasFailedDisk(observed, pod))
     .flatMap((pod) => problemOf(observed, pod) ?? []);
@@ -105,11 +107,19 @@ function problemOf(observed: Observed, pod: PodView): string | undefined {
 export function withCertificateProblem(observed: Observed, plan: Plan): Plan {
   const message = secretProblem(observed);
   if (message === undefined) return plan;
+  const { stalled, ...rest } = plan;
+  const allowed = stopsServer(observed, plan) ? { requeueAfterMs: REQUEUE_LATER_MS } : rest;
   // These two reasons may only be consequences of the certificate.
-  const isCause = [undefined, 'PodFailing', 'QuorumLost'].includes(plan.stalled?.reason);
-  const stalled = isCause ? ({ reason: 'TLSNotReady', message } as const) : plan.stalled;
-  const allowed = stopsServer(observed, plan) ? { requeueAfterMs: REQUEUE_LATER_MS } : plan;
-  return { ...allowed, ...(stalled && { stalled }) };
+  if (stalled && !['PodFailing', 'QuorumLost'].includes(stalled.reason))
+    return { ...allowed, stalled };
+  if (resolvesItself(observed)) return stalled?.reason === 'QuorumLost' ? plan : allowed;
+  return { ...allowed, stalled: { reason: 'TLSNotReady', message } };
+}
+
+/** The members come to trust a new CA, and the operator replaces a Secret that it has issued. */
+function resolvesItself({ spec, certificate }: Observed): boolean {
+  const { reason } = certificate ?? {};
+  return reason === 'AwaitingTrust' || (reason === 'SecretMissing' && !spec.tls?.secretName);
 }
 
 function stopsServer(observed: Observed, { action }: Plan): boolean {
@@ -122,7 +132,9 @@ function secretProblem(observed: Observed): string | undefined {
   const { reason, message } = certificate ?? {};
   // A new cluster waits for its Secret.
   const isMissing = reason === 'SecretMissing' && status.lineage !== undefined;
-  return reason === 'CertificateInvalid' || isMissing ? message : undefined;
+  return reason === 'CertificateInvalid' || reason === 'AwaitingTrust' || isMissing
+    ? message
+    : undefined;
 }
 
 const REMEDY =

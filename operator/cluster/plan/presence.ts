@@ -1,3 +1,4 @@
+import { conditionOf } from '../../api/condition.ts';
 import { durationMs } from '../../api/duration.ts';
 import type { Plan } from './action.ts';
 import { supersedes } from '../../../client/index.ts';
@@ -67,13 +68,15 @@ export function planLineage(observed: Observed): Plan | undefined {
  * volumes.
  */
 export function planWithoutLeader(observed: Observed): Plan | undefined {
-  const { group, spec, facts } = observed;
+  const { group, spec, status, facts } = observed;
   if (group !== undefined) return undefined;
   const repair = planTemplateFix(observed) ?? planExpansion(observed);
   if (repair !== undefined) return repair;
   const graceMs = durationMs(spec.disasterRecovery.quorumLossGracePeriod);
   const next = gate('Repair', 'no leader is confirmed by a quorum');
-  if ((facts.get('noLeader')?.heldMs ?? 0) < graceMs) return next;
+  // A restarted operator has forgotten for how long the leader has been missing.
+  const isReported = conditionOf(status, 'QuorumLost')?.status === 'True';
+  if (!isReported && (facts.get('noLeader')?.heldMs ?? 0) < graceMs) return next;
   const message =
     'a majority of the members has not participated for longer than the grace period: ' +
     'restore their nodes and original volumes, never older copies; the operator takes no destructive action';

@@ -20,13 +20,14 @@ import { spreadDegraded } from './spread-condition.ts';
 import { storageReady } from './storage-condition.ts';
 import { usersReady } from './users-condition.ts';
 
-/** Computes all conditions of a cluster that was observed successfully. */
+/** Computes the conditions of a cluster that was observed, without those that do not apply. */
 export function conditionsOf(observed: Observed, plan: Plan): readonly ConditionState[] {
+  const readiness = ready(observed, plan);
   return [
-    ready(observed, plan),
-    available(observed),
-    degraded(observed),
-    reconciling(observed, plan),
+    readiness,
+    available(observed, plan),
+    degraded(observed, plan),
+    reconciling(observed, plan, readiness),
     stalled(plan),
     quorumLost(observed, plan),
     recoveryRequired(observed, plan),
@@ -45,7 +46,7 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
     sequencesReady(observed),
     paused(observed),
     hibernated(observed),
-  ];
+  ].filter((one) => one !== undefined);
 }
 
 /** Reason of Ready=False during each operation. */
@@ -57,7 +58,7 @@ const READY_DURING: Readonly<Record<OperationType, ReasonOf<'Ready'>>> = {
   Replace: 'Replacing',
   Roll: 'Rolling',
   RollBack: 'Rolling',
-  Repair: 'MembersMissing',
+  Repair: 'Repairing',
   Hibernate: 'Hibernated',
   Grow: 'Growing',
   Recover: 'Recovering',
@@ -85,12 +86,14 @@ function ready(observed: Observed, plan: Plan): ConditionState {
   if (blocked !== undefined) return blocked;
   if (group === undefined) {
     const message = plan.operation?.message ?? NO_LEADER;
-    return no(withoutLeader(observed), withProblems(observed, message));
-  }
-  if (plan.operation !== undefined) {
-    return no(READY_DURING[plan.operation.type], plan.operation.message);
+    return no(withoutLeader(observed, plan), withProblems(observed, message));
   }
   const shortfall = shortfallOf(observed, plan);
+  if (plan.operation !== undefined) {
+    const { type, message } = plan.operation;
+    const lacksMembers = type === 'Repair' && problemsOf(observed, group.voters).length > 0;
+    return no(lacksMembers ? 'MembersMissing' : READY_DURING[type], message);
+  }
   if (shortfall !== undefined) {
     const isHeldUp = spec.paused && NEED_THE_OPERATOR.includes(shortfall.reason);
     return no(isHeldUp ? 'Paused' : shortfall.reason, shortfall.message);
@@ -137,8 +140,8 @@ function isHibernated({ spec, group }: Observed): boolean {
   return spec.hibernate && group === undefined;
 }
 
-function withoutLeader({ status }: Observed): 'Creating' | 'NoLeader' {
-  return status.lineage === undefined ? 'Creating' : 'NoLeader';
+function withoutLeader({ status }: Observed, { stalled }: Plan): 'Creating' | 'NoLeader' {
+  return status.lineage === undefined && stalled?.reason !== 'QuorumLost' ? 'Creating' : 'NoLeader';
 }
 
 /** Appends the members' problems to a message that names no pod. */
@@ -148,14 +151,14 @@ function withProblems(observed: Observed, message: string): string {
   return [message, ...problemsOf(observed, pods)].join('; ');
 }
 
-function available(observed: Observed): ConditionState {
+function available(observed: Observed, plan: Plan): ConditionState {
   const { yes, no } = condition('Available');
   const { group, spec, name } = observed;
   const outage = tlsOutage(observed);
   if (outage !== undefined) return no('CertificateExpired', outage);
   if (group === undefined) {
     if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
-    return no(withoutLeader(observed), withProblems(observed, NO_LEADER));
+    return no(withoutLeader(observed, plan), withProblems(observed, NO_LEADER));
   }
   if (group.leader !== undefined && podOf(observed, group.leader)?.diskFull === true) {
     return no(
@@ -169,14 +172,14 @@ function available(observed: Observed): ConditionState {
   return yes('Leader', message);
 }
 
-function degraded(observed: Observed): ConditionState {
+function degraded(observed: Observed, plan: Plan): ConditionState {
   const { yes, no } = condition('Degraded');
   const { group, spec } = observed;
   const outage = tlsOutage(observed);
   if (outage !== undefined) return yes('CertificateExpired', outage);
   if (group === undefined) {
     if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
-    return yes(withoutLeader(observed), NO_LEADER);
+    return yes(withoutLeader(observed, plan), NO_LEADER);
   }
   const tolerance = Math.max(0, faultTolerance(group));
   const message = `${tolerance} more ${tolerance === 1 ? 'member' : 'members'} may fail`;
@@ -191,7 +194,7 @@ function degraded(observed: Observed): ConditionState {
   return no(reason, message);
 }
 
-function reconciling(observed: Observed, plan: Plan): ConditionState {
+function reconciling(observed: Observed, plan: Plan, readiness: ConditionState): ConditionState {
   const { yes, no } = condition('Reconciling');
   const { operation, stalled, action } = plan;
   if (observed.spec.paused) return no('Paused', 'spec.paused is set');
@@ -200,9 +203,8 @@ function reconciling(observed: Observed, plan: Plan): ConditionState {
     const reason = action === undefined ? 'Waiting' : 'Operation';
     return yes(reason, `${operation.type}: ${operation.message}`);
   }
-  const message = shortfallOf(observed, plan)?.message ?? remainingPods(observed);
-  if (message === undefined) return no('Converged', 'the cluster matches its spec');
-  return yes('Waiting', message);
+  if (readiness.status === 'True') return no('Converged', 'the cluster matches its spec');
+  return yes('Waiting', remainingPods(observed) ?? readiness.message);
 }
 
 /** Describes the pods that hibernation has not stopped yet, if there are any. */
@@ -216,16 +218,11 @@ function stalled({ stalled: why }: Plan): ConditionState {
   return yes(why.reason, why.message);
 }
 
-function quorumLost(observed: Observed, plan: Plan): ConditionState {
-  const { yes, no, unknown } = condition('QuorumLost');
-  const { group, spec, status } = observed;
-  if (group !== undefined) return no('QuorumPresent', 'a quorum is participating');
-  if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
-  if (status.lineage === undefined) return no('Creating', 'the group does not exist yet');
+function quorumLost(observed: Observed, plan: Plan): ConditionState | undefined {
+  const { yes, unknown } = condition('QuorumLost');
   if (!isQuorumLost(observed, plan)) {
-    const outage = tlsOutage(observed);
-    if (outage !== undefined) return unknown('Unknown', outage);
-    return no('WithinGracePeriod', 'no leader is known at present');
+    const outage = observed.group === undefined ? tlsOutage(observed) : undefined;
+    return outage === undefined ? undefined : unknown('Unknown', outage);
   }
   const message = plan.stalled?.reason === 'QuorumLost' ? plan.stalled.message : QUORUM_LOST;
   return yes('MajorityMissing', message);
@@ -264,16 +261,14 @@ const REQUIRED_DURING: Readonly<Record<RecoveryState, ReasonOf<'RecoveryRequired
   Failed: undefined,
 };
 
-function recoveryRequired(observed: Observed, plan: Plan): ConditionState {
-  const { yes, no } = condition('RecoveryRequired');
+function recoveryRequired(observed: Observed, plan: Plan): ConditionState | undefined {
+  const { yes } = condition('RecoveryRequired');
   const { recovery, name, namespace } = observed;
   const recoveryMessage =
     recovery === undefined ? '' : `${recovery.name} is ${recovery.state}: ${recovery.message}`;
   const reason = recovery === undefined ? undefined : REQUIRED_DURING[recovery.state];
   if (reason !== undefined) return yes(reason, recoveryMessage);
-  if (!isQuorumLost(observed, plan)) {
-    return no('NotNeeded', 'a majority is participating, or is not known to be lost');
-  }
+  if (!isQuorumLost(observed, plan)) return undefined;
   const advice = `restore members, or create a plan: kubectl atomic recover plan ${name} -n ${namespace}`;
   const message = recoveryMessage === '' ? advice : `${advice}; ${recoveryMessage}`;
   return yes('MajorityLost', message);
@@ -313,8 +308,8 @@ function membersUpToDate(observed: Observed): ConditionState {
   return yes('UpToDate', `revision ${revision}`);
 }
 
-function outOfResources(observed: Observed): ConditionState {
-  const { yes, no } = condition('OutOfResources');
+function outOfResources(observed: Observed): ConditionState | undefined {
+  const { yes } = condition('OutOfResources');
   const members = observed.status.members?.map(({ name }) => ordinalOf(observed.name, name)) ?? [];
   const ordinals = new Set([...observed.pods.map(({ ordinal }) => ordinal), ...members]);
   const terminations = [...ordinals]
@@ -325,16 +320,14 @@ function outOfResources(observed: Observed): ConditionState {
     })
     .sort((a, b) => b.time.localeCompare(a.time));
   const [latest] = terminations;
-  if (latest === undefined) {
-    return no('NoTermination', 'no member was recently terminated for lack of resources');
-  }
+  if (latest === undefined) return undefined;
   const message = terminations.map((one) => `${one.pod} at ${one.time}: ${one.message}`).join('; ');
   return yes(latest.reason, message);
 }
 
-function tlsReady({ spec, certificate }: Observed): ConditionState {
+function tlsReady({ spec, certificate }: Observed): ConditionState | undefined {
   const { yes, no, unknown } = condition('TLSReady');
-  if (spec.tls === undefined) return no('Disabled', 'spec.tls is not set: nothing is encrypted');
+  if (spec.tls === undefined) return undefined;
   if (certificate === undefined) {
     return unknown('Unknown', 'the certificates have not been checked yet');
   }
@@ -342,32 +335,28 @@ function tlsReady({ spec, certificate }: Observed): ConditionState {
   return isActive(certificate) ? yes(reason, message) : no(reason, message);
 }
 
-function backedUp({ backup }: Observed): ConditionState {
-  const { yes, no, unknown } = condition('BackedUp');
-  if (backup === undefined) return unknown('Unknown', 'the backups were not observed');
+function backedUp({ backup }: Observed): ConditionState | undefined {
+  const { yes, no } = condition('BackedUp');
+  if (backup === undefined || backup.reason === 'Disabled') return undefined;
   const { reason, message } = backup;
   return reason === 'Complete' ? yes(reason, message) : no(reason, message);
 }
 
-function monitored({ spec, monitored: known }: Observed): ConditionState {
+function monitored({ spec, monitored: known }: Observed): ConditionState | undefined {
   const { yes, no, unknown } = condition('Monitored');
-  if (spec.monitoring.serviceMonitor === 'Disabled') {
-    return no('Disabled', 'spec.monitoring.serviceMonitor is Disabled');
-  }
+  if (spec.monitoring.serviceMonitor === 'Disabled') return undefined;
   if (known === undefined) return unknown('Unknown', 'the ServiceMonitor has not been checked yet');
   const { reason, message } = known;
   return reason === 'Created' ? yes(reason, message) : no(reason, message);
 }
 
-function paused({ spec }: Observed): ConditionState {
-  const { yes, no } = condition('Paused');
-  if (!spec.paused) return no('Active', 'the operator is reconciling the cluster');
-  return yes('Paused', 'spec.paused is set');
+function paused({ spec }: Observed): ConditionState | undefined {
+  return spec.paused ? condition('Paused').yes('Paused', 'spec.paused is set') : undefined;
 }
 
-function hibernated(observed: Observed): ConditionState {
+function hibernated(observed: Observed): ConditionState | undefined {
   const { yes, no } = condition('Hibernated');
-  if (!observed.spec.hibernate) return no('Awake', 'spec.hibernate is not set');
+  if (!observed.spec.hibernate) return undefined;
   const remaining = remainingPods(observed);
   if (remaining !== undefined) return no('Hibernating', remaining);
   return yes('Hibernated', 'the pods are stopped');

@@ -25,11 +25,9 @@ export function dataIntact(observed: Observed): ConditionState {
 }
 
 /** Computes the LimitReached condition. It includes resolved problems, which come and go quickly. */
-export function limitReached(observed: Observed): ConditionState {
-  const { yes, no } = condition('LimitReached');
+export function limitReached(observed: Observed): ConditionState | undefined {
   const found = summarize(observed, ['ConnectionLimit', 'LogLinesDropped']);
-  if (found !== undefined) return yes(found.reason, found.message);
-  return no('WithinLimits', 'no responding member reports a limit');
+  return found && condition('LimitReached').yes(found.reason, found.message);
 }
 
 /** Describes the members whose disk sync is stalled, or returns undefined if there is none. */

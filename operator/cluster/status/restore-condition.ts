@@ -5,7 +5,7 @@ import type { Plan } from '../plan/action.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 
 /** Computes the condition Restored. It becomes True only when a server has loaded the data. */
-export function restored(observed: Observed, plan: Plan): ConditionState {
+export function restored(observed: Observed, plan: Plan): ConditionState | undefined {
   const { yes, no } = condition('Restored');
   const { spec, status, uid } = observed;
   const hasSource = spec.bootstrap?.restoreFrom !== undefined;
@@ -25,10 +25,10 @@ function isUnderWay({ status }: Observed, { operation, restoreFailure }: Plan): 
   return operation?.type === 'Restore' || (restoreFailure ?? status.restore?.source) !== undefined;
 }
 
-function notRestored({ status }: Observed): ConditionState {
+function notRestored({ status }: Observed): ConditionState | undefined {
   const { no } = condition('Restored');
   const check = status.restore?.check;
-  if (check === undefined) return no('NotRequested', 'nothing was restored into this cluster');
+  if (check === undefined) return undefined;
   return check.result === 'Empty'
     ? no('DestinationEmpty', `${check.destination} held no backups when the cluster was created`)
     : no(

@@ -22,10 +22,10 @@ const JOB_REASONS = [
 ] satisfies ReasonOf<'SequencesReady'>[];
 
 /** Computes the SequencesReady condition. */
-export function sequencesReady(observed: Observed): ConditionState {
+export function sequencesReady(observed: Observed): ConditionState | undefined {
   const { yes, no, unknown } = condition('SequencesReady');
   const { sequences } = observed.status;
-  if (sequences === undefined) return no('Disabled', 'spec.sequences is not set');
+  if (sequences === undefined) return undefined;
   if (observed.sequenceError !== undefined) return unknown('Unknown', observed.sequenceError);
   const { rules, failure, destination } = sequences;
   const [problem] = PROBLEMS.find(([state]) => rules.some((rule) => shownAs(rule) === state)) ?? [];

@@ -1,7 +1,6 @@
 import type { z } from 'zod';
 import { invalidSpecText } from '../../api/invalid-spec.ts';
 import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
-import { CONDITIONS } from '../../api/condition-reasons.ts';
 import type { NewCondition } from '../../controller/status-writer.ts';
 import type { ConditionState } from './condition-state.ts';
 
@@ -21,7 +20,9 @@ const KEPT_STATUS: Readonly<Record<string, NewCondition['status']>> = {
  * cluster's health, and keeps what later reconciliations need, such as the members.
  */
 export function unobservedStatus(before: AtomicClusterStatus, message: string): UnobservedStatus {
-  const conditions = Object.keys(CONDITIONS).map((type): NewCondition => {
+  const present = before.conditions?.map(({ type }) => type) ?? [];
+  const types = new Set([...present, 'Ready', 'Available', 'Reconciling', 'Stalled']);
+  const conditions = [...types].map((type): NewCondition => {
     const old = before.conditions?.find((one) => one.type === type);
     const isKept = old !== undefined && old.status === KEPT_STATUS[type];
     return isKept ? old : { type, status: 'Unknown', reason: 'Unknown', message };

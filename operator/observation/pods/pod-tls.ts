@@ -4,7 +4,12 @@ import { LABELS } from '../../api/names.ts';
 import { memberSecretName, TLS_VOLUME, type PodTls, type Transport } from '../../resources/tls.ts';
 import { serverContainerOf, type ClusterObjects, type PodSpec } from '../kubernetes-objects.ts';
 
-const UNUSABLE = ['SecretMissing', 'CertificateInvalid', 'CertificateExpired'] as const;
+const UNUSABLE = [
+  'SecretMissing',
+  'CertificateInvalid',
+  'CertificateExpired',
+  'AwaitingTrust',
+] as const;
 const ACTIVE = ['CertificateActive', 'CertificateExpiring', 'ClientsMayReject'] as const;
 const USABLE = [...ACTIVE, 'PublicCertificateInvalid', 'Switching', 'Renewing'] as const;
 

@@ -13,6 +13,7 @@ import * as types from '../../../operator/resources/resource-types.ts';
 import { USERS_FILE, usersSecretName } from '../../../operator/api/names.ts';
 import { textIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
 import { FakeApiServer, type FakeKind, type FakeRequest } from '../kubernetes/fake-api-server.ts';
+import { contradictionIn } from './contradictions.ts';
 import { FakeMembers } from './fake-members.ts';
 import { FakeWorkloads } from './fake-workloads.ts';
 
@@ -64,6 +65,7 @@ export class FakeKubernetes {
       kinds: KINDS,
       before: (request) => this.beforeRequest(request) ?? this.#rejection(request) ?? 'proceed',
       after: (request) => {
+        this.#checkConditions(request);
         this.#workloads.react(this.api, request);
         return this.afterRequest(request) ?? 'proceed';
       },
@@ -100,6 +102,17 @@ export class FakeKubernetes {
 
   cluster(number: number): AtomicClusterObject | undefined {
     return this.api.peek(ATOMIC_CLUSTER, { namespace: NAMESPACE, name: `c${String(number)}` });
+  }
+
+  #checkConditions({ verb, type, key }: FakeRequest): void {
+    if (verb !== 'patch' || type.plural !== ATOMIC_CLUSTER.plural || key === undefined) return;
+    const { status } = this.api.peek<AtomicClusterObject>(ATOMIC_CLUSTER, key) ?? {};
+    const contradiction = contradictionIn(status?.conditions ?? []);
+    if (contradiction === undefined) return;
+    // An uncaught error fails the test, whereas the operator would retry a failed request.
+    queueMicrotask(() => {
+      throw new Error(contradiction);
+    });
   }
 
   /** Returns the error with which a real API server would reject the request, if any. */

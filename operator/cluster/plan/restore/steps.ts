@@ -6,10 +6,14 @@ import type { RestoreJobView } from '../../../observation/jobs/restore-jobs.ts';
 import { claimName } from '../../../api/names.ts';
 import type { RestoreTask } from '../../../resources/restore-job.ts';
 import type { Action, Plan, RestoreFailure } from '../action.ts';
-import { gate, REQUEUE_IDLE_MS, REQUEUE_LATER_MS, act } from '../waiting.ts';
+import { gate, NODE_WAIT_MS, REQUEUE_IDLE_MS, REQUEUE_LATER_MS, act } from '../waiting.ts';
 
 /** A failed Job is replaced at this age. One that cannot start stalls the cluster at this age. */
 const RETRY_MS = 30_000;
+/** For this long after a restore begins, a failure that a retry may fix is not a stall. */
+const FIRST_RETRIES_MS = 120_000;
+/** Waits for a node, its network or a volume. A claim that is not found needs an administrator. */
+const AWAITS_NODE = /cannot be scheduled(?!.*not found)|^Failed(AttachVolume|CreatePodSandBox)/;
 const NAME_HASH_LENGTH = 8;
 const RETRIES = 'the operator keeps retrying';
 
@@ -104,26 +108,45 @@ export function planJobs(observed: Restoring, jobs: readonly DesiredJob[]): Plan
     return withLastFailure(observed, task, start);
   }
   const { outcome } = view;
-  const isDue = Date.parse(observed.now) - Date.parse(view.createdAt) >= RETRY_MS;
+  const ageMs = Date.parse(observed.now) - Date.parse(view.createdAt);
   switch (outcome.type) {
     case 'running':
       return withLastFailure(observed, task, gate('Restore', progress));
     case 'cannotStart': {
       const message = `the Job ${name} cannot start: ${outcome.message}`;
-      if (!isDue) return withLastFailure(observed, task, gate('Restore', message));
+      if (ageMs < startDeadlineMs(outcome.message))
+        return withLastFailure(observed, task, gate('Restore', message));
       const parts = [message, 'it starts as soon as the cause is fixed', ...choices];
       return failure('CannotStart', parts.join('; '), task.type);
     }
     case 'killed':
     case 'finished': {
-      const { reason, message } = failureOf(task, outcome);
-      const subject = task.type === 'check' ? 'the check of the destination' : `the Job ${name}`;
-      const remedies = [...remediesOf(observed, job, { reason, message }), RETRIES];
-      const text = `${subject} failed: ${message}; ${remedies.join('; ')}`;
-      const plan = failure(reason, text, task.type);
-      return isDue ? { ...plan, action: deletion(view), requeueAfterMs: REQUEUE_LATER_MS } : plan;
+      const plan = planFailedJob(observed, job, failureOf(task, outcome));
+      if (ageMs < RETRY_MS) return plan;
+      return { ...plan, action: deletion(view), requeueAfterMs: REQUEUE_LATER_MS };
     }
   }
+}
+
+function planFailedJob(observed: Restoring, job: DesiredJob, failed: JobFailure): Plan {
+  const { name, task } = job;
+  const { reason, message } = failed;
+  const subject = task.type === 'check' ? 'the check of the destination' : `the Job ${name}`;
+  const remedies = [...remediesOf(observed, job, failed), RETRIES];
+  const text = `${subject} failed: ${message}; ${remedies.join('; ')}`;
+  return mayRetryFirst(observed, failed) ? gate('Restore', text) : failure(reason, text, task.type);
+}
+
+function startDeadlineMs(cause: string): number {
+  return AWAITS_NODE.test(cause) ? NODE_WAIT_MS : RETRY_MS;
+}
+
+/** After a waiver, the first failure of the check lets the cluster start, so it is not delayed. */
+function mayRetryFirst({ spec, status, uid, now }: Restoring, failed: JobFailure): boolean {
+  if (!['StorageUnavailable', 'Failed'].includes(failed.reason)) return false;
+  if (VOLUME_FULL.test(failed.message) || spec.bootstrap?.ignoreBackupsFor === uid) return false;
+  const elapsedMs = Date.parse(now) - Date.parse(status.operation?.startedAt ?? now);
+  return elapsedMs < FIRST_RETRIES_MS && conditionOf(status, 'Stalled')?.status !== 'True';
 }
 
 type JobFailure = { readonly reason: RestoreFailure; readonly message: string };

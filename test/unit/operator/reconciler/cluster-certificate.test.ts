@@ -165,7 +165,9 @@ describe('a renewal', () => {
 
   it('is not used until the running members trust its CA, and clients get both CAs', async () => {
     failure = 'untrusted';
-    expect(await renew([MEMBERS, HOST], {}, {})).toBe('CertificateInvalid');
+    expect(await renew([MEMBERS, HOST], {}, {})).toBe('AwaitingTrust');
+    nowMs += 5 * MINUTE_MS;
+    expect(await check(...pods)).toBe('CertificateInvalid');
     expect(certificate.view?.message).toContain('c-0 (untrusted)');
     expect(certificate.current().certificate.fingerprint256).toBe(shown?.fingerprint256);
     expect(certificate.authority.pem).toContain(ca.cert);
@@ -207,7 +209,7 @@ describe('a renewal', () => {
     failure = 'untrusted';
     await renew([MEMBERS, HOST], {}, {});
     certificate = new ClusterCertificate(CLUSTER);
-    expect(await check(...pods)).toBe('CertificateInvalid');
+    expect(await check(...pods)).toBe('AwaitingTrust');
     expect(certificate.authority.isComplete).toBe(false);
   });
 

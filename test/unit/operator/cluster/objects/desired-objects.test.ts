@@ -148,18 +148,21 @@ describe('reconciliation', () => {
     await settle();
   });
 
-  it.each([409, 429, 503, 504])('continues while a write fails with status %d', async (code) => {
-    kubernetes.applyClusters(1, {});
-    await settle();
-    reject(DISRUPTION_BUDGETS, code);
-    kubernetes.applyClusters(1, { replicas: 5 });
-    await clock.advance(MINUTE_MS);
-    expect(kubernetes.cluster(0)?.status?.voters).toBe(5);
-    // At most about one retry per second.
-    expect(rejected).toBeLessThan(130);
-    rejections = new Map();
-    await settle();
-  });
+  it.each([409, 429, 500, 502, 503, 504])(
+    'continues while a write fails with status %d',
+    async (code) => {
+      kubernetes.applyClusters(1, {});
+      await settle();
+      reject(DISRUPTION_BUDGETS, code);
+      kubernetes.applyClusters(1, { replicas: 5 });
+      await clock.advance(MINUTE_MS);
+      expect(kubernetes.cluster(0)?.status?.voters).toBe(5);
+      // At most about one retry per second.
+      expect(rejected).toBeLessThan(130);
+      rejections = new Map();
+      await settle();
+    },
+  );
 
   it('retries the rejected deletion of a ServiceMonitor', async () => {
     kubernetes.applyClusters(1, { monitoring: { serviceMonitor: 'Enabled' } });

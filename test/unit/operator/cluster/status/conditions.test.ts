@@ -1,10 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import type { RecoveryState } from '../../../../../operator/api/atomic-cluster-recovery.ts';
-import { CONDITIONS } from '../../../../../operator/api/condition-reasons.ts';
+import { plan } from '../../../../../operator/cluster/plan/plan.ts';
+import { notReadyFact } from '../../../../../operator/observation/evidence.ts';
 import type { Plan } from '../../../../../operator/cluster/plan/action.ts';
 import { conditionsOf } from '../../../../../operator/cluster/status/conditions.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
-import { observed } from '../../../../support/operator/observed.ts';
+import { contradictionIn } from '../../../../support/operator/contradictions.ts';
+import { brokenPod, facts, observed, pod, spec } from '../../../../support/operator/observed.ts';
 
 const IDLE: Plan = { requeueAfterMs: 1 };
 const LOST: Plan = { ...IDLE, stalled: { reason: 'QuorumLost', message: 'c-1 and c-2 are gone' } };
@@ -27,12 +29,57 @@ const required = (
   ).find(({ type }) => type === 'RecoveryRequired');
 
 describe('a cluster', () => {
-  it('has every defined condition, each with one of its valid reasons', () => {
-    const conditions = conditionsOf(observed(), IDLE);
-    expect(conditions.map(({ type }) => type).sort()).toEqual(Object.keys(CONDITIONS).sort());
-    for (const { type, reason } of conditions) {
-      expect(Object.keys(CONDITIONS[type].reasons)).toContain(reason);
-    }
+  const planned = (seen: Observed) => conditionsOf(seen, plan(seen));
+  const stall = (seen: Observed) => plan(seen).stalled?.reason;
+
+  it('has no conditions for unused features and absent problems', () => {
+    expect(planned(observed()).map(({ type }) => type)).toEqual([
+      'Ready',
+      'Available',
+      'Degraded',
+      'Reconciling',
+      'Stalled',
+      'LineageConsistent',
+      'DataIntact',
+      'MembersUpToDate',
+      'StorageReady',
+      'SpreadDegraded',
+      'UsersReady',
+    ]);
+  });
+
+  it.each([LOST, IDLE])('has consistent conditions without its status and a leader: %j', (next) => {
+    const conditions = conditionsOf(observed(3, { group: undefined, status: {} }), next);
+    expect(contradictionIn(conditions)).toBeUndefined();
+    const others = conditions.filter(({ status }) => status !== 'True');
+    expect(contradictionIn(others)).toContain('requires');
+  });
+
+  it('reports no missing members while only an object is repaired', () => {
+    const operation = { type: 'Repair', message: 'the Service is terminating' } as const;
+    expect(conditionsOf(observed(), { ...IDLE, operation })[0]?.reason).toBe('Repairing');
+  });
+
+  it.each([
+    ['AwaitingTrust', { secretName: 'members' }],
+    ['SecretMissing', {}],
+  ] as const)('restarts no member but is not stalled during %s with TLS %j', (reason, tls) => {
+    const pods = [0, 1, 2].map((ordinal) => pod(ordinal, { revision: 'old' }));
+    const seen = observed(3, { spec: spec({ tls }), certificate: { reason, message: '' }, pods });
+    expect(plan(seen).action).toBeUndefined();
+    expect(stall(seen)).toBeUndefined();
+    expect(contradictionIn(planned(seen))).toBeUndefined();
+  });
+
+  it('is stalled by a pod without a node only after ten minutes', () => {
+    const pending = brokenPod(2, { lacksRoom: true, problem: 'Insufficient cpu' });
+    const after = (heldMs: number) =>
+      observed(3, {
+        pods: [pod(0), pod(1), pending],
+        facts: facts([notReadyFact(pending), { heldMs, observations: 100 }]),
+      });
+    expect(stall(after(599_000))).toBeUndefined();
+    expect(stall(after(600_000))).toBe('PodFailing');
   });
 });
 
@@ -72,11 +119,8 @@ it('reports no missing members for a paused cluster with a pending scale-down', 
 });
 
 describe('RecoveryRequired', () => {
-  it('is False unless a majority is known to be lost', () => {
-    expect(required(undefined, { plan: IDLE })).toMatchObject({
-      status: 'False',
-      reason: 'NotNeeded',
-    });
+  it('is absent unless a majority is known to be lost', () => {
+    expect(required(undefined, { plan: IDLE })).toBeUndefined();
   });
 
   it('gives the remedy when a majority is lost and no recovery exists', () => {
@@ -107,7 +151,7 @@ describe('RecoveryRequired', () => {
   it.each(['Completed', 'Aborted', 'RolledBack', 'Failed'] as const)(
     'is cleared by a recovery that is %s, unless the majority is still lost',
     (state) => {
-      expect(required(state, { plan: IDLE })).toMatchObject({ reason: 'NotNeeded' });
+      expect(required(state, { plan: IDLE })).toBeUndefined();
       const after = required(state);
       expect(after).toMatchObject({ status: 'True', reason: 'MajorityLost' });
       expect(after?.message).toContain(`c-recovery-1 is ${state}`);

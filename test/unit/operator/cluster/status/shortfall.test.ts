@@ -110,7 +110,10 @@ describe('without a leader', () => {
     expect(conditionOf(observed(3, { group: undefined, status: lost }), 'QuorumLost')).toMatch(
       /^True/,
     );
-    expect(conditionOf(observed(3, { status: lost }), 'QuorumLost')).toMatch(/^False/);
+    expect(conditionOf(observed(3, { status: lost }), 'QuorumLost')).toBe('');
+    expect(conditionOf(observed(3, { group: undefined, status: lost }), 'Stalled')).toMatch(
+      /^True/,
+    );
   });
 
   it('the spread is unknown', () => {
@@ -122,6 +125,7 @@ it('withdraws every claim of health when the cluster cannot be observed', () => 
   const status = unobservedStatus(written(observed()), 'timeout');
   expect(status.leader).toBeUndefined();
   expect(status.members).toHaveLength(3);
+  expect(status.conditions.map(({ type }) => type)).not.toContain('TLSReady');
   expect(status.conditions.filter((one) => one.status !== 'Unknown')).toEqual([]);
   for (const { reasons } of Object.values(CONDITIONS)) expect(reasons).toHaveProperty('Unknown');
 });
@@ -137,8 +141,8 @@ describe('a termination', () => {
 
   it.each<[string, Partial<Observed>, RegExp]>([
     ['is reported after its pod is gone', {}, /^True\/Evicted: c-1 .*low on memory/],
-    ['expires', { now: '2030-01-01T01:00:01Z' }, /^False/],
-    ['is cleared by a new template', withPod(1, { revision: 'new' }), /^False/],
+    ['expires', { now: '2030-01-01T01:00:01Z' }, /^$/],
+    ['is cleared by a new template', withPod(1, { revision: 'new' }), /^$/],
   ])('%s', (_, difference, expected) => {
     const seen = observed(3, { ...difference, status });
     expect(conditionOf(seen, 'OutOfResources')).toMatch(expected);
