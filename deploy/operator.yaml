@@ -117,7 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 12
+          title: Schema revision 13
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -2126,6 +2126,10 @@ spec:
                       description: Describes the loss of the entry at the watermark, if the group lost it.
                       type: string
                       maxLength: 1024
+                    backup:
+                      description: The newest backup in the destination whose writes the group lacks.
+                      type: string
+                      maxLength: 255
                     disks:
                       maxItems: 32
                       type: array
@@ -2275,6 +2279,10 @@ spec:
                         destinationShared:
                           description: Another cluster with this namespace and name had written to the destination.
                           type: boolean
+                        missingBackup:
+                          description: An earlier backup in the destination whose writes this one lacks.
+                          type: string
+                          maxLength: 255
                       required:
                         - name
                         - location
@@ -2649,7 +2657,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 12
+          title: Schema revision 13
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -3100,7 +3108,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 12
+          title: Schema revision 13
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -3221,6 +3229,10 @@ spec:
                 destinationShared:
                   description: Another cluster with this namespace and name had written to the destination.
                   type: boolean
+                missingBackup:
+                  description: An earlier backup in the destination whose writes this one lacks.
+                  type: string
+                  maxLength: 255
                 destination:
                   type: object
                   properties:

@@ -44,6 +44,20 @@ export const jobResultSchema = z.discriminatedUnion('ok', [
     kept: keptSchema.optional(),
     /** Another cluster with the same owner name has recently written to the destination. */
     destinationShared: z.literal(true).optional(),
+    /** The name of the newest backup in the destination whose writes the group lacks. */
+    missingBackup: z
+      .string()
+      .regex(/^[\w-]{1,255}$/)
+      .optional(),
+    /** From `find_backup`. `digest` is the SHA-256 of the files' digests, in hex. */
+    identity: z
+      .object({
+        clusterId: z.string().optional(),
+        lineage: z.string().optional(),
+        term: z.int().positive(),
+        digest: z.string(),
+      })
+      .optional(),
     /** The destination at `location` holds no backups. Nothing was written, and the numbers are 0. */
     empty: z.literal(true).optional(),
     /** With `--raise`: how many counters were raised, and the backup of the raised state. */

@@ -42,6 +42,22 @@ const ancestorSchema = z.object({
   index: z.int().positive(),
 });
 
+/** The most elections, and the most names of other backups, in a list of a manifest. */
+export const ELECTIONS_MAX = 64;
+export const NAMES_MAX = 10_000;
+
+/** `index` is that of the leader's first entry, and `id` is a random number that it chose. */
+const electionSchema = z.object({ term: z.int(), index: z.int(), id: z.int() });
+const namesSchema = z.array(z.string()).max(NAMES_MAX);
+
+/** Removes the fields of a manifest that do not apply to a group that is restored from it. */
+export const WITHOUT_HISTORY = {
+  elections: undefined,
+  lacks: undefined,
+  choice: undefined,
+  provisional: undefined,
+} as const;
+
 /** The content of `MANIFEST_FILE`, which is stored with `sealedJson`. */
 export const manifestSchema = z.object({
   format: z.literal(1),
@@ -52,6 +68,17 @@ export const manifestSchema = z.object({
   lineage: z.string().optional(),
   /** In a destination: the state from which the group was restored, then that one's, and so on. */
   ancestors: z.array(ancestorSchema).max(ANCESTORS_MAX).optional(),
+  /** The latest elections of the group, oldest first. Absent in offline backups, and before 0.4.0. */
+  elections: z.array(electionSchema).max(ELECTIONS_MAX).optional(),
+  /** The earlier backups in the destination that have writes which the group has lost. */
+  lacks: namesSchema.optional(),
+  /**
+   * An administrator has chosen this history. No backup in `abandons` is the newest any more, and
+   * retention leaves those in `keeps`.
+   */
+  choice: z.object({ abandons: namesSchema, keeps: namesSchema }).optional(),
+  /** It was taken during a recovery that could still be rolled back. */
+  provisional: z.boolean().optional(),
   /** Present if a restore has made this backup, by raising counters of its first ancestor. */
   raised: z
     .object({

@@ -68,6 +68,14 @@ groups:
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may have lost acknowledged writes. Do not delete any of its volumes.
           runbook_url: docs/runbooks/alerts.md#atomichistoryconflict
+      - alert: AtomicBehindBackup
+        expr: max by (namespace, atomicraft_dev_cluster, backup) (atomic_cluster_missing_backup) > 0
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} lacks writes of the backup {{ $labels.backup }}.
+          runbook_url: docs/runbooks/alerts.md#atomicbehindbackup
       - alert: AtomicDataCorrupt
         expr: |
           max by (namespace, atomicraft_dev_cluster) (

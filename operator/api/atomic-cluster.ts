@@ -566,6 +566,7 @@ const historyConflictSchema = z.object({
     1024,
     'Describes the loss of the entry at the watermark, if the group lost it.',
   ),
+  backup: optionalText(255, 'The newest backup in the destination whose writes the group lacks.'),
   disks: z
     .array(
       z.object({

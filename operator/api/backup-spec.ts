@@ -136,6 +136,10 @@ export const backupOriginFields = {
   destinationShared: z.boolean().optional().meta({
     description: 'Another cluster with this namespace and name had written to the destination.',
   }),
+  missingBackup: optionalText(
+    255,
+    'An earlier backup in the destination whose writes this one lacks.',
+  ),
 };
 
 /** Schema of `status.backup` of an AtomicCluster. */

@@ -163,8 +163,8 @@ export const CONDITIONS = {
       NoProblem: 'No responding member reports a problem with its data.',
       Repaired: 'A member was repaired in the last 15 minutes; the status is True.',
       HistoryConflict:
-        'The leader lacks the entry at the watermark, or entries that a member knows to be ' +
-        'committed. Any disk may be the only intact one.',
+        'The leader lacks the entry at the watermark, the writes of a backup, or entries that a ' +
+        'member knows to be committed. Any disk may be the only intact one.',
       StateCorrupt: "The counters in a member's memory do not match their hash.",
       StorageCorrupt: 'A snapshot, log or metadata file of a member is corrupt.',
       LogRegressed: "A member's log lacks entries that it had acknowledged.",

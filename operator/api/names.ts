@@ -81,6 +81,8 @@ export const ANNOTATIONS = {
   adoptClusterId: 'atomicraft.dev/adopt-cluster-id',
   /** Set by an administrator to the ID of a history conflict, to keep the leader's history. */
   acceptHistory: 'atomicraft.dev/accept-history',
+  /** On the AtomicBackup that records a recovery: `CLUSTER_UID LINEAGE SOURCE_BACKUP`. */
+  choice: 'atomicraft.dev/choice',
   /** On a range Job: the destination in which it records ranges. */
   destination: 'atomicraft.dev/destination',
   /** On a range Job: the generation of the AtomicCluster from which it was built. */

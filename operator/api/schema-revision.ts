@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 12,
-  hash: 'ab4c4abd234466b1f9b6c12232dccba00a9484d12916e28103ee6848c1f54d7e',
+  revision: 13,
+  hash: '53b7939a5a181236e996e362dbee1b94224f640de765a9b3206a70b73cc8413c',
 };

@@ -3,11 +3,14 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Retention } from '../../common/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { conditionOf } from '../api/condition.ts';
+import { ANNOTATIONS } from '../api/names.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { locationRejection, locationText } from '../resources/backup-location.ts';
+import type { BackupTask } from '../resources/backup-job.ts';
 import { isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
 import { failed, type BackupReason, type Transition } from './backup-status.ts';
 import {
+  abandonedBackupOf,
   hasCurrentBackup,
   isProvisional,
   originOf,
@@ -65,15 +68,29 @@ export function obstacleOf({ metadata, spec, status }: ValidCluster): string | u
 /**
  * Returns which backups the Job of a running backup keeps, or undefined if it deletes none.
  * While the cluster may have lost data, an old backup can be the only intact copy. The same holds
- * during and after a recovery, and after an upgrade, until a first backup is complete.
+ * during and after a recovery, and after an upgrade, until a first backup is complete. A plan that
+ * awaits approval may name any backup as its source.
  */
 export function keepOf(backup: AtomicBackupObject, view: ClusterBackups): Retention | undefined {
+  if (view.hasRecovery === true) return undefined;
   const { spec, status } = backup;
   const policy = view.cluster.spec.backup;
   const followsPolicy =
     spec?.destination === undefined && isDeepStrictEqual(status?.destination, policy?.destination);
   const isIntact = integrityProblemOf(view.cluster) === undefined;
   return followsPolicy && isIntact && hasCurrentBackup(view) ? policy?.retention : undefined;
+}
+
+/** Returns what the Job of a running backup records about the cluster's history. */
+export function historyOf(
+  backup: AtomicBackupObject,
+  cluster: ValidCluster,
+): NonNullable<BackupTask['history']> {
+  const [uid, lineage, source] =
+    backup.metadata.annotations?.[ANNOTATIONS.choice]?.split(' ') ?? [];
+  // A namespace restore creates old AtomicBackups again, which must not repeat their choice.
+  if (lineage !== undefined && uid === cluster.metadata.uid) return { lineage, source };
+  return { abandon: abandonedBackupOf(cluster), isProvisional: isProvisional(cluster) };
 }
 
 /** Returns the reason of the DataIntact condition if it is False. */

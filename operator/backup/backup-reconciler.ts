@@ -22,11 +22,12 @@ import {
 import { currentTls } from '../observation/pods/pod-tls.ts';
 import { serviceAccountProblem } from '../observation/jobs/service-account.ts';
 import { StaleObservation } from '../observation/observe.ts';
+import { isFinished, type RecoveryObject } from '../recovery/recovery-object.ts';
 import { backupJob } from '../resources/backup-job.ts';
 import { withCustomMetadata } from '../resources/custom-metadata.ts';
 import { OPERATOR } from '../api/names.ts';
 import { JOBS } from '../resources/resource-types.ts';
-import { admit, keepOf } from './admission.ts';
+import { admit, historyOf, keepOf } from './admission.ts';
 import { backupEvent, failed, statusAfter, type Transition } from './backup-status.ts';
 import { isPending, isRunning, jobNameOf } from './backup-object.ts';
 import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
@@ -48,6 +49,7 @@ export type BackupReconcilerOptions = {
     readonly clusters: Pick<ObjectStore<AtomicClusterObject>, 'get'>;
     readonly statefulSets: Pick<ObjectStore<StatefulSetObject>, 'get'>;
     backupsOf(clusterKey: string): readonly AtomicBackupObject[];
+    recoveriesOf(cluster: AtomicClusterObject): readonly RecoveryObject[];
   };
   readonly recorder: Pick<EventRecorder, 'event'>;
   readonly clock: Clock;
@@ -67,8 +69,10 @@ export class BackupReconciler {
   /** Reconciles the backups of the cluster with the key `namespace/name` once. */
   async reconcile(key: string, context: ReconcileContext): Promise<ReconcileResult> {
     const { stores, clock } = this.#options;
+    const cluster = stores.clusters.get(key);
     const view = {
-      cluster: validated(stores.clusters.get(key)),
+      cluster: validated(cluster),
+      hasRecovery: cluster !== undefined && !stores.recoveriesOf(cluster).every(isFinished),
       backups: stores.backupsOf(key).toSorted(byAge),
       nowMs: clock.wallTime().getTime(),
     };
@@ -135,15 +139,16 @@ export class BackupReconciler {
   async #createJob(
     backup: AtomicBackupObject,
     key: string,
-    { cluster, backups, nowMs }: BackupView,
+    view: BackupView,
   ): Promise<Transition | undefined> {
+    const { cluster, nowMs } = view;
     const { api, stores } = this.#options;
     if (cluster === 'invalid') return undefined;
     if (cluster === 'missing' || cluster.status.clusterID !== backup.status?.clusterID) {
       return failed('ClusterUnavailable', 'the cluster was deleted before the backup started');
     }
     // The StatefulSet is absent for a moment while the operator recreates it.
-    const desired = jobFor(backup, { cluster, backups, nowMs }, stores.statefulSets.get(key));
+    const desired = jobFor(backup, { ...view, cluster }, stores.statefulSets.get(key));
     if (desired === undefined) return undefined;
     const problem = await serviceAccountProblem(api, cluster.metadata, cluster.metadata.uid);
     if (problem !== undefined)
@@ -266,6 +271,7 @@ function jobFor(
       destination,
       writerId: cluster.metadata.uid,
       keep: keepOf(backup, view),
+      history: historyOf(backup, cluster),
     },
   );
 }

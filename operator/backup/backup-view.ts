@@ -18,6 +18,8 @@ export type BackupView = {
   readonly cluster: ValidCluster | 'missing' | 'invalid';
   /** Includes the backups of former clusters of the same name. */
   readonly backups: readonly AtomicBackupObject[];
+  /** Whether the cluster has an unfinished recovery. Default: false. */
+  readonly hasRecovery?: boolean;
   /** Milliseconds since the epoch. */
   readonly nowMs: number;
 };
@@ -33,9 +35,10 @@ export function completeBackups({ cluster, backups }: ClusterBackups): CompleteB
   const own = backups.filter((one) => belongsTo(one, cluster.status.clusterID));
   const complete = own.flatMap(({ metadata: { name }, status = {} }) => {
     const { phase, location, index = 0, counters = 0, startedAt } = status;
-    const { lineage, version, destinationShared } = status;
+    const { lineage, version, destinationShared, missingBackup } = status;
+    const origin = { lineage, version, destinationShared, missingBackup };
     if (phase !== 'Complete' || location === undefined || startedAt === undefined) return [];
-    return [{ name, location, index, counters, startedAt, lineage, version, destinationShared }];
+    return [{ name, location, index, counters, startedAt, ...origin }];
   });
   return [...(recorded === undefined ? [] : [recorded]), ...complete].toSorted((a, b) =>
     a.startedAt.localeCompare(b.startedAt),
@@ -65,6 +68,12 @@ export function originOf(cluster: ValidCluster): Pick<CompleteBackup, 'lineage' 
   };
 }
 
+/** Returns the name of the backup whose writes an administrator has given up, if any. */
+export function abandonedBackupOf({ status }: ValidCluster): string | undefined {
+  const { acceptedAt, backup } = status.historyConflict ?? {};
+  return acceptedAt === undefined ? undefined : backup;
+}
+
 /**
  * Returns whether the last backup in the destination is of the active lineage and version. The
  * version counts, because the Jobs of 0.2.0 leave the destination without an owner.
@@ -72,6 +81,9 @@ export function originOf(cluster: ValidCluster): Pick<CompleteBackup, 'lineage' 
 export function hasCurrentBackup(view: ClusterBackups): boolean {
   const last = lastInDestination(view);
   if (last === undefined || isProvisional(view.cluster)) return false;
+  const abandoned = abandonedBackupOf(view.cluster);
+  // Only another backup records that decision in the destination.
+  if (abandoned !== undefined && abandoned === last.missingBackup) return false;
   const { lineage, version } = originOf(view.cluster);
   return last.lineage === lineage && last.version === version;
 }

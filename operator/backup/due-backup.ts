@@ -5,7 +5,12 @@ import { conditionOf } from '../api/condition.ts';
 import { locationRejection } from '../resources/backup-location.ts';
 import { obstacleOf } from './admission.ts';
 import { firstBackup, isUnfinished, scheduledBackup, scheduledTimeOf } from './backup-object.ts';
-import { hasCurrentBackup, originOf, type ClusterBackups } from './backup-view.ts';
+import {
+  abandonedBackupOf,
+  hasCurrentBackup,
+  originOf,
+  type ClusterBackups,
+} from './backup-view.ts';
 import { parseSchedule, type ParsedSchedule } from './schedule.ts';
 
 /** A first backup that fails is tried once in each such period, and after a change of its settings. */
@@ -66,7 +71,8 @@ function dueFirst(view: ClusterBackups, { destination, takeOverFrom }: BackupPol
     return {};
   if (hasCurrentBackup(view) || locationRejection(destination) !== undefined) return {};
   const period = Math.floor(nowMs / RETRY_PERIOD_MS);
-  const attempt = [cluster.metadata.uid, originOf(cluster), destination, takeOverFrom, period];
+  const origin = { ...originOf(cluster), abandoned: abandonedBackupOf(cluster) };
+  const attempt = [cluster.metadata.uid, origin, destination, takeOverFrom, period];
   const backup = firstBackup(cluster, nowMs, attempt);
   const wasTried = backups.some(({ metadata }) => metadata.name === backup.metadata.name);
   return { backup: wasTried ? undefined : backup, nextMs: (period + 1) * RETRY_PERIOD_MS };

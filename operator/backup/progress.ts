@@ -111,7 +111,7 @@ function running(reason: BackupReason, message: string): Transition {
 }
 
 function completed(
-  { status }: AtomicBackupObject,
+  { spec, status }: AtomicBackupObject,
   { job, result }: { readonly job: JobObject; readonly result: JobResult & { readonly ok: true } },
   nowMs: number,
 ): Transition {
@@ -143,6 +143,8 @@ function completed(
       oldestKept,
       kept,
       destinationShared,
+      // Decisions are recorded only in the cluster's own destination.
+      missingBackup: spec?.destination === undefined ? result.missingBackup : undefined,
     },
   };
 }

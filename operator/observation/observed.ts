@@ -60,7 +60,7 @@ export type Observed = {
   readonly certificate?: CertificateView | undefined;
   /** State of the users of the spec, once they are applied. It affects only the status. */
   readonly users?: UsersView | undefined;
-  /** State of the backups. It affects only the status, never the plan. */
+  /** State of the backups. The plan sees it only through the recorded status. */
   readonly backup?: BackupReport | undefined;
   /** Why `status.sequences` could not be brought up to date. */
   readonly sequenceError?: string | undefined;

@@ -69,6 +69,16 @@ const STATUS_GAUGES: readonly ClusterGauge[] = [
       return [{ value: startedAt === undefined ? undefined : Date.parse(startedAt) / SECONDS }];
     },
   },
+  {
+    name: 'atomic_cluster_missing_backup',
+    help: '1 for the backup whose writes the group lacks, until a history is chosen.',
+    labelNames: ['backup'],
+    samples: ({ status }) => {
+      const { backup, acceptedAt } = status?.historyConflict ?? {};
+      const isOpen = backup !== undefined && acceptedAt === undefined;
+      return isOpen ? [{ labels: { backup }, value: 1 }] : [];
+    },
+  },
 ];
 
 export type ClusterMetricsOptions = {

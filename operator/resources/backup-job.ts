@@ -36,12 +36,20 @@ export type BackupTask = {
   readonly writerId: string | undefined;
   /** If undefined, the Job deletes no backups. */
   readonly keep: Retention | undefined;
+  readonly history?: {
+    /** The lineage that replaces all other histories, and the name of the backup that it began with. */
+    readonly lineage?: string;
+    readonly source?: string | undefined;
+    /** The name of the backup whose writes are given up. */
+    readonly abandon?: string | undefined;
+    readonly isProvisional?: boolean;
+  };
 };
 
 /** Returns a Job that streams a backup from the members to the destination and verifies it. */
 export function backupJob(
   source: JobSource,
-  { job, owner, image, tls, clusterId, destination, writerId, keep }: BackupTask,
+  { job, owner, image, tls, clusterId, destination, writerId, keep, history }: BackupTask,
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
   const labels = jobLabels(source.name, 'backup', job);
   const storage = destinationAccess(source, destination, writerId);
@@ -52,7 +60,12 @@ export function backupJob(
     `--mib-per-second=${MIB_PER_SECOND}`,
     `--timeout-ms=${DEADLINE_SECONDS * 1_000}`,
   ];
-  const access = [clientAccess(source, tls, jobAddress(source)), storage, retentionSettings(keep)];
+  const access = [
+    clientAccess(source, tls, jobAddress(source)),
+    storage,
+    retentionSettings(keep),
+    historySettings(history),
+  ];
   return {
     metadata: jobMetadata(source, { name: job, labels, ownerReferences: [owner] }),
     spec: {
@@ -70,6 +83,17 @@ export function backupJob(
       }),
     },
   };
+}
+
+/** Variables, because the versions up to 0.3.0 would reject the flags. */
+function historySettings(history: BackupTask['history'] = {}): PodAccess {
+  const values = {
+    ATOMIC_CHOOSE_LINEAGE: history.lineage,
+    ATOMIC_KEEP_BACKUP: history.source,
+    ATOMIC_ABANDON: history.abandon,
+    ATOMIC_PROVISIONAL: history.isProvisional === true ? 'true' : undefined,
+  };
+  return { env: variablesOf(values) };
 }
 
 /** Version 0.2.0 would apply only the count. It ignores the variables, and so deletes nothing. */

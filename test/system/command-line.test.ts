@@ -522,6 +522,7 @@ describe('backup and restore', () => {
       data: Buffer.alloc(0),
       fileSize: data.length,
       fileChecksum: checksumText(crc32c(data)),
+      elections: [],
       lastIncludedIndex: 12,
       lastIncludedTerm: 3,
       linearizable: true,

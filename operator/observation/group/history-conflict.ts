@@ -41,16 +41,22 @@ export function openConflict(observed: Observed): HistoryConflict | undefined {
 
 /** Describes a conflict and the administrator's options. */
 export function conflictText({ name, namespace }: Observed, conflict: HistoryConflict): string {
-  const { id, disks, regression } = conflict;
+  const { id, disks, regression, backup } = conflict;
   const names = disks.map(({ member }) => member).join(', ');
+  const recovery =
+    backup === undefined
+      ? ''
+      : `To continue with the backup, run kubectl atomic recover plan ${name} -n ${namespace} ` +
+        `--from-backup ${backup} and approve it. `;
   const evidence = [
+    ...(backup === undefined ? [] : [`the group lacks writes of the backup ${backup}`]),
     ...(regression === undefined ? [] : [regression]),
     ...(names === '' ? [] : [`committed entries on ${names} are missing from the group's log`]),
   ];
   return (
     `acknowledged writes may be lost: ${evidence.join('; ')}. Delete no volume, because it may ` +
     'hold the only copy; the operator replaces no member until you decide. Back up both ' +
-    'histories first (docs/runbooks/history-conflict.md). To continue with the ' +
+    `histories first (docs/runbooks/history-conflict.md). ${recovery}To continue with the ` +
     `leader's history and give up the other, run ${changeCommand('annotate', { name, namespace })} ` +
     `--overwrite ${ANNOTATIONS.acceptHistory}=${id}`
   );
@@ -64,14 +70,35 @@ function withEvidence(
 ): HistoryConflict | undefined {
   const open = recorded?.acceptedAt === undefined ? recorded : undefined;
   const seen = observed.pods.flatMap((pod) => divergentDisk(observed, lineage, pod) ?? []);
-  const regression = open?.regression ?? regressionOf(observed, lineage);
-  const isNew = regression !== open?.regression || unlisted(seen, recorded).length > 0;
-  if (!isNew) return undefined;
-  const { disks: listed = [], detectedAt = timeOf(observed) } = open ?? {};
-  const disks = [...listed, ...unlisted(seen, open)];
-  const evidence = { lineage, detectedAt, disks, ...(regression !== undefined && { regression }) };
+  const known: Omit<HistoryConflict, 'id'> = open ?? {
+    lineage,
+    detectedAt: timeOf(observed),
+    disks: [],
+  };
+  const regression = known.regression ?? regressionOf(observed, lineage);
+  const backup = newMissingBackup(observed, lineage, recorded) ?? known.backup;
+  const isKnown = regression === known.regression && backup === known.backup;
+  if (isKnown && unlisted(seen, recorded).length === 0) return undefined;
+  const evidence = {
+    lineage,
+    detectedAt: known.detectedAt,
+    disks: [...known.disks, ...unlisted(seen, open)],
+    ...(regression !== undefined && { regression }),
+    ...(backup !== undefined && { backup }),
+  };
   const hash = createHash('sha256').update(JSON.stringify(evidence)).digest('hex');
   return { id: hash.slice(0, ID_LENGTH), ...evidence };
+}
+
+/** A backup Job finds this evidence, which outlasts the status and all volumes. */
+function newMissingBackup(
+  { status, backup }: Observed,
+  lineage: string,
+  recorded: HistoryConflict | undefined,
+): string | undefined {
+  const last = (backup?.summary ?? status.backup)?.lastComplete;
+  const isNew = last?.lineage === lineage && last.missingBackup !== recorded?.backup;
+  return isNew ? last.missingBackup : undefined;
 }
 
 function unlisted(disks: readonly Disk[], conflict: HistoryConflict | undefined): readonly Disk[] {

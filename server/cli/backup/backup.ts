@@ -36,7 +36,7 @@ export function saveBackup(
   source: BackupSource,
   writer: BackupWriter,
   validate = validateContent,
-  laterFields?: () => Promise<Pick<BackupManifest, 'ancestors'>>,
+  laterFields?: () => Promise<Partial<BackupSource['description']>>,
 ): Promise<BackupManifest> {
   return committing(writer, async (): Promise<BackupManifest> => {
     const files: BackupFile[] = [];
@@ -69,6 +69,12 @@ export async function verifyBackup(reader: BackupReader): Promise<BackupManifest
 /** Returns the total size of the files of a backup, in bytes. */
 export function sizeOf({ files }: BackupManifest): number {
   return files.reduce((sum, file) => sum + file.size, 0);
+}
+
+/** Identifies the content of a backup: the SHA-256 of its files' digests, in hex. */
+export function digestOf({ files }: BackupManifest): string {
+  const digests = files.map(({ sha256 }) => sha256).join('');
+  return createHash('sha256').update(digests).digest('hex');
 }
 
 /** Returns a function that reads one of `files`. The stream throws at its end if the file differs. */

@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import {
+  ELECTIONS_MAX,
   isPlainName,
   type SourceFile,
   type BackupSource,
@@ -87,6 +88,7 @@ async function download(
       ...(lineage !== '' && { lineage }),
       lastIncludedIndex,
       lastIncludedTerm,
+      ...(first.elections.length > 0 && { elections: first.elections.slice(-ELECTIONS_MAX) }),
       consistency: linearizable ? 'linearizable' : 'stale',
     },
     files: new Transfer(peer, responses, first, options.signal).files(),

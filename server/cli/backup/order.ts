@@ -15,11 +15,8 @@ export function positionOf(backup: BackupSource['description']): Ancestor {
 export function precedes(earlier: Backup, later: Backup): boolean {
   const [a, b] = [earlier.manifest, later.manifest];
   const [from, to] = [positionOf(a), positionOf(b)];
-  if (historyOf(from) === historyOf(to)) {
-    const order =
-      a.lastIncludedTerm - b.lastIncludedTerm || from.index - to.index || timeBetween(b, a);
-    return order === 0 ? earlier.name < later.name : order < 0;
-  }
+  if (haveDiverged(earlier, later)) return false;
+  if (historyOf(from) === historyOf(to)) return byPosition(earlier, later) < 0;
   if (leadsTo(from, to)) {
     // The earlier lineage has continued if its recovery was rolled back, or missed a majority.
     const hasContinued = from.index > to.index && timeBetween(b, a) > 0;
@@ -28,15 +25,68 @@ export function precedes(earlier: Backup, later: Backup): boolean {
   return b.ancestors?.some((ancestor) => leadsTo(from, ancestor)) ?? false;
 }
 
-/** Returns the backups that no other replaces. There are several unless one is the newest. */
+/** Returns whether a group is known to have lost writes between two of its backups, in any order. */
+export function haveDiverged(a: Backup, b: Backup): boolean {
+  const lacks = ({ manifest }: Backup, { name }: Backup) => manifest.lacks?.includes(name) === true;
+  if (lacks(a, b) || lacks(b, a)) return true;
+  if (historyOf(positionOf(a.manifest)) !== historyOf(positionOf(b.manifest))) return false;
+  return contradicts(a.manifest, b.manifest) || contradicts(b.manifest, a.manifest);
+}
+
+/** Returns the names of the backups whose history an administrator has given up. */
+export function abandonedAmong(backups: readonly Backup[]): ReadonlySet<string> {
+  return new Set(backups.flatMap(({ manifest }) => manifest.choice?.abandons ?? []));
+}
+
+/**
+ * Returns the backups that no other replaces. There are several unless one is the newest. Abandoned
+ * and provisional backups count only if there are no others.
+ */
 export function latestAmong<T extends Backup>(backups: readonly T[]): T[] {
-  const histories = Map.groupBy(backups, ({ manifest }) => historyOf(positionOf(manifest)));
-  const ends = [...histories.values()].map((history) =>
-    history.reduce((a, b) => (precedes(a, b) ? b : a)),
+  const abandoned = abandonedAmong(backups);
+  const chosen = backups.filter(
+    ({ name, manifest }) => !abandoned.has(name) && manifest.provisional !== true,
   );
+  const candidates = chosen.length > 0 ? chosen : backups;
+  const histories = Map.groupBy(candidates, ({ manifest }) => historyOf(positionOf(manifest)));
+  const ends = [...histories.values()].flatMap(endsOf);
   const latest = ends.filter((end) => !ends.some((other) => other !== end && precedes(end, other)));
   // Only altered manifests can be each other's ancestors.
   return latest.length > 0 ? latest : ends;
+}
+
+/** Returns the last backup of each branch of one lineage. */
+function endsOf<T extends Backup>(backups: readonly T[]): T[] {
+  const ends: T[] = [];
+  for (const backup of backups.toSorted(byPosition).reverse()) {
+    if (!ends.some((end) => precedes(backup, end))) ends.push(backup);
+  }
+  return ends;
+}
+
+function byPosition(first: Backup, second: Backup): number {
+  const [a, b] = [first.manifest, second.manifest];
+  return (
+    a.lastIncludedTerm - b.lastIncludedTerm ||
+    a.lastIncludedIndex - b.lastIncludedIndex ||
+    timeBetween(b, a) ||
+    (first.name < second.name ? -1 : 1)
+  );
+}
+
+/** Returns whether the log of `longer` has another entry at the index at which `shorter` ends. */
+function contradicts(longer: Backup['manifest'], shorter: Backup['manifest']): boolean {
+  const { lastIncludedIndex: index, lastIncludedTerm: term } = shorter;
+  // Other backups may end with entries that no leader has committed.
+  const areCommitted = [longer, shorter].every(({ consistency }) => consistency === 'linearizable');
+  if (!areCommitted || longer.lastIncludedIndex < index) return false;
+  if (longer.lastIncludedTerm < term) return true;
+  const { elections = [] } = longer;
+  const election = elections.findLast((one) => one.index <= index);
+  if (election === undefined) return elections.some((later) => later.term <= term);
+  // Older copies of disks can elect a second leader for the same term.
+  const { id } = shorter.elections?.at(-1) ?? election;
+  return election.term !== term || election.id !== id;
 }
 
 /** Returns whether one group has reached `to` from `from`, by writes or by recoveries. */

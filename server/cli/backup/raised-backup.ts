@@ -1,7 +1,7 @@
 // A restore with raises first saves the raised state as a backup of the new cluster, and then stages
 // that backup. The next restore therefore starts from the raised values, whenever it happens.
 import { isDeepStrictEqual } from 'node:util';
-import type { BackupSource } from '../../../common/backup/manifest.ts';
+import { WITHOUT_HISTORY, type BackupSource } from '../../../common/backup/manifest.ts';
 import type { Raise } from '../../../common/backup/raise.ts';
 import { loadSnapshotStreams, stateFileOf } from '../../atomic/snapshot/files.ts';
 import type { AtomicState } from '../../atomic/state/atomic-state.ts';
@@ -74,6 +74,7 @@ export async function saveRaised(source: LoadedState, task: RaiseTask): Promise<
   const ancestors = description.ancestors ?? (await findAncestors(destination, description));
   const raised = {
     ...description,
+    ...WITHOUT_HISTORY,
     clusterId,
     group: task.group ?? description.group,
     // Attempts that run at the same time derive the same lineage, so they are not taken for a fork.

@@ -2,13 +2,15 @@ import { MANIFEST_FILE, type BackupManifest } from '../../../common/backup/manif
 import { keptOf, type Kept, type Retention } from '../../../common/backup/retention.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { clusterEntries, isComplete, timeInName, type CompleteEntry } from './catalog.ts';
-import { precedes } from './order.ts';
+import { abandonedAmong, haveDiverged, precedes } from './order.ts';
 import type { BackupFolder } from './store.ts';
 
 const HOUR_MS = 60 * 60 * 1_000;
 const DAY_MS = 24 * HOUR_MS;
 /** An attempt without a manifest counts as killed if it began this long before the new backup. */
 const ABANDONED_AFTER_MS = DAY_MS;
+/** The number of recoveries and accepted losses whose backups are exempt from retention. */
+const CHOICES_KEPT = 8;
 
 export type RetentionResult = {
   /** The earliest name among the complete backups that remain. Absent if the folder cannot be listed. */
@@ -33,17 +35,18 @@ export async function applyRetention(
   let remaining = new Set<string>();
   try {
     const entries = await clusterEntries(clusterFolder);
-    const { history, others } = partition(name, entries.filter(isComplete));
+    const { history, others, isDisputed } = partition(name, entries.filter(isComplete));
     remaining = new Set([...history, ...others].map((backup) => backup.name));
     for (const entry of entries) {
       if (entry.state === 'unreadable') warnings.push(`retention skips a backup: ${entry.problem}`);
     }
     const other = others.at(-1);
-    if (other !== undefined) {
+    if (other !== undefined && !isDisputed) {
       const found = `retention keeps ${other.folder.location}, which does not precede this backup`;
       warnings.push(`${found}; unless it is newer, move it away, so that no restore selects it`);
     }
-    for (const { folder, name: expired } of expiredAmong(history, retention)) {
+    const expiring = isDisputed ? [] : expiredAmong(history, retention);
+    for (const { folder, name: expired } of expiring) {
       // The manifest goes first, so that a partly deleted backup never looks complete.
       await folder.deleteFile(MANIFEST_FILE);
       remaining.delete(expired);
@@ -73,14 +76,23 @@ function expiredAmong(
     return [...last.values()].reverse().slice(0, periods);
   };
   const selected = new Set([...lastOfEach(HOUR_MS, hourly), ...lastOfEach(DAY_MS, daily)]);
-  return history.slice(0, -count).filter((backup) => !selected.has(backup));
+  const exempt = history
+    .flatMap(({ name, manifest: { choice } }) => (choice ? [[name, ...choice.keeps]] : []))
+    .slice(-CHOICES_KEPT)
+    .flat();
+  return history.slice(0, -count).filter((one) => !selected.has(one) && !exempt.includes(one.name));
 }
 
-/** Splits the backups of one source into `name` with its predecessors, oldest first, and the rest. */
-function partition(
-  name: string,
-  backups: readonly CompleteEntry[],
-): { readonly history: CompleteEntry[]; readonly others: CompleteEntry[] } {
+type Partition = {
+  /** The backups that were given up, then the new backup's predecessors, oldest first, and itself. */
+  readonly history: CompleteEntry[];
+  readonly others: CompleteEntry[];
+  /** The group has lost writes, and no history is chosen yet. */
+  readonly isDisputed: boolean;
+};
+
+/** Splits the backups that have the same source as the new backup `name`. */
+function partition(name: string, backups: readonly CompleteEntry[]): Partition {
   const newest = backups.find((backup) => backup.name === name);
   if (newest === undefined) {
     throw new Error(`the storage does not list ${name} yet, so nothing was deleted`);
@@ -88,10 +100,18 @@ function partition(
   const siblings = backups.filter(
     (backup) => backup !== newest && isSameSource(backup.manifest, newest.manifest),
   );
-  const older = siblings.filter((backup) => precedes(backup, newest));
+  const abandoned = abandonedAmong(backups);
+  const isGivenUp = (backup: CompleteEntry): boolean =>
+    abandoned.has(backup.name) ||
+    (backup.manifest.provisional === true && !precedes(backup, newest));
+  const givenUp = siblings.filter(isGivenUp);
+  const older = siblings.filter((backup) => !isGivenUp(backup) && precedes(backup, newest));
+  const others = siblings.filter((backup) => !isGivenUp(backup) && !precedes(backup, newest));
   return {
-    history: [...older.sort((a, b) => (precedes(a, b) ? -1 : 1)), newest],
-    others: siblings.filter((backup) => !precedes(backup, newest)),
+    history: [...givenUp, ...older.sort((a, b) => (precedes(a, b) ? -1 : 1)), newest],
+    others,
+    isDisputed:
+      newest.manifest.lacks !== undefined || others.some((other) => haveDiverged(other, newest)),
   };
 }
 

@@ -1,4 +1,5 @@
 // Decides which backup of a destination a restore uses, and whether there is any.
+import * as z from 'zod';
 import {
   MANIFEST_FILE,
   type BackupManifest,
@@ -15,7 +16,7 @@ import {
   type CatalogEntry,
   type CompleteEntry,
 } from './catalog.ts';
-import { latestAmong } from './order.ts';
+import { abandonedAmong, latestAmong } from './order.ts';
 import type { BackupFolder } from './store.ts';
 
 const CANDIDATES_SHOWN_MAX = 5;
@@ -42,6 +43,39 @@ export async function findBackup(location: BackupFolder): Promise<FoundBackup> {
   const { files } = await location.list();
   const entries = await listEntries(location);
   if (files.includes(MANIFEST_FILE)) return onlyBackup(location, entries);
+  const found = await verifyNewest(location, entries);
+  if (found === undefined) throw noBackup(location, files);
+  return found;
+}
+
+/**
+ * Verifies the backup that a selector names: `latest`, the name of its folder, or a time in RFC 3339
+ * for the newest of those that had begun by then.
+ *
+ * @throws BackupError as `findBackup`.
+ */
+export async function selectBackup(location: BackupFolder, selector: string): Promise<FoundBackup> {
+  if (selector === 'latest') return findBackup(location);
+  const isTime = z.iso.datetime({ offset: true }).safeParse(selector).success;
+  const entries = await listEntries(location);
+  const selected = entries.filter(({ name }) =>
+    isTime ? timeInName(name) <= Date.parse(selector) : name === selector,
+  );
+  const named = isTime ? undefined : selected[0];
+  const found = await (named ? findBackup(named.folder) : verifyNewest(location, selected));
+  if (found !== undefined) return found;
+  const problem = `holds no complete backup ${isTime ? 'that began by' : 'named'} ${selector}`;
+  const remedy = 'give latest, a time such as 2026-03-14T10:00:00Z, or the last part of a location';
+  const present = locationsOf(entries.filter(isComplete)) || 'none';
+  const text = `${location.location} ${problem}; ${remedy} (it has ${present})`;
+  throw new BackupError('NotFound', text);
+}
+
+/** Returns undefined if the entries include no backup. */
+async function verifyNewest(
+  location: BackupFolder,
+  entries: readonly CatalogEntry[],
+): Promise<FoundBackup | undefined> {
   const backups = entries.filter(isComplete);
   const [newest, ...rivals] = latestAmong(backups);
   if (newest !== undefined && rivals.length > 0) throw ambiguous(location, [newest, ...rivals]);
@@ -49,7 +83,7 @@ export async function findBackup(location: BackupFolder): Promise<FoundBackup> {
     new BackupError('Corrupt', `${problem}; ${olderHint(location, older)}`);
   const problem = unreadableNewest(entries, newest);
   if (problem !== undefined) throw corrupt(problem, backups);
-  if (newest === undefined) throw noBackup(location, files);
+  if (newest === undefined) return undefined;
   const warnings = await warningsAbout(entries, newest);
   const manifest = await verifyBackup(newest.folder).catch((cause: unknown) => {
     if (isAccessFailure(cause)) throw cause;
@@ -100,11 +134,16 @@ export async function describeContent(
 export async function rivalWarning(
   destination: BackupFolder,
   manifest: BackupSource['description'],
+  earlier: readonly CompleteEntry[],
 ): Promise<string | undefined> {
   try {
     const others = (await listEntries(destination, manifest.clusterId)).filter(isComplete);
-    const latest = latestAmong([...others, { name: '', manifest }]);
-    const rivals = others.filter((one) => latest.includes(one));
+    const latest = latestAmong([
+      ...others,
+      { name: '', manifest: { ...manifest, provisional: false } },
+    ]);
+    const abandoned = abandonedAmong(earlier);
+    const rivals = others.filter((one) => latest.includes(one) && !abandoned.has(one.name));
     if (rivals.length === 0) return undefined;
     const found = `this backup does not replace those of other clusters (${locationsOf(rivals)})`;
     return `${found}, so a restore may fail or select them: move their folders out of ${destination.location}`;
@@ -169,7 +208,10 @@ async function warningsAbout(
   }
   // A raised backup has the time of its source, but a later name.
   const misdated = later.filter(isComplete).findLast(({ name }) => name > newest.name);
-  if (misdated !== undefined) {
+  if (misdated?.manifest.provisional === true) {
+    const found = `${misdated.folder.location} is newer`;
+    warnings.push(`${found}, but was skipped because its recovery had not reopened writes`);
+  } else if (misdated !== undefined) {
     const found = `${misdated.folder.location} has a later time but an earlier state`;
     warnings.push(`${found}, so it was skipped: a clock was wrong, or the group lost writes`);
   }

@@ -1,5 +1,9 @@
 // Copies the source of `atomic admin restore` into a data directory, with a restore request.
-import type { BackupSource, RestoreRequest } from '../../../common/backup/manifest.ts';
+import {
+  WITHOUT_HISTORY,
+  type BackupSource,
+  type RestoreRequest,
+} from '../../../common/backup/manifest.ts';
 import { saveBackup, stageBackup } from './backup.ts';
 import { stagingWriter } from './directory-store.ts';
 import { positionOf } from './order.ts';
@@ -99,6 +103,7 @@ function requestOf<T extends BackupSource['description']>(
   // The new group must not inherit the cluster ID: retention would delete the original's backups.
   return {
     ...backup,
+    ...WITHOUT_HISTORY,
     clusterId: undefined,
     lineage: undefined,
     ancestors: undefined,

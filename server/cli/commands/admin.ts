@@ -22,6 +22,7 @@ import { inspectCommand } from './inspect.ts';
 import { deleteKeyspaceCommand, listKeyspacesCommand } from './keyspaces.ts';
 import { replicaText } from './replica-text.ts';
 import { checkDestinationCommand } from './check-destination.ts';
+import { findBackupCommand } from './find-backup.ts';
 import { listBackupsCommand } from './list-backups.ts';
 import { moveAsideCommand } from './move-aside.ts';
 import { listReservationsCommand } from './reservations.ts';
@@ -242,6 +243,7 @@ export function adminCommand(terminal: Terminal): Command {
   admin.addCommand(listReservationsCommand(terminal));
   admin.addCommand(backupCommand(terminal));
   admin.addCommand(listBackupsCommand(terminal));
+  admin.addCommand(findBackupCommand(terminal));
   admin.addCommand(checkDestinationCommand(terminal));
   admin.addCommand(restoreCommand(terminal));
   admin.addCommand(moveAsideCommand(terminal));

@@ -6,8 +6,9 @@ import { peerAddress, toPeerId } from '../../../common/model/peer-id.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { findAncestors } from '../backup/ancestry.ts';
 import { saveBackup, sizeOf, warningsOf, validateContent } from '../backup/backup.ts';
-import { newBackupName } from '../backup/catalog.ts';
+import { isComplete, listEntries, newBackupName, type CompleteEntry } from '../backup/catalog.ts';
 import { startDownload } from '../backup/download.ts';
+import { historyFields, missingBackupOf, type HistoryFlags } from '../backup/history.ts';
 import { checkOwner, claimDestination, type Writer } from '../backup/owner.ts';
 import { paceAt, pacedFiles, pacedValidation, type Pace } from '../backup/pacing.ts';
 import { applyRetention } from '../backup/retention.ts';
@@ -27,6 +28,7 @@ import { terminationLogOption, withTerminationLog, type BackupOutcome } from './
 
 type BackupFlags = GroupFlags &
   StorageFlags &
+  HistoryFlags &
   Writer & {
     readonly to?: string;
     readonly into?: string;
@@ -54,6 +56,15 @@ type OpenSource = BackupSource & AsyncDisposable & { readonly name: string };
 
 type SavedBackup = BackupOutcome & { readonly source: string };
 
+/** The backups that a destination held before the new one began. */
+type Earlier = { readonly backups: readonly CompleteEntry[]; readonly warnings: readonly string[] };
+
+type SaveContext = {
+  readonly started: Date;
+  readonly destination?: BackupFolder;
+  readonly earlier?: Earlier;
+};
+
 /** Limits each attempt to find the leader, because --timeout-ms is sized for the transfer. */
 const DISCOVERY_TIMEOUT_MS = 10_000;
 
@@ -63,7 +74,7 @@ const SHARED =
 
 /** Creates `atomic admin backup`, which saves the state of a group or of a stopped member. */
 export function backupCommand(terminal: Terminal): Command {
-  const command = withBackupFlags(new Command('backup')).description(
+  const command = withHistoryFlags(withBackupFlags(new Command('backup'))).description(
     'Save and verify a backup that includes every write acknowledged before it began. ' +
       'With --data-path, save the snapshot and the whole log of one stopped member instead.',
   );
@@ -117,6 +128,21 @@ function withBackupFlags(command: Command): Command {
   );
 }
 
+/** Declares the `HistoryFlags`. The operator sets the variables, which 0.3.0 ignores. */
+function withHistoryFlags(command: Command): Command {
+  const flags = [
+    ['--abandon <name>', 'ATOMIC_ABANDON', 'give up the backup whose writes the group lacks'],
+    ['--choose-lineage <id>', 'ATOMIC_CHOOSE_LINEAGE', 'let this lineage replace all histories'],
+    ['--keep-backup <name>', 'ATOMIC_KEEP_BACKUP', 'with --choose-lineage: exempt it from --keep'],
+    ['--provisional', 'ATOMIC_PROVISIONAL', 'a recovery can still be rolled back'],
+  ] as const;
+  for (const [flag, variable, description] of flags) {
+    const option = new Option(flag, description).env(variable);
+    command.addOption(option.conflicts(['to', 'allowStale', 'dataPath']));
+  }
+  return command;
+}
+
 async function backUp(run: BackupRun): Promise<SavedBackup> {
   const { flags, signal } = run;
   const target = flags.to ?? flags.into;
@@ -142,15 +168,40 @@ async function saveTo(folder: BackupFolder, run: BackupRun): Promise<SavedBackup
 async function saveInto(destination: BackupFolder, run: BackupRun): Promise<SavedBackup> {
   const { keep: count, keepHourly: hourly, keepDaily: daily, clusterId: expectedId } = run.flags;
   await checkOwner(destination, run.flags);
+  const earlier = await earlierBackups(destination, run.flags);
   const started = new Date();
   await using source = await openSource(run);
   const clusterFolder = destination.child(checkedClusterId(source, expectedId));
   const name = newBackupName(started);
   const writer = await clusterFolder.child(name).openWriter();
-  const saved = await save(source, writer, run.flags, { started, destination });
+  const saved = withMissingBackup(
+    await save(source, writer, run.flags, { started, destination, earlier }),
+    earlier,
+  );
   if (count === undefined) return saved;
   const retention = await applyRetention(clusterFolder, { name, count, hourly, daily });
   return { ...saved, ...retention, warnings: [...saved.warnings, ...retention.warnings] };
+}
+
+/** A backup without the comparison is better than none, unless it has to record a choice. */
+async function earlierBackups(destination: BackupFolder, flags: HistoryFlags): Promise<Earlier> {
+  try {
+    return { backups: (await listEntries(destination)).filter(isComplete), warnings: [] };
+  } catch (error) {
+    if ((flags.chooseLineage ?? flags.abandon) !== undefined) throw error;
+    const warning = `cannot compare the backup with the earlier ones: ${messageOf(error)}`;
+    return { backups: [], warnings: [warning] };
+  }
+}
+
+function withMissingBackup(saved: SavedBackup, earlier: Earlier): SavedBackup {
+  const missing = missingBackupOf(saved.manifest, earlier.backups);
+  if (missing === undefined)
+    return { ...saved, warnings: [...saved.warnings, ...earlier.warnings] };
+  const warning =
+    `the group lacks writes of the backup ${missing.folder.location}, so retention waits and no ` +
+    'backup is the newest until you choose a history (docs/runbooks/history-conflict.md)';
+  return { ...saved, missingBackup: missing.name, warnings: [warning, ...saved.warnings] };
 }
 
 /** `mibPerSecond` limits the download and the reading back. `destination` is claimed, and has the ancestors. */
@@ -158,7 +209,7 @@ async function save(
   source: OpenSource,
   writer: BackupWriter,
   flags: BackupFlags,
-  { started, destination }: { readonly started: Date; readonly destination?: BackupFolder },
+  { started, destination, earlier }: SaveContext,
 ): Promise<SavedBackup> {
   const { mibPerSecond } = flags;
   const pace: Pace = mibPerSecond === undefined ? (bytes) => bytes : paceAt(mibPerSecond);
@@ -177,8 +228,10 @@ async function save(
   };
   const validate = pacedValidation(validateContent, pace);
   const manifest = await saveBackup(paced, writer, validate, async () => {
-    const fields = await ancestry();
-    const rivals = destination && (await rivalWarning(destination, { ...description, ...fields }));
+    const { backups = [] } = earlier ?? {};
+    const described = { ...description, ...(await ancestry()) };
+    const fields = { ...described, ...historyFields(described, backups, flags) };
+    const rivals = destination && (await rivalWarning(destination, fields, backups));
     if (rivals !== undefined) warnings.push(rivals);
     // As late as possible, so that a takeover during the transfer discards the backup.
     const claim = destination && (await claimDestination(destination, flags, rivals !== undefined));

@@ -21,6 +21,8 @@ export type BackupOutcome = {
   readonly oldestKept?: string;
   readonly kept?: Kept;
   readonly destinationShared?: true;
+  readonly missingBackup?: string;
+  readonly identity?: Extract<JobResult, { ok: true }>['identity'];
   readonly raised?: { readonly counters: number; readonly location: string } | undefined;
 };
 
@@ -76,6 +78,8 @@ function successOf(outcome: Outcome): JobResult {
     oldestKept,
     kept,
     destinationShared,
+    missingBackup: outcome.missingBackup,
+    identity: outcome.identity,
     raised,
     warnings: warnings.slice(0, WARNINGS_MAX),
   };

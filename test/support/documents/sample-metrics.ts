@@ -75,6 +75,7 @@ export async function operatorText(): Promise<string> {
       backup: {
         lastComplete: { name: 'first', location: {}, index: 1, counters: 1, startedAt: observedAt },
       },
+      historyConflict: { id: 'c', lineage: 'l', detectedAt: observedAt, disks: [], backup: 'b' },
       conditions: [{ ...condition, type: 'Ready', reason: 'Running' }],
     },
   });

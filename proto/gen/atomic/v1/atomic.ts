@@ -882,6 +882,19 @@ export interface BackupResponse {
   clusterId: string;
   /** The member's lineage. Set only in the first chunk. */
   lineage: string;
+  /**
+   * The latest elections up to the last entry in the snapshot, oldest first. Set only in the first
+   * chunk. They tell apart two histories of one lineage.
+   */
+  elections: BackupElection[];
+}
+
+export interface BackupElection {
+  term: number;
+  /** The index of the leader's first entry. */
+  index: number;
+  /** A random number that the leader chose. */
+  id: number;
 }
 
 function createBaseWriteId(): WriteId {
@@ -7159,6 +7172,7 @@ function createBaseBackupResponse(): BackupResponse {
     linearizable: false,
     clusterId: "",
     lineage: "",
+    elections: [],
   };
 }
 
@@ -7210,6 +7224,9 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     }
     if (message.lineage !== "") {
       writer.uint32(90).string(message.lineage);
+    }
+    for (const v of message.elections) {
+      BackupElection.encode(v!, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -7315,6 +7332,14 @@ export const BackupResponse: MessageFns<BackupResponse> = {
             message.lineage = reader.string();
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.elections.push(BackupElection.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7343,6 +7368,92 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     message.linearizable = object.linearizable ?? false;
     message.clusterId = object.clusterId ?? "";
     message.lineage = object.lineage ?? "";
+    message.elections = object.elections?.map((e) => BackupElection.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseBackupElection(): BackupElection {
+  return { term: 0, index: 0, id: 0 };
+}
+
+export const BackupElection: MessageFns<BackupElection> = {
+  encode(message: BackupElection, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.term !== 0) {
+      if (BigInt.asIntN(64, BigInt(message.term)) !== BigInt(message.term)) {
+        throw new globalThis.Error("value provided for field BigInt(message.term) of type int64 too large");
+      }
+      writer.uint32(8).int64(BigInt(message.term));
+    }
+    if (message.index !== 0) {
+      if (BigInt.asIntN(64, BigInt(message.index)) !== BigInt(message.index)) {
+        throw new globalThis.Error("value provided for field BigInt(message.index) of type int64 too large");
+      }
+      writer.uint32(16).int64(BigInt(message.index));
+    }
+    if (message.id !== 0) {
+      writer.uint32(29).fixed32(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupElection {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupElection();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.term = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.index = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 29) {
+              break;
+            }
+
+            message.id = reader.fixed32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<BackupElection>): BackupElection {
+    return BackupElection.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BackupElection>): BackupElection {
+    const message = createBaseBackupElection();
+    message.term = object.term ?? 0;
+    message.index = object.index ?? 0;
+    message.id = object.id ?? 0;
     return message;
   },
 };

@@ -48,6 +48,16 @@ const BUSY_RETRY_MS = 20;
 /** Each backup keeps a snapshot on disk until it ends. The port cancels one that is not read. */
 const BACKUPS_MAX = 2;
 
+/** The fields that only the first chunk of a backup sets. */
+const NO_HEADER = {
+  lastIncludedIndex: 0,
+  lastIncludedTerm: 0,
+  elections: [],
+  linearizable: false,
+  clusterId: '',
+  lineage: '',
+};
+
 const TOO_MANY_BACKUPS = new RaftError(
   'EBUSY',
   `this server is already sending ${BACKUPS_MAX} backups; try again when one has ended`,
@@ -226,6 +236,13 @@ async function streamFiles(
   origin: Pick<BackupResponse, 'linearizable' | 'clusterId' | 'lineage'>,
 ): Promise<void> {
   const { index, term } = reader.meta.lastIncluded;
+  const { elections = [] } = reader.meta.configuration;
+  const header = {
+    ...origin,
+    lastIncludedIndex: index,
+    lastIncludedTerm: term,
+    elections: [...elections],
+  };
   const lastFile = reader.files.at(-1);
   let first = true;
   for (const file of reader.files) {
@@ -246,9 +263,7 @@ async function streamFiles(
         data,
         fileSize: start === 0 ? file.size : 0,
         fileChecksum: start === 0 ? file.checksum : '',
-        lastIncludedIndex: first ? index : 0,
-        lastIncludedTerm: first ? term : 0,
-        ...(first ? origin : { linearizable: false, clusterId: '', lineage: '' }),
+        ...(first ? header : NO_HEADER),
         last: file === lastFile && ended,
       });
       first = false;

@@ -1,0 +1,67 @@
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { ANNOTATIONS } from '../../operator/api/names.ts';
+import { choiceBackup } from '../../operator/backup/backup-object.ts';
+import { BackupRig } from '../support/operator/backup-rig.ts';
+import { flagOf, variableOf } from '../support/operator/fake-backup-jobs.ts';
+
+const STORED = '20251231T100000Z-1a2b3c4d';
+
+let rig: BackupRig;
+
+beforeEach(() => {
+  rig = new BackupRig();
+  rig.start();
+});
+
+afterEach(() => rig.stop());
+
+function cluster() {
+  const found = rig.kubernetes.cluster(0);
+  if (found === undefined) throw new Error('the cluster does not exist');
+  return found;
+}
+
+async function succeed(missingBackup?: string): Promise<void> {
+  rig.jobs.succeed({ missingBackup });
+  await rig.poll();
+}
+
+it('reports a backup whose writes are missing, and records the decision with another', async () => {
+  await rig.createReady();
+  await rig.poll();
+  await succeed(STORED);
+  expect(rig.kubernetes.condition('DataIntact')).toMatchObject({
+    status: 'False',
+    message: expect.stringContaining(`--from-backup ${STORED}`),
+  });
+  const annotations = { [ANNOTATIONS.acceptHistory]: cluster().status?.historyConflict?.id ?? '' };
+  await rig.request('undecided');
+  expect(flagOf(rig.jobs.only, '--keep')).toBeUndefined();
+  expect(variableOf(rig.jobs.only, 'ATOMIC_ABANDON')).toBeUndefined();
+  await succeed(STORED);
+
+  rig.api.put(ATOMIC_CLUSTER, { ...cluster(), metadata: { ...cluster().metadata, annotations } });
+  await rig.poll();
+  expect(variableOf(rig.jobs.only, 'ATOMIC_ABANDON')).toBe(STORED);
+  await succeed();
+  await rig.until('00:06');
+  expect(rig.jobs.active).toEqual([]);
+  expect(rig.kubernetes.condition('DataIntact')?.status).toBe('True');
+  await rig.request('decided');
+  expect(flagOf(rig.jobs.only, '--keep')).toBe('7');
+});
+
+it.each([
+  ['records the choice of a recovery', {}, ['x.1', STORED]],
+  ['does not repeat it in a restored namespace', { uid: 'former' }, [undefined, undefined]],
+])('%s', async (_, changes, expected) => {
+  await rig.create();
+  const metadata = { ...cluster().metadata, ...changes };
+  const source = { s3: { url: `s3://bucket/daily/id/${STORED}` } };
+  rig.api.put(ATOMIC_BACKUP, choiceBackup({ metadata }, { lineage: 'x.1', source }));
+  await rig.poll();
+  const variables = ['ATOMIC_CHOOSE_LINEAGE', 'ATOMIC_KEEP_BACKUP'];
+  expect(variables.map((name) => variableOf(rig.jobs.only, name))).toEqual(expected);
+});
