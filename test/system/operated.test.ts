@@ -22,6 +22,8 @@ const secretFile = join(folder, 'secret');
 writeFileSync(secretFile, OLD_SECRET);
 const cluster = new ClusterProcess({
   size: 0,
+  // The first server must remain the leader on a busy machine.
+  electionTimeoutMs: 3_000,
   ports,
   flags: [`--auth_secret_file=${secretFile}`],
   flagsOf: (number) => [`--health_port=${String(healthPorts.at(number))}`],

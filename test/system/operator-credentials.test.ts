@@ -19,6 +19,8 @@ const rig = new UsersRig();
 const cluster: ClusterProcess = new ClusterProcess({
   size: 3,
   resp: true,
+  // An election would fail commands that these tests do not repeat.
+  electionTimeoutMs: 3_000,
   flagsOf: () => [
     `--users_file=${path('c0-users', 'users.json')}`,
     `--auth_secret_file=${path('c0-auth', 'secret')}`,

@@ -29,6 +29,7 @@ import {
   VALUE,
 } from '../support/permissions/victim.ts';
 import { RawClient, elementsOf } from '../support/resp/raw-client.ts';
+import { loadLua } from '../support/resp/retried-calls.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
 
 const SECRET = 'the secret of this group';
@@ -102,6 +103,9 @@ beforeAll(async () => {
   await cluster.start();
   const leader = await cluster.leader();
   members.set('leader', leader).set('follower', cluster.server(1 - leader.number));
+  using client = await RawClient.connect(leader.respPort);
+  await client.call('AUTH', 'other', 'other-password');
+  await loadLua(client);
   for (const victim of VICTIMS) await redis('follower', victim, ...SEED);
   seeded = await victimsData();
   const intact = { count: ':3\r\n', values: expect.stringContaining(String(VALUE)), hasTtl: true };

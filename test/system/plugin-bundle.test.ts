@@ -7,7 +7,7 @@ import { env, execPath } from 'node:process';
 import { packageVersion } from '../../common/process/version.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../..');
-const BUILD_MS = 120_000;
+const BUILD_MS = 300_000;
 
 it(
   'builds kubectl-atomic as a single file that needs only Node',

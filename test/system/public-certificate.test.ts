@@ -38,6 +38,8 @@ const cluster = new ClusterProcess({
   size: 3,
   ports,
   resp: true,
+  // An election would fail commands that these tests do not repeat.
+  electionTimeoutMs: 3_000,
   flags: [
     `--tls_path=${path('tls')}`,
     `--tls_public_path=${path('public')}`,

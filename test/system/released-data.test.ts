@@ -86,13 +86,25 @@ describe.each(releasedVersions())('version %s', (version) => {
 
     if (version === '0.2.0') return;
 
-    it('continues a sequence only if nothing can have been lost', async () => {
+    // A single member cannot confirm that its directory is not an older copy.
+    it('stops a sequence until its next range', async () => {
+      const client = server.client(RULE.keyspace);
+      const key = `${RULE.prefix}:log`;
+      const last = await client.get(key);
       // The client retries the rejection until its timeout.
-      const timeoutMs = source === 'backup' ? 5_000 : 60_000;
-      const next = server.client(RULE.keyspace).add(`${RULE.prefix}:log`, 1n, { timeoutMs });
-      if (source === 'backup')
-        await expect(next).rejects.toMatchObject({ reason: 'RANGE_EXHAUSTED' });
-      else expect((await next).value).toBeGreaterThan(5n);
+      await expect(client.add(key, 1n, { timeoutMs: 5_000 })).rejects.toMatchObject({
+        reason: 'RANGE_EXHAUSTED',
+      });
+      if (source === 'backup') return;
+      const admin = server.admin();
+      for (const rule of await admin.listSequences()) {
+        await admin.grantRange({
+          ...rule,
+          from: rule.ceiling,
+          to: rule.ceiling + BigInt(RULE.step),
+        });
+      }
+      expect((await server.client(RULE.keyspace).add(key)).value).toBeGreaterThan(last);
     });
   });
 });

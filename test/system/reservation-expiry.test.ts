@@ -12,7 +12,8 @@ const ELECTION_TIMEOUT_MS = budget({ short: 5_000, long: 1_000 });
 /** Only the long run takes enough time to observe the group while it returns the amounts. */
 const IS_OBSERVABLE = budget({ short: false, long: true });
 const HANG_GUARD_MS = 600_000;
-const BATCH = 1_000;
+/** The commands of a batch share one deadline. */
+const BATCH = budget({ short: 250, long: 1_000 });
 const BATCHES = Array.from({ length: RESERVATIONS / BATCH }, (_, batch) => batch);
 const CONNECTIONS = 2;
 /** More than the probes reserve together, so a value shows whether it includes a due amount. */

@@ -18,6 +18,7 @@ import {
 } from '../support/resp/random-commands.ts';
 import { chunkLengths, encodeAll, encodings, split } from '../support/resp/random-encoding.ts';
 import { RawClient, elementsOf, encodeRequest } from '../support/resp/raw-client.ts';
+import { loadLua } from '../support/resp/retried-calls.ts';
 import { SLEEP, recordedSequences, type Step } from '../support/resp/recorded-replies.ts';
 import { ReferenceServer } from '../support/resp/reference-server.ts';
 
@@ -35,6 +36,7 @@ beforeAll(async () => {
     'the follower serves commands',
     async () => (await client.call('DBSIZE')) === ':0\r\n',
   );
+  await loadLua(client);
 });
 
 afterAll(async () => {

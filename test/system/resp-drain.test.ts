@@ -2,7 +2,8 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
-const cluster = new ClusterProcess({ size: 3, resp: true });
+// A busy machine must not depose a leader or abort its transfer.
+const cluster = new ClusterProcess({ size: 3, resp: true, electionTimeoutMs: 3_000 });
 const CALLERS = 8;
 const PIPELINE = 20;
 

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
+import { loadLua } from '../support/resp/retried-calls.ts';
 
 // The long election timeout keeps slow scripts on a busy machine from causing an election.
 const cluster = new ClusterProcess({ size: 3, resp: true, electionTimeoutMs: 3_000 });
@@ -24,11 +25,13 @@ async function connectToFollower(offset = 1): Promise<RawClient> {
 }
 
 /** Sends a pipeline on a new key until no command of it misses its deadline, as on a busy machine. */
-async function pipeline(requestsFor: (key: string) => string[][]): Promise<string[]> {
+async function pipeline(
+  requestsFor: (key: string) => string[][] | Promise<string[][]>,
+): Promise<string[]> {
   using client = await connectToFollower();
   let replies: string[] = [];
   await cluster.until('a pipeline completes in time', async () => {
-    const requests = requestsFor(randomUUID());
+    const requests = await requestsFor(randomUUID());
     client.write(requests.map(encodeRequest).join(''));
     replies = await client.replies(requests.length);
     return !replies.some((reply) => /^-ERR (?:not applied|outcome unknown)/.test(reply));
@@ -46,15 +49,16 @@ it('keeps the order of a long pipeline of scripts and other commands', async () 
 
 it('sends the transactions between scripts in the same procedures', async () => {
   const leader = await cluster.leader();
-  const before = await cluster.metric(leader, 'raft_committed_index');
-  const replies = await pipeline((key) =>
-    Array.from({ length: 200 }, () => [
+  let before = 0;
+  const replies = await pipeline(async (key) => {
+    before = await cluster.metric(leader, 'raft_committed_index');
+    return Array.from({ length: 200 }, () => [
       ['EVAL', INCREMENT, '1', key],
       ['MULTI'],
       ['INCR', key],
       ['EXEC'],
-    ]).flat(),
-  );
+    ]).flat();
+  });
   expect(replies.slice(-4)).toEqual([':399\r\n', '+OK\r\n', '+QUEUED\r\n', '*1\r\n:400\r\n']);
   expect((await cluster.metric(leader, 'raft_committed_index')) - before).toBeLessThan(200);
 });
@@ -160,6 +164,7 @@ it('runs a loaded script at every member, and on its open connections after a fa
     const replies = [await first.call('INCR', 'other'), await second.call('INCR', 'other')];
     return replies.every((reply) => reply.startsWith(':'));
   });
+  await loadLua(first);
   // Whichever member leads now, one of these runs a script there that the other has loaded.
   const uses = [run(second, sources[0]), run(first, sources[1])];
   expect((await Promise.all(uses)).toSorted()).toEqual([':3\r\n', ':4\r\n']);

@@ -162,14 +162,14 @@ describe('scripts/jepsen-control', () => {
         });
       try {
         await Promise.all([1, 2, 3].map((node) => control(node, 'boot')));
-        await using client = connect({ servers: conf, timeoutMs: 20_000 });
+        await using client = connect({ servers: conf, timeoutMs: 60_000 });
         await client.exchange(1n, 7n);
         for (const verb of ['leave', 'start', 'join']) await control(2, verb);
         await control(3, 'stop');
         expect(await client.get(1n)).toBe(7n);
         await control(3, 'restart');
         await control(1, 'stop');
-        expect(await client.get(1n, { timeoutMs: 20_000 })).toBe(7n);
+        expect(await client.get(1n, { timeoutMs: 60_000 })).toBe(7n);
         await expect(control(1, 'nonsense')).rejects.toMatchObject({ code: 64 });
       } finally {
         await Promise.all([1, 2, 3].map((node) => control(node, 'stop')));

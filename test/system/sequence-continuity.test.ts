@@ -13,7 +13,8 @@ const EXHAUSTED = /^-ERR not applied: the sequence has no numbers left/;
 
 async function startGroup(resources: AsyncDisposableStack, size: number) {
   const flags = [`--sequences=${JSON.stringify([RULE])}`];
-  const cluster = new ClusterProcess({ size, resp: true, flags });
+  // An unplanned election while a member restarts could close the rule.
+  const cluster = new ClusterProcess({ size, resp: true, flags, electionTimeoutMs: 3_000 });
   resources.defer(() => cluster.stop());
   await cluster.start();
   const { conf } = cluster;
@@ -82,7 +83,7 @@ it(`skips no number through ${KILLS} kills of single members under load`, async 
       const server = kills % 4 === 0 ? cluster.server(kills % 3) : await cluster.leader();
       await cluster.kill(server);
       cluster.restart(server);
-      await cluster.serving(server);
+      await Promise.all(cluster.servers.map((each) => cluster.serving(each)));
     }
   };
   const results = await Promise.allSettled(

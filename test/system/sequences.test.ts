@@ -15,6 +15,7 @@ import { oldAndNewBuilds } from '../support/releases/builds.ts';
 import { FIRST_RELEASE } from '../support/releases/releases.ts';
 import { requires } from '../support/requires.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
+import { loadLua } from '../support/resp/retried-calls.ts';
 
 const timeoutMs = 60_000;
 const RULES = '--sequences=[{"keyspace":"default","prefix":"orders","step":100}]';
@@ -40,7 +41,8 @@ afterAll(async () => (await starting)?.stop());
 
 function newCluster(size: number, clusterId: string): ClusterProcess {
   const flags = [RULES, `--cluster_id=${clusterId}`];
-  const cluster = new ClusterProcess({ size, resp: true, flags });
+  // An election would fail commands that these tests do not repeat.
+  const cluster = new ClusterProcess({ size, resp: true, flags, electionTimeoutMs: 3_000 });
   resources.defer(() => cluster.stop());
   return cluster;
 }
@@ -61,11 +63,7 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
   const cluster = newCluster(3, 'ports');
   await cluster.start();
   const redis = await redisAt(cluster, ((await cluster.leader()).number + 1) % 3);
-  // The leader loads Lua for its first script, which can miss its deadline on a busy machine.
-  await cluster.until(
-    'Lua is loaded',
-    async () => (await redis.call('EVAL', 'return 1', '0')) === ':1\r\n',
-  );
+  await loadLua(redis);
   expect(await redis.call('INCR', 'orders')).toMatch(EXHAUSTED);
   expect(await redis.call('INCR', 'other')).toBe(':1\r\n');
   expect(await admin(cluster, 'take_ranges', '--into=/backups')).toContain('give s3://');
@@ -159,6 +157,7 @@ it('continues above the ranges of its source when it is restored into another de
   expect(await admin(second, 'restore', `--from=${location ?? ''}`, ...target)).toContain('ready');
   await second.start();
   const redis = await redisAt(second, 0);
+  await loadLua(redis);
   expect(await redis.call('EVAL', "return redis.call('INCR', 'orders')", '0')).toMatch(EXHAUSTED);
   const log = join(second.folder, 'result');
   await admin(second, 'take_ranges', '--into=s3://backups/own', `--termination-log=${log}`);
@@ -219,6 +218,7 @@ it('closes its rules after a reset, and raises counters before the first write',
   await take(cluster, 'reset');
   const survivor = await cluster.leader();
   const redis = await redisAt(cluster, survivor.number);
+  await loadLua(redis);
   const script = "return { redis.call('INCR', 'orders'), redis.call('INCR', 'invoices') }";
   expect(await redis.call('EVAL', script, '0')).toBe('*2\r\n:1\r\n:1\r\n');
   for (const server of cluster.servers) if (server !== survivor) await cluster.kill(server);
@@ -263,6 +263,7 @@ it('closes its rules after a reset, and raises counters before the first write',
   );
   await cluster.serving(survivor);
   const again = await redisAt(cluster, survivor.number);
+  await loadLua(again);
   expect(await again.call('EVAL', script, '0')).toMatch(EXHAUSTED);
   await take(cluster, 'reset');
   expect(await again.call('EVAL', script, '0')).toBe('*2\r\n:101\r\n:1002\r\n');

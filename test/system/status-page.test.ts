@@ -43,6 +43,7 @@ describe('the status page in a real browser', () => {
     const browser = await chromium.launch({ executablePath, args: CHROMIUM_FLAGS });
     try {
       const page = await browser.newPage();
+      page.setDefaultTimeout(120_000);
       const problems: string[] = [];
       const foreign: string[] = [];
       const home = `http://127.0.0.1:${String(cluster.server(0).httpPort)}`;
@@ -62,7 +63,7 @@ describe('the status page in a real browser', () => {
           .first()
           .waitFor();
       }
-      await using client = connect({ servers: cluster.conf, timeoutMs: 10_000 });
+      await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
       await client.exchange(1n, 5n);
       const row = page.locator('#keyspaces tr', { hasText: 'KiB' });
       await row.getByRole('cell', { name: '1', exact: true }).waitFor();

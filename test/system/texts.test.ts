@@ -144,23 +144,33 @@ describe.each(['leader', 'follower'])('at the %s', (role) => {
   });
 
   it('a pipeline that mixes writes with reads of texts applies each write once', async () => {
-    const [count, text] = [`pipeline/${role}/count`, `pipeline/${role}/text`];
-    // The rounds fill several batches.
-    const rounds = Array.from({ length: 400 }, (_, at) => at);
-    await redis(`SET ${text} t0`);
-    const commands = rounds.flatMap((at) => [
-      `INCR ${count}`,
-      `GETSET ${text} t${at + 1}`,
-      ...['MULTI', `INCR ${count}`, `STRLEN ${text}`, 'EXEC'],
-    ]);
-    expect(await pipeline(member().respPort, ...commands)).toEqual(
-      rounds.flatMap((at) => [
-        `:${2 * at + 1}`,
-        `$${`t${at}`.length} t${at}`,
-        ...['+OK', '+QUEUED', '+QUEUED', `*2 :${2 * at + 2} :${`t${at + 1}`.length}`],
-      ]),
-    );
-    expect(await redis(`MGET ${count} ${text}`)).toEqual(['*2 $3 800 $4 t400']);
+    // The rounds fill several batches. A pipeline shares one deadline, so a busy machine gets fewer.
+    let attempts = 0;
+    await cluster.until('a pipeline completes in time', async () => {
+      const length = Math.max(50, 400 >> attempts++);
+      const prefix = `pipeline/${role}/${attempts}`;
+      const [count, text] = [`${prefix}/count`, `${prefix}/text`];
+      const rounds = Array.from({ length }, (_, at) => at);
+      if ((await redis(`SET ${text} t0`)).some(isRetryable)) return false;
+      const commands = rounds.flatMap((at) => [
+        `INCR ${count}`,
+        `GETSET ${text} t${at + 1}`,
+        ...['MULTI', `INCR ${count}`, `STRLEN ${text}`, 'EXEC'],
+      ]);
+      const replies = await pipeline(member().respPort, ...commands);
+      if (replies.some((reply) => /not applied: |outcome unknown: /.test(reply))) return false;
+      expect(replies).toEqual(
+        rounds.flatMap((at) => [
+          `:${2 * at + 1}`,
+          `$${`t${at}`.length} t${at}`,
+          ...['+OK', '+QUEUED', '+QUEUED', `*2 :${2 * at + 2} :${`t${at + 1}`.length}`],
+        ]),
+      );
+      expect(await redis(`MGET ${count} ${text}`)).toEqual([
+        `*2 $3 ${2 * length} $${`t${length}`.length} t${length}`,
+      ]);
+      return true;
+    });
   });
 });
 

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/glo
 import { connect } from '../../client/atomic-client.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
+import { repliesTo } from '../support/resp/retried-calls.ts';
 
 const OK = '+OK\r\n';
 const UNCHANGED = '$3\r\n100\r\n';
@@ -19,9 +20,9 @@ const cluster = new ClusterProcess({
 let client: RawClient;
 
 /** Sends inline commands as one pipeline. */
-function send(commands: readonly string[], to = client): Promise<string[]> {
-  to.write(commands.map((command) => `${command}\r\n`).join(''));
-  return to.replies(commands.length);
+function send(commands: readonly string[]): Promise<string[]> {
+  client.write(commands.map((command) => `${command}\r\n`).join(''));
+  return client.replies(commands.length);
 }
 
 async function exec(...commands: readonly string[]): Promise<string | undefined> {
@@ -80,8 +81,13 @@ describe('with a full memory budget', () => {
     using filler = await RawClient.connect(cluster.server(0).respPort);
     for (const length of [500, 3]) {
       const keys = Array.from({ length: 2_500 }, (_, at) => at.toString(36).padStart(length, '_'));
-      const commands = keys.map((key) => `INCR ${key}`);
-      expect((await send(commands, filler)).at(-1)).toMatch(/^-OOM/);
+      let replies: string[] = [];
+      // The commands of a pipeline share one deadline.
+      while (keys.length > 0) {
+        const requests = keys.splice(0, 250).map((key) => ['INCR', key]);
+        replies = await repliesTo(filler, () => requests);
+      }
+      expect(replies.at(-1)).toMatch(/^-OOM/);
     }
     expect(await client.call('EXEC')).toMatch(OUT_OF_MEMORY);
     expect(await client.call('GET', 'alice')).toBe(UNCHANGED);

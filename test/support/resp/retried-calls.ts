@@ -27,6 +27,11 @@ export async function replyTo(client: RawClient, request: readonly string[]): Pr
   return (await repliesTo(client, () => [request])).join('');
 }
 
+/** The leader loads Lua for its first script, which can miss its deadline on a busy machine. */
+export async function loadLua(client: RawClient): Promise<void> {
+  await replyTo(client, ['EVAL', 'return "Lua is loaded"', '0']);
+}
+
 /** Parses a RESP2 integer or bulk string, or an array of them. A null counts as 0. */
 export function numbersOf(reply: string): number[] {
   if (reply.startsWith('*')) return elementsOf(reply).flatMap(numbersOf);
