@@ -64,4 +64,4 @@ it('names the backup that an older volume lacks, after it has passed that index 
   expect(chosen.warnings).toEqual([]);
   expect(remaining()).toEqual([lost]);
   expect((await findNewest()).stdout.trim()).toBe(chosen.location);
-}, 120_000);
+});

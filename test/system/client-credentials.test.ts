@@ -158,6 +158,7 @@ describe('the client', () => {
       servers: cluster.conf,
       authSecretFile: files.secret,
       keyspace: 'leaving',
+      timeoutMs: HANG_MS,
       tls: { folder: files.tls, serverNames: 'server.test' },
     });
     for (const { key, acknowledged, error } of await Promise.all(callers)) {

@@ -11,9 +11,9 @@ import {
   notProposed,
   type FakeAtomicServer,
 } from '../support/client/fake-atomic-server.ts';
-import { HANG_MS, errorOf, fakeServers, script } from '../support/client/fake-servers.ts';
+import { errorOf, fakeServers, script } from '../support/client/fake-servers.ts';
 import { TcpProxy } from '../support/network/tcp-proxy.ts';
-import { until } from '../../scripts/until.ts';
+import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
 
 const ORIGIN = { lineage: 'a1' };
 
@@ -116,10 +116,12 @@ describe('a client that knows only a follower', () => {
     const follower = await followerOf(leader.address, leader.state, '');
     follower.script = () => notProposed({ leader: leader.peerId, message: 'not the leader' });
     expect(await clientOf([follower]).exchange(1n, 5)).toBe(0n);
-    const error = await errorOf(
-      clientOf([follower], { direct: false }).get(1n, { timeoutMs: 2_000 }),
-    );
-    expect(error.message).toContain('not the leader');
+    const indirect = clientOf([follower], { direct: false });
+    // The first call can time out before it has connected.
+    await until(async () => {
+      const error = await errorOf(indirect.get(1n, { timeoutMs: 2_000 }));
+      return error.message.includes('not the leader');
+    });
   });
 });
 
@@ -127,7 +129,7 @@ describe('streams', () => {
   it('are replaced before 1 MiB, in order and without resending', async () => {
     const server = await serve();
     const { address, proxy } = await proxyTo(server);
-    const client = clientOf([{ address }], { exactlyOnce: false });
+    const client = clientOf([{ address }], { exactlyOnce: false, timeoutMs: 120_000 });
     const adds = Array.from({ length: 8_000 }, () => client.add('k'.repeat(512)));
     const values = (await Promise.all(adds)).map(({ value }) => Number(value));
     expect(values).toEqual(adds.map((_, index) => index + 1));
@@ -180,7 +182,7 @@ describe('a process', () => {
       const client = connect({ servers: '${follower.address}', timeoutMs: 600_000 });
       for (const end = Date.now() + 700; Date.now() < end; ) await client.add('a');
       ${ending}`;
-    const options = { timeout: HANG_MS };
+    const options = { timeout: OTHER_PROCESSES.hangGuardMs };
     await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], options);
     expect(follower.state.values.get('a')).toBeGreaterThan(0n);
   });

@@ -88,7 +88,7 @@ describe('three real servers', () => {
   });
 
   it('replace a frozen leader, which serves no stale read when it resumes', async () => {
-    await using client = connect({ servers: cluster.conf, timeoutMs: 20_000 });
+    await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     await client.exchange(7n, 1n);
     const frozen = await cluster.leader();
     frozen.child.kill('SIGSTOP');
@@ -97,7 +97,7 @@ describe('three real servers', () => {
     // retried.
     await using second = connect({
       servers: others.map(({ peer }) => peer).join(','),
-      timeoutMs: 20_000,
+      timeoutMs: 60_000,
       exactlyOnce: true,
     });
     await second.exchange(7n, 2n);

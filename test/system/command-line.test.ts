@@ -224,9 +224,20 @@ describe('count', () => {
     const summary = lines.at(-1);
     const successes =
       (server.state.values.get(1n) ?? 0n) + (server.state.values.get(2n) ?? 0n) - 40n;
-    expect(lines[0]).toMatchObject({ type: 'second', leader: server.peerId });
+    expect(lines[0]).toMatchObject({ type: 'second' });
     expect(summary).toMatchObject({ type: 'summary', successes: Number(successes), adopted: 1 });
     expect(successes).toBeGreaterThan(0n);
+  });
+
+  it('names the leader in its reports once it has connected', async () => {
+    const { child, exit } = start({}, ['count', CONF, '--duration=60', '--json', PATIENT]);
+    child.stdout?.on('data', (chunk: string) => {
+      if (!child.killed && chunk.includes(server.peerId)) child.kill('SIGINT');
+    });
+    const lines = (await exit).stdout.split('\n').map((line): unknown => JSON.parse(line));
+    expect(lines).toContainEqual(
+      expect.objectContaining({ type: 'second', leader: server.peerId }),
+    );
   });
 
   it('prints one line per second, and a summary when interrupted', async () => {
@@ -235,7 +246,7 @@ describe('count', () => {
     const code = await new Promise((resolve) => {
       child.stdout.on('data', (chunk: Buffer) => {
         stdout += chunk.toString();
-        if (stdout.includes('\n')) child.kill('SIGINT');
+        if (!child.killed && stdout.includes('\n')) child.kill('SIGINT');
       });
       child.on('close', resolve);
     });

@@ -7,6 +7,7 @@ import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { MemberCaller } from '../support/mixed-versions/member-caller.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { pipeline } from '../support/resp/inline-commands.ts';
+import { isRetryable } from '../support/resp/retried-calls.ts';
 
 /** No token returns within a test. */
 const PERIOD_S = 100 * 86_400;
@@ -152,7 +153,12 @@ describe.each(Object.entries(INTERFACES))('the %s interface', (name, port) => {
 
 it('a transaction of the command line takes a refund and debt', async () => {
   const operations = ['throttle both 10 100d 12 --allow-debt', 'throttle both 10 100d -5'];
-  const { stdout } = await cluster.atomic('transaction', ...operations, `--conf=${cluster.conf}`);
+  const { stdout } = await cluster.atomic(
+    'transaction',
+    ...operations,
+    `--conf=${cluster.conf}`,
+    `--timeout-ms=${TIMEOUT_MS}`,
+  );
   expect(stdout).toBe('0\n3\n');
 });
 
@@ -169,12 +175,12 @@ describe('the remembered settlements and rates', () => {
 
   async function expectRemembered({ respPort }: ServerProcess): Promise<void> {
     const read = `CL.THROTTLE redis:changed 99 100 ${PERIOD_S} 0`;
-    expect(await pipeline(respPort, settle(0), settle(JOBS - 1), 'GET jobs', read)).toEqual([
-      ':0',
-      ':1',
-      `$4 ${JOBS}`,
-      expect.stringMatching(/^\*5 :0 :100 :94 /),
-    ]);
+    let replies: string[] = [];
+    await cluster.until('no command times out', async () => {
+      replies = await pipeline(respPort, settle(0), settle(JOBS - 1), 'GET jobs', read);
+      return !replies.some(isRetryable);
+    });
+    expect(replies).toEqual([':0', ':1', `$4 ${JOBS}`, expect.stringMatching(/^\*5 :0 :100 :94 /)]);
   }
 
   it('lose the oldest settlements to a burst, and a metric counts them', async () => {

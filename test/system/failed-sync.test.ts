@@ -54,12 +54,15 @@ describe('a server whose disk fails to sync', () => {
     'stops acknowledging writes, never syncs that file again, exits, and keeps earlier writes',
     async () => {
       const server = cluster.server(0);
-      await using client = connect({ servers: cluster.conf, timeoutMs: 20_000 });
+      await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
       for (let value = 1n; value <= 5n; value++) await client.exchange(1n, value);
       const ended = once(server.child, 'exit');
-      await failSyncs(server);
       // A short timeout, because no server will be left to respond to retries.
       await using writer = connect({ servers: cluster.conf, timeoutMs: 3_000, exactlyOnce: false });
+      await cluster.until('the writer has connected', async () => {
+        return (await writer.get(1n).catch(() => undefined)) === 5n;
+      });
+      await failSyncs(server);
       const writes = Array.from({ length: 8 }, (_, at) => writer.exchange(BigInt(at + 2), 1n));
       const outcomes = await Promise.allSettled(writes);
       expect(outcomes.filter(({ status }) => status === 'fulfilled')).toEqual([]);

@@ -274,7 +274,8 @@ describe('forwarding with TLS and a shared secret', () => {
     '--tls_admin_names=admin.test',
     `--auth_secret_file=${join(folder, 'secret')}`,
   ];
-  const cluster = new ClusterProcess({ size: 3, flags });
+  // An election would fail calls that these tests do not repeat.
+  const cluster = new ClusterProcess({ size: 3, flags, electionTimeoutMs: 3_000 });
   const as = (role: string) => new TlsCredentials(dialingFrom({ folder: join(folder, role) }));
 
   function withSecret(secret: string): Metadata {

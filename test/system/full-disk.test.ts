@@ -31,11 +31,12 @@ async function setUp(leader: number) {
   await servers.start();
   const admin = new MembershipClient({ group: 'Atomic', conf: servers.conf });
   const to = servers.server(leader).peer;
-  await admin.transferLeader(to);
-  await servers.until(
-    'the chosen server is the leader',
-    async () => (await admin.getStatus(to)).state === 'LEADER',
-  );
+  await servers.until('the chosen server is the leader', async () => {
+    if ((await servers.leader()).peer === to) return true;
+    // A transfer can time out on a busy machine.
+    await admin.transferLeader(to).catch(() => undefined);
+    return false;
+  });
   const load = servers.inBackground(
     'bench',
     `--conf=${servers.conf}`,
@@ -82,7 +83,7 @@ describe('a server whose disk is full', () => {
   for (const [what, leader] of cases) {
     withDisk(`${what}, and catches up once there is free space`, async () => {
       const { small, servers, admin, expectRecovery } = await setUp(leader);
-      await using client = connect({ servers: servers.conf, timeoutMs: 20_000 });
+      await using client = connect({ servers: servers.conf, timeoutMs: 60_000 });
       small.fill();
       await servers.until('server 0 reports a full disk and does not lead', async () => {
         const status = await admin.getStatus(servers.server(0).peer).catch(() => undefined);

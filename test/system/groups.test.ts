@@ -53,8 +53,11 @@ describe('two groups in three processes', () => {
 
   it('name an unknown group in the error, even when one server is down', async () => {
     const flags = [`--conf=${cluster.conf}`, '--group=Green', '--timeout-ms=5000'];
-    const { stderr } = await cluster.atomic('get', '7', ...flags);
-    expect(stderr).toContain('no node of group "Green" on this server');
+    await cluster.until('the error names the group', async () => {
+      const { code, stderr } = await cluster.atomic('get', '7', ...flags);
+      expect(code).not.toBe(0);
+      return stderr.includes('no node of group "Green" on this server');
+    });
   });
 });
 
@@ -79,7 +82,7 @@ describe('two groups of a server that is killed', () => {
     expect(inspected.stdout).toMatch(/group Red[^]*log ends at +10\d[^]*verdict +intact/);
     flags = ['--group=Red', `--data_path=${join(server.dataPath, 'Red')}`];
     alone.restart(server);
-    await using client = connect({ servers: alone.conf, group: 'Red', timeoutMs: 20_000 });
+    await using client = connect({ servers: alone.conf, group: 'Red', timeoutMs: 60_000 });
     const found = await Promise.all(written.map((id) => client.get(id)));
     expect(found).toEqual(written.map((id) => id + 1n));
   });

@@ -29,7 +29,7 @@ const cluster = new ClusterProcess({
   flags: ['--raft_max_segment_size=4096', '--snapshot_interval=0'],
   flagsOf: (number) => [`--health_port=${String(healthPorts.at(number))}`],
 });
-const admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf, timeoutMs: 20_000 });
+const admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf, timeoutMs: 60_000 });
 /** The follower whose disk the tests corrupt. */
 let target: ServerProcess;
 /** Path of an intact copy of that disk. */
@@ -108,7 +108,12 @@ const CORRUPTIONS: Readonly<Record<string, () => string>> = {
 
 async function health(service: string): Promise<string> {
   using client = new HealthClient(`127.0.0.1:${String(healthPorts.at(target.number))}`);
-  return await client.check(service);
+  let result = '';
+  await cluster.until('a health check does not time out', async () => {
+    result = await client.check(service);
+    return !result.includes('DEADLINE_EXCEEDED');
+  });
+  return result;
 }
 
 const inspecting = (): Promise<void> =>

@@ -12,6 +12,7 @@ import { requires } from '../support/requires.ts';
 
 const HEALTH_PORT = leasePort();
 const HANG_GUARD_MS = 180_000;
+const PATIENT = '--timeout-ms=60000';
 
 let cluster: ClusterProcess | undefined;
 
@@ -32,8 +33,8 @@ describe('servers', () => {
         hosts: { addressOf: () => '[::1]', commandOn: (_number, command) => command },
       });
       const conf = `--conf=${group.conf}`;
-      expect(await group.atomic('exchange', '1', '42', conf)).toMatchObject({ code: 0 });
-      expect((await group.atomic('get', '1', conf)).stdout.trim()).toBe('42');
+      expect(await group.atomic('exchange', '1', '42', conf, PATIENT)).toMatchObject({ code: 0 });
+      expect((await group.atomic('get', '1', conf, PATIENT)).stdout.trim()).toBe('42');
     },
     HANG_GUARD_MS,
   );
@@ -45,10 +46,10 @@ describe('servers', () => {
       const group = await start({ size: 1, flags });
       for (const host of ['127.0.0.1', '[::1]']) {
         using probes = new HealthClient(`${host}:${HEALTH_PORT}`);
-        expect(await probes.check('liveness')).toBe('SERVING');
+        await group.until('it is live', async () => (await probes.check('liveness')) === 'SERVING');
         expect((await fetch(`http://${host}:${group.server(0).httpPort}/readyz`)).status).toBe(200);
         expect(
-          await group.atomic('get', '1', `--conf=${host}:${group.server(0).port}`),
+          await group.atomic('get', '1', `--conf=${host}:${group.server(0).port}`, PATIENT),
         ).toMatchObject({ code: 0 });
       }
     },

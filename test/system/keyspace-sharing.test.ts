@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
+import { replyTo } from '../support/resp/retried-calls.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
 
 const PASSWORD = 'hunter2';
@@ -29,6 +30,9 @@ beforeAll(async () => {
   );
   writeFileSync(secretFile, randomUUID());
   await cluster.start();
+  // The first script loads Lua, which can outlast a command's timeout on a busy machine.
+  using client = await connectToFollower('shop');
+  await replyTo(client, ['EVAL', "return redis.call('GET', 'k')", '0']);
 });
 afterAll(() => cluster.stop());
 

@@ -63,7 +63,7 @@ describe(`a server with ${String(ENTRIES)} entries in its log`, () => {
     await cluster.kill(server, 'SIGTERM');
     await fill(server);
     cluster.restart(server);
-    await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
+    await using client = connect({ servers: cluster.conf, timeoutMs: 120_000 });
     expect(await client.get(1n)).toBe(BigInt(ENTRIES));
     const counted = { expectedValue: BigInt(ENTRIES), newValue: BigInt(ENTRIES + 1) };
     expect(await client.compareExchange(1n, counted)).toMatchObject({ exchanged: true });

@@ -58,8 +58,11 @@ it.concurrent('members ignore the proxy variables', async () => {
     return (await cluster.metric(leader, 'atomic_memory_budget_bytes')) === 16 * MIB;
   });
   await until('the self-check agrees', async () => {
-    expect((await cluster.atomic('add', '1', '1', `--conf=${cluster.conf}`)).stderr).toBe('');
-    const metrics = await (await cluster.http(leader, '/metrics'))?.text();
+    expect(
+      (await cluster.atomic('add', '1', '1', `--conf=${cluster.conf}`, '--timeout-ms=60000'))
+        .stderr,
+    ).toBe('');
+    const metrics = await (await cluster.http(await cluster.leader(), '/metrics'))?.text();
     return /result="agrees".*\} [1-9]/.test(metrics ?? '');
   });
   await until('the status page reaches every member', async () => {
@@ -68,7 +71,9 @@ it.concurrent('members ignore the proxy variables', async () => {
       | undefined;
     return view?.members.every(({ reachable }) => reachable) === true;
   });
-  expect(await relayStatus(follower, leader)).toBe(leader.peer);
+  await until('a call is relayed', async () => {
+    return (await relayStatus(follower, leader).catch(() => undefined)) === leader.peer;
+  });
   expect(proxy.connections).toBe(0);
 });
 

@@ -27,6 +27,8 @@ async function admin(command: string, ...flags: readonly string[]): Promise<stri
     '--group=Atomic',
     CONF,
     '--timeout_ms=20000',
+    // Enough to outlast an election.
+    '--max_retry=10',
     ...flags,
   );
   return code === 0 ? stdout.trim() : `exit ${String(code)}: ${stderr.trim()}`;
@@ -134,12 +136,17 @@ describe('atomic admin changes the members of real servers under load', () => {
 });
 
 async function rejectsInvalidChanges(): Promise<void> {
-  await using client = new MembershipClient({ group: 'Atomic', conf: CONF.slice(7) });
+  await using client = new MembershipClient({ group: 'Atomic', conf: CONF.slice(7), maxRetry: 10 });
   const { configurationIndex } = await client.listPeers();
   const expectedConfigurationIndex = configurationIndex - 1;
   const change = client.addLearner(peer(0), { expectedConfigurationIndex });
   await expect(change).rejects.toMatchObject({ code: 'ESTALE', outcome: 'notProposed' });
-  const rejected = await admin('add_peer', `--peer=127.0.0.1:${leasePort()}`, '--timeout_ms=3000');
+  const rejected = await admin(
+    'add_peer',
+    `--peer=127.0.0.1:${leasePort()}`,
+    '--timeout_ms=3000',
+    '--max_retry=3',
+  );
   expect(rejected).toContain('exit 255: atomic: Fail to add_peer');
   expect(await members()).toEqual([peer(1), peer(3), peer(4)]);
 }
