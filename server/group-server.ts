@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { NEWEST_FORMAT, OLDEST_FORMAT } from '../common/counters/format.ts';
+import { BackupStaging } from './data-dir/backup-staging.ts';
 import { ActivityLog } from './observability/activity-log.ts';
 import { APPLY_TURN_MS } from './atomic/apply-turns.ts';
 import { ClockSkews } from './atomic/clock-skews.ts';
@@ -68,6 +69,7 @@ export type GroupServer = {
   readonly problems: Problems;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
   readonly prepare: PreparationFile['write'];
+  readonly stage: BackupStaging['receive'];
   /** Stops the service and the self-check, but not the node. */
   readonly close: () => void;
 };
@@ -139,10 +141,14 @@ export async function startGroup(
   });
   const { incarnation } = storage.identity.current();
   const snapshotIndex = storage.snapshots.lastIndex();
-  await marker.recover({ incarnation, snapshotIndex }).catch(async (error: unknown) => {
+  const staging = new BackupStaging(group, options);
+  try {
+    await marker.recover({ incarnation, snapshotIndex });
+    await staging.recover(storage.identity.current(), preparation);
+  } catch (error) {
     await storage.close();
     throw error;
-  });
+  }
   try {
     await node.init({
       stateMachine,
@@ -184,6 +190,7 @@ export async function startGroup(
     ...serve(node, stateMachine, { options, deps, problems, preparation }),
     problems,
     prepare: (next) => preparation.write(next),
+    stage: (part) => staging.receive(part),
     openSnapshot: () => storage.snapshots.open(),
   };
 }
@@ -203,7 +210,7 @@ function serve(
     readonly problems: Problems;
     readonly preparation: PreparationFile;
   },
-): Omit<GroupServer, 'openSnapshot' | 'problems' | 'prepare'> {
+): Omit<GroupServer, 'openSnapshot' | 'problems' | 'prepare' | 'stage'> {
   const { group } = node;
   const { logger, members } = deps;
   const clock = systemClock;

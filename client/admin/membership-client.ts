@@ -386,6 +386,15 @@ export class MembershipClient implements AsyncDisposable {
     );
   }
 
+  /** Sends one part of a backup to a member, without retries; see StageBackup in atomic.proto. */
+  async stageBackup(
+    peer: string,
+    part: { readonly planHash: string; readonly manifest?: string; readonly data?: Uint8Array },
+  ): Promise<void> {
+    const request = { group: this.#group, manifest: '', data: new Uint8Array(), ...part };
+    await this.#callOnce(peerOf('peer', peer), MAINTENANCE.stageBackup, request);
+  }
+
   close(): Promise<void> {
     this.#pool[Symbol.dispose]();
     return Promise.resolve();

@@ -28,6 +28,7 @@ import { moveAsideCommand } from './move-aside.ts';
 import { listReservationsCommand } from './reservations.ts';
 import { restoreCommand } from './restore.ts';
 import { sequenceCommands } from './sequences.ts';
+import { stageBackupCommand } from './stage-backup.ts';
 
 type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 'incarnation';
 
@@ -246,6 +247,7 @@ export function adminCommand(terminal: Terminal): Command {
   admin.addCommand(findBackupCommand(terminal));
   admin.addCommand(checkDestinationCommand(terminal));
   admin.addCommand(restoreCommand(terminal));
+  admin.addCommand(stageBackupCommand(terminal));
   admin.addCommand(moveAsideCommand(terminal));
   admin.addCommand(inspectCommand(terminal));
   return admin;

@@ -26,7 +26,7 @@ type StepRequest = wire.CommitResetRequest;
 
 type Resettable = Pick<
   NodeApi<unknown>,
-  'prepareReset' | 'commitReset' | 'reopenReset' | 'closeReset' | 'undoReset'
+  'prepareReset' | 'commitReset' | 'reopenReset' | 'closeReset' | 'undoReset' | 'status'
 >;
 
 /** Creates the handlers for the steps of a planned reset. Each call affects one node. */
@@ -44,7 +44,7 @@ export function resetHandlers(
 ) {
   const { find, peers, restart } = deps;
   const stepOf = async (
-    step: 'commitReset' | 'reopenReset' | 'closeReset',
+    step: 'reopenReset' | 'closeReset',
     { groupId, peerId, planHash }: StepRequest,
   ): Promise<object> => {
     await find(groupId, peerId)[step](planHash);
@@ -56,7 +56,13 @@ export function resetHandlers(
       await find(groupId, peerId).prepareReset(planFrom(request, peers(newPeers)));
       return {};
     }),
-    commitReset: guarded((request: StepRequest) => stepOf('commitReset', request)),
+    commitReset: guarded(async ({ groupId, peerId, planHash }: StepRequest) => {
+      const node = find(groupId, peerId);
+      await node.commitReset(planHash);
+      const awaitsRestart = node.status().identity.reset?.phase === 'prepared';
+      if (awaitsRestart) restart?.(groupId, `plan ${planHash} replaces the data`);
+      return {};
+    }),
     reopenReset: guarded((request: StepRequest) => stepOf('reopenReset', request)),
     closeReset: guarded((request: StepRequest) => stepOf('closeReset', request)),
     undoReset: guarded(async ({ groupId, peerId, planHash }: StepRequest) => {
@@ -93,6 +99,7 @@ export function planFrom(
     term: Term(inRange('term', term)),
     lineage: Lineage(request.lineage),
     lastLog: logIdOf('last_log', lastLog),
+    ...(request.replacesData === true && { replacement: 'staged' }),
     expected: {
       incarnation: Incarnation(request.expectedIncarnation),
       lineage: Lineage(request.expectedLineage),

@@ -1,6 +1,7 @@
 import type { LogStorage } from './log/log-storage.ts';
 import type { IdentityStorage } from './meta/identity-storage.ts';
 import type { MetaStorage } from './meta/meta-storage.ts';
+import type { Replacement } from './replacement.ts';
 import type { SnapshotStorage } from './snapshot/snapshot-storage.ts';
 import type { StorageScrub } from './storage-scrub.ts';
 
@@ -17,6 +18,8 @@ export type NodeStorage = {
   readonly safetyCopy?: (planHash: string) => Promise<void>;
   /** Removes the copy from an earlier attempt at the same plan. */
   readonly dropSafetyCopy?: (planHash: string) => Promise<void>;
+  /** If absent, a planned reset cannot replace the member's data. */
+  readonly replacement?: Replacement;
   /** Closes the files and releases the directory lock. Called last. */
   close(): Promise<void>;
 };

@@ -2,6 +2,7 @@ import { makeDurableDirectory } from './fs/durable-directory.ts';
 import type { FileSystem } from './fs/file-system.ts';
 import { hasLostDurableMark, LOST_MARK_MESSAGE } from './lost-mark.ts';
 import type { NodeStorage } from './node-storage.ts';
+import { replacementOf, installReplacement } from './replacement.ts';
 import type { StorageScrub } from './storage-scrub.ts';
 import { storageError } from './storage-error.ts';
 import { openIdentity, type IdentityFile } from './meta/identity-file.ts';
@@ -80,7 +81,18 @@ export async function openStorage(
     const dropSafetyCopy = (planHash: string): Promise<void> =>
       removeSafetyCopy(fileSystem, dataPath, planHash);
     const scrub = scrubOf({ log, meta, snapshots, identity });
-    return { log, meta, snapshots, identity, scrub, safetyCopy, dropSafetyCopy, close };
+    const replacement = replacementOf(fileSystem, dataPath, identity);
+    return {
+      log,
+      meta,
+      snapshots,
+      identity,
+      scrub,
+      safetyCopy,
+      dropSafetyCopy,
+      replacement,
+      close,
+    };
   } catch (error) {
     await opened?.close();
     await unlock?.();
@@ -131,7 +143,7 @@ function entriesOf({ recovered: log }: LogStorage, { recovered: snapshot }: Snap
   return { lastLogTerm, hasData: log.lastIndex > 0 || snapshot !== undefined };
 }
 
-/** Opens an existing identity, after completing any pending rollback of a planned reset. */
+/** Opens an existing identity, after completing any pending commit or rollback of a planned reset. */
 async function identifyRestored(
   fileSystem: FileSystem,
   options: StorageOptions,
@@ -140,6 +152,7 @@ async function identifyRestored(
   const identify = (directory: string): Promise<IdentityFile> =>
     identityIn(fileSystem, { ...options, dataPath: directory }, true);
   const identity = await identify(dataPath);
+  await installReplacement(fileSystem, dataPath, identity);
   const planned = identity.current().reset?.planned;
   if (planned?.phase !== 'undoing') return identity;
   const { planHash } = planned;

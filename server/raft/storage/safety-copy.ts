@@ -21,12 +21,14 @@ const CHUNK_BYTES_MAX = 1_048_576;
  * if the copy is already complete. The node must not write meanwhile. Hard links are not used,
  * because a follower truncates its segments in place.
  *
+ * @param directories - none if `exchangeData` is going to move them into the copy.
  * @throws RaftError ENOSPC or EIO. The partial copy is removed, and the call can be retried.
  */
 export async function makeSafetyCopy(
   fileSystem: FileSystem,
   dataPath: string,
   planHash: string,
+  directories: readonly string[] = DATA,
 ): Promise<void> {
   const all = `${dataPath}/${FOLDER}`;
   const folder = `${all}/${planHash}`;
@@ -43,7 +45,7 @@ export async function makeSafetyCopy(
   try {
     await removeSafetyCopy(fileSystem, dataPath, planHash);
     await makeDurableDirectory(fileSystem, folder);
-    const names = [...DATA, IDENTITY];
+    const names = [...directories, IDENTITY];
     for (const name of names) {
       await copyTree(fileSystem, `${dataPath}/${name}`, `${folder}/${name}`);
     }
@@ -132,6 +134,30 @@ export async function restoreSafetyCopy(
       `cannot restore ${folder}; restart the server to resume the rollback`,
       error,
     );
+  }
+}
+
+/**
+ * Moves the member's data into its safety copy, and the data in `source` into its place. It needs no
+ * free space, and resumes after a crash. The storage must be closed.
+ *
+ * @throws RaftError EIO if there is no safety copy, or the error of the file system.
+ */
+export async function exchangeData(
+  fileSystem: FileSystem,
+  dataPath: string,
+  { planHash, source }: { readonly planHash: string; readonly source: string },
+): Promise<void> {
+  const folder = `${dataPath}/${FOLDER}/${planHash}`;
+  await copiedNames(fileSystem, folder);
+  for (const name of DATA) {
+    for (const step of [
+      { from: dataPath, to: folder },
+      { from: source, to: dataPath },
+    ]) {
+      if ((await fileSystem.stat(`${step.to}/${name}`)) === undefined)
+        await move(fileSystem, name, step);
+    }
   }
 }
 

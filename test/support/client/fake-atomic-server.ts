@@ -172,6 +172,7 @@ export class FakeAtomicServer implements AsyncDisposable {
       deleteSequence: unimplemented,
       setSequences: unimplemented,
       prepareReopening: unimplemented,
+      stageBackup: unimplemented,
       backup: (call: { write: (chunk: BackupResponse) => void; end: () => void }) => {
         for (const chunk of this.backup) call.write(chunk);
         call.end();

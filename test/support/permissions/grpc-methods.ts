@@ -53,7 +53,7 @@ export const PUBLIC_METHODS = [
 export const RESTRICTED_METHODS = Object.entries({
   'atomic.v1.MaintenanceService':
     'GetStateHash GetDesiredSettings GetContinuity Backup ListKeyspaces DeleteKeyspace ' +
-    'ListSequences GrantRange CloseSequences DeleteSequence SetSequences PrepareReopening',
+    'ListSequences GrantRange CloseSequences DeleteSequence SetSequences PrepareReopening StageBackup',
   'atomic.v1.MonitoringService': 'GetActivity',
   'raft.v1.CliService':
     'AddPeer RemovePeer ChangePeers ResetPeer Snapshot TransferLeader GetStatus AddLearner ' +

@@ -14,6 +14,7 @@ import type {
   GetStateHashResponse,
   MaintenanceServiceServer,
   PrepareReopeningRequest,
+  StageBackupRequest,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import {
   RaftError,
@@ -37,6 +38,8 @@ export type MaintainedGroup = {
   readonly service: Pick<AtomicServiceCore, 'listKeyspaces' | 'deleteKeyspace' | 'sequences'>;
   /** Stores durably what the leader applies when it opens a lineage. */
   readonly prepare: (preparation: Preparation) => Promise<void>;
+  /** Stores a part of a backup for a reset. */
+  readonly stage: (part: StageBackupRequest) => Promise<void>;
   /** Opens the newest snapshot on disk. The service closes the reader. */
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
 };
@@ -139,6 +142,7 @@ export function createMaintenanceService(
       results: await service.sequences.set(keyspace, database, values),
     })),
     prepareReopening: unary(prepareReopening),
+    stageBackup: unary(stageBackup),
     backup: (call: BackupCall) => {
       const group = groups.get(call.request.group);
       if (group === undefined) {
@@ -155,6 +159,18 @@ export function createMaintenanceService(
         .finally(() => backups--);
     },
   };
+}
+
+async function stageBackup(
+  { node, stage }: MaintainedGroup,
+  request: StageBackupRequest,
+): Promise<object> {
+  const { reset } = node.status().identity;
+  if (reset !== undefined) {
+    throw new RaftError('EBUSY', `plan ${reset.planHash} is in progress; reopen or undo it first`);
+  }
+  await stage(request);
+  return {};
 }
 
 async function prepareReopening(

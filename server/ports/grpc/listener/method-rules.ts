@@ -24,6 +24,8 @@ const SMALL_BYTES = 16_384;
 const MEMBERSHIP_BYTES = 65_536;
 /** Holds 128 operations with the longest names. */
 const TRANSACTION_BYTES = 131_072;
+/** Holds a part of a backup, or a manifest with the ranges of a destination. */
+const STAGING_BYTES = 2_097_152;
 /** A Session message that is slightly too large gets an error that states the limit. */
 const SESSION_HEADROOM_BYTES = 65_536;
 
@@ -61,6 +63,7 @@ export const METHOD_RULES = {
     getContinuity: ADMIN_QUERY,
     listKeyspaces: ADMIN_QUERY,
     listSequences: ADMIN_QUERY,
+    stageBackup: { ...ADMIN, requestBytesMax: STAGING_BYTES },
   }),
   raft: rules(PEER, { streamFrames: PEER_STREAM }),
 } as const;

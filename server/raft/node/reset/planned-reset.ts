@@ -48,6 +48,7 @@ export async function prepareReset<Context>(
   const disk = engine.identity();
   const { planHash, lineage, voters, term, lastLog } = plan;
   if (isCommitted(disk, planHash)) return;
+  if (plan.replacement !== undefined) return prepareReplacement(engine, plan);
   if (disk.prepared?.planHash !== planHash) {
     checkPreconditions(plan, disk, engine.state);
     await checkDiskIntact(engine);
@@ -64,9 +65,29 @@ export async function prepareReset<Context>(
   await safetyCopy?.(planHash);
 }
 
+/** The log does not matter here, so the plan stays valid while the group accepts writes. */
+async function prepareReplacement<Context>(
+  engine: NodeEngine<Context>,
+  plan: ResetPlan,
+): Promise<void> {
+  const { replacement, dropSafetyCopy } = engine.storage;
+  if (replacement === undefined)
+    throw new RaftError('EINVAL', 'this storage cannot replace its data');
+  const { planHash, lineage, voters, term, lastLog } = plan;
+  if (engine.identity().prepared?.planHash !== planHash) {
+    checkPreconditions(plan, engine.identity(), engine.state);
+    await replacement.check(planHash);
+    await dropSafetyCopy?.(planHash);
+    checkPreconditions(plan, engine.identity(), engine.state);
+    const order = { planHash, lineage, voters: [...voters], term, lastLog };
+    await engine.messages.changeIdentity({ prepared: { ...order, replacement: 'staged' } });
+  }
+  await replacement.prepare(planHash);
+}
+
 /**
  * Phase two of a planned reset: switches the disk to the new lineage and voters in one atomic
- * write. Idempotent.
+ * write. Idempotent. A reset that replaces the data stays prepared until the node is restarted.
  *
  * @throws RaftError ENOENT if the plan is not prepared on this member.
  */
@@ -77,6 +98,9 @@ export async function commitReset<Context>(
   const disk = engine.identity();
   if (isCommitted(disk, planHash)) return;
   const { prepared, lineage: from } = disk;
+  if (prepared?.planHash === planHash && prepared.replacement !== undefined) {
+    return engine.messages.changeIdentity({ prepared: { ...prepared, replacement: 'due' } });
+  }
   if (prepared?.planHash !== planHash || from === undefined) {
     throw new RaftError(
       'ENOENT',
@@ -102,9 +126,7 @@ export async function undoReset<Context>(
 ): Promise<'undone' | 'atRestart'> {
   const disk = engine.identity();
   if (disk.prepared?.planHash === planHash) {
-    // Remove the copy even if a crash left it incomplete, because it takes disk space.
-    await engine.storage.dropSafetyCopy?.(planHash);
-    await engine.messages.changeIdentity({ prepared: undefined });
+    await undoPrepared(engine, disk.prepared);
     return 'undone';
   }
   const { supersededBy, lineage } = disk;
@@ -114,20 +136,35 @@ export async function undoReset<Context>(
     return 'atRestart';
   }
   if (!isCommitted(disk, planHash)) {
+    if (PLAN_HASH_PATTERN.test(planHash)) await engine.storage.replacement?.discard(planHash);
     throw new RaftError('ENOENT', `there is nothing to undo for plan ${planHash} on this member`);
   }
   return undoCommitted(engine, disk.reset?.planned);
 }
 
+async function undoPrepared<Context>(
+  { storage, messages }: NodeEngine<Context>,
+  prepared: ResetOrder,
+): Promise<void> {
+  // A start must never find a due replacement without its files.
+  if (prepared.replacement === 'due') {
+    await messages.changeIdentity({ prepared: { ...prepared, replacement: 'staged' } });
+  }
+  // Remove the copy even if a crash left it incomplete, because it takes disk space.
+  await storage.dropSafetyCopy?.(prepared.planHash);
+  await messages.changeIdentity({ prepared: undefined });
+  if (prepared.replacement !== undefined) await storage.replacement?.discard(prepared.planHash);
+}
+
 async function undoCommitted<Context>(
   engine: NodeEngine<Context>,
-  { phase, from }: Partial<NonNullable<NonNullable<Identity['reset']>['planned']>> = {},
+  { phase, from, isReplaced }: Partial<NonNullable<NonNullable<Identity['reset']>['planned']>> = {},
 ): Promise<'undone' | 'atRestart'> {
   // Durably records that the next start must restore the previous lineage (safety-copy.ts).
   if (phase === 'closed') await setPhase(engine, 'undoing');
   if (phase === 'closed' || phase === 'undoing') return 'atRestart';
   engine.messages.checkNoIdentityChange();
-  if (phase === 'reopened' || !engine.state.configurations.isOverridden()) {
+  if (phase === 'reopened' || isReplaced === true || !engine.state.configurations.isOverridden()) {
     const last = engine.state.log.lastId();
     const entry = `${last.term}/${last.index}`;
     const advice =
@@ -157,8 +194,12 @@ function isCommitted({ reset }: Identity, planHash: string): boolean {
 function checkPreconditions(plan: ResetPlan, disk: Identity, state: RaftState): void {
   const rejection =
     invalidPlanError(plan, disk, state) ??
-    stalePlanError(plan, disk, state) ??
-    wrongStateError(disk, state);
+    (plan.replacement === undefined
+      ? (unfitLogError(plan, state) ??
+        stalePlanError(plan, disk, state) ??
+        busyError(disk) ??
+        wrongStateError(state))
+      : (stalePlanError(plan, disk, state) ?? busyError(disk)));
   if (rejection !== undefined) throw rejection;
 }
 
@@ -169,17 +210,15 @@ async function checkDiskIntact<Context>(engine: NodeEngine<Context>): Promise<vo
   throw new RaftError('EIO', `this disk is corrupt: ${corruption}; nothing was changed`);
 }
 
+const invalid = (text: string): RaftError => new RaftError('EINVAL', text);
+
 function invalidPlanError(
-  { planHash, lineage, voters, lastLog }: ResetPlan,
+  { planHash, lineage, voters }: ResetPlan,
   disk: Identity,
-  { options, configurations, log }: RaftState,
+  { options }: RaftState,
 ): RaftError | undefined {
-  const invalid = (text: string): RaftError => new RaftError('EINVAL', text);
   if (!PLAN_HASH_PATTERN.test(planHash)) return invalid(`"${planHash}" is not a valid plan hash`);
   if (!voters.has(options.id)) return invalid(`${options.id} is not among the new voters`);
-  if (compareLogIds(lastLog, log.lastId()) < 0) {
-    return invalid(`the log of ${options.id} is longer than the log that the plan keeps`);
-  }
   if (disk.lineage !== undefined && lineage !== afterPlan(disk.lineage, planHash)) {
     return invalid(`lineage ${lineage} does not follow from ${disk.lineage} by plan ${planHash}`);
   }
@@ -188,22 +227,33 @@ function invalidPlanError(
       'this group has been reset too often: create a new group from a backup of its data',
     );
   }
+  return undefined;
+}
+
+function unfitLogError(
+  { voters, lastLog }: ResetPlan,
+  { options, configurations, log }: RaftState,
+): RaftError | undefined {
+  if (compareLogIds(lastLog, log.lastId()) < 0) {
+    return invalid(`the log of ${options.id} is longer than the log that the plan keeps`);
+  }
   const { outgoing, voters: present } = configurations.latest().configuration;
   if (outgoing !== undefined || peersText(present) !== peersText(voters)) return undefined;
   return invalid('these are already the voters: no reset is needed');
 }
 
 function stalePlanError(
-  { expected, term }: ResetPlan,
+  { expected, term, replacement }: ResetPlan,
   { incarnation, lineage }: Identity,
   { log, hardState }: RaftState,
 ): RaftError | undefined {
+  const keepsLog = replacement === undefined;
   const last = log.lastId();
   const idText = ({ term: of, index }: LogId): string => `${of}/${index}`;
   const facts: readonly (readonly [string, string, string])[] = [
     ['incarnation', incarnation, expected.incarnation],
-    ['lineage', lineage ?? 'none', expected.lineage],
-    ['last log id', idText(last), idText(expected.lastLog)],
+    ['lineage', lineage ?? 'none', expected.lineage || 'none'],
+    ...(keepsLog ? [['last log id', idText(last), idText(expected.lastLog)] as const] : []),
   ];
   const changed = facts.find(([, found, planned]) => found !== planned);
   const stale = (text: string): RaftError =>
@@ -212,11 +262,11 @@ function stalePlanError(
     const [what, found, planned] = changed;
     return stale(`the ${what} of this disk is ${found}, not ${planned}`);
   }
-  if (term > hardState.term) return undefined;
+  if (!keepsLog || term > hardState.term) return undefined;
   return stale(`this disk is in term ${hardState.term}, not below ${term}`);
 }
 
-function wrongStateError(disk: Identity, { leader, options, configurations }: RaftState) {
+function busyError(disk: Identity): RaftError | undefined {
   const closedReason = closedReasonOf(disk);
   if (closedReason !== undefined && closedReason.type !== 'conflict')
     return closedError(closedReason);
@@ -226,6 +276,10 @@ function wrongStateError(disk: Identity, { leader, options, configurations }: Ra
       'an earlier plan is committed but not finished: reopen or close it first',
     );
   }
+  return undefined;
+}
+
+function wrongStateError({ leader, options, configurations }: RaftState) {
   if (configurations.isOverridden()) {
     return new RaftError('EBUSY', 'an earlier reset has not elected a leader yet: undo it first');
   }

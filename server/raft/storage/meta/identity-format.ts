@@ -24,7 +24,14 @@ const voters = z.array(
   }),
 );
 const phase = z.enum(['committed', 'closed', 'undoing', 'reopened']);
-const planned = z.object({ planHash, from: lineage, lastLog, phase });
+const planned = z.object({
+  planHash,
+  from: lineage,
+  lastLog,
+  phase,
+  isReplaced: z.literal(true).exactOptional(),
+});
+const replacement = z.enum(['staged', 'due']).exactOptional();
 
 const fileSchema = z.object({
   clusterId: z.string(),
@@ -36,7 +43,7 @@ const fileSchema = z.object({
   joined: z.boolean(),
   reset: z.object({ voters, term, planned: planned.exactOptional() }).optional(),
   supersededBy: z.string().transform(Lineage).optional(),
-  prepared: z.object({ voters, term, planHash, lineage, lastLog }).optional(),
+  prepared: z.object({ voters, term, planHash, lineage, lastLog, replacement }).optional(),
   conflict: z.object({ leader: z.string(), term, entry: lastLog }).exactOptional(),
   followerLeaseMs: z.number().exactOptional(),
 });

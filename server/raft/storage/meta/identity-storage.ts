@@ -10,6 +10,8 @@ export type ResetOrder = {
   readonly term: Term;
   /** The last entry of the longest surviving log. A leader of the new lineage must have it. */
   readonly lastLog: LogId;
+  /** Set if staged data replaces the member's. Once it is `due`, the next start installs it. */
+  readonly replacement?: 'staged' | 'due';
 };
 
 /**
@@ -58,6 +60,8 @@ export type Identity = {
           readonly from: Lineage;
           readonly lastLog: LogId;
           readonly phase: ResetPhase;
+          /** The data was replaced, so only the safety copy can undo the reset. */
+          readonly isReplaced?: true;
         };
       }
     | undefined;
