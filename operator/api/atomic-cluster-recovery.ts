@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { raiseListSchema } from './backup-spec.ts';
+import { raiseListSchema, backupLocationSchema } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
 import {
   conditionsSchema,
@@ -30,6 +30,12 @@ const names = (description: string) =>
     .default([])
     .meta({ description, 'x-kubernetes-list-type': 'set' });
 
+/** Schema of `spec.fromBackup`. */
+export const backupSelectorSchema = z
+  .string()
+  .max(253)
+  .regex(/^[A-Za-z0-9][A-Za-z0-9.:+-]*$/);
+
 /** Schema of `spec`: the administrator's decisions about a recovery. */
 export const recoverySpecSchema = z
   .object({
@@ -38,12 +44,16 @@ export const recoverySpecSchema = z
       .min(1)
       .max(40)
       .meta({
-        description:
-          'Name of the AtomicCluster in the same namespace that lost its majority. Immutable.',
+        description: 'Name of the AtomicCluster in the same namespace. Immutable.',
         'x-kubernetes-validations': [
           rule('self == oldSelf', 'clusterName is immutable: create another recovery'),
         ],
       }),
+    fromBackup: backupSelectorSchema.optional().meta({
+      description:
+        'Replaces all data with a backup: the name of an AtomicBackup or of a stored backup, ' +
+        'latest, or the newest one at an RFC 3339 time. Default: latest if all volumes are empty.',
+    }),
     survivors: names(
       'Members that form the new group. Default: all members with a readable disk in the ' +
         'latest lineage.',
@@ -100,6 +110,10 @@ export const recoverySpecSchema = z
         'survivors and accepted risks cannot change after approval: create another recovery',
       ),
       rule(
+        "oldSelf.approvedPlanHash == '' || (has(self.fromBackup) ? has(oldSelf.fromBackup) && self.fromBackup == oldSelf.fromBackup : !has(oldSelf.fromBackup))",
+        'fromBackup cannot change after approval: create another recovery',
+      ),
+      rule(
         'has(self.raises) || !has(oldSelf.raises)',
         'survivors may have stored the raises: set raises to [] instead of removing it',
       ),
@@ -115,13 +129,13 @@ export const FINAL_RAISES_RULE = rule(
 
 /** All recovery states, in order, followed by the states in which a recovery ends early. */
 export const RECOVERY_STATES = {
-  Detected: 'No leader is known. The disks are assessed once the grace period has expired.',
+  Detected: 'The operator waits for the grace period without a leader, or verifies the backup.',
   Inventory: 'The disks were read and no plan is needed so far; the message gives the reason.',
   Incomplete: 'A member that may hold newer data could not be read; restore it or accept its loss.',
   Planned: 'A plan is waiting for approval.',
   Stale: 'The cluster has changed since the plan was created; the operator creates a new plan.',
   Approved:
-    'An administrator approved the plan by its hash; the operator checks that it still applies.',
+    'An administrator approved the plan by its hash; the operator checks that it still applies, and copies any backup to the members.',
   Fencing: 'The operator is cutting off client traffic to the old majority as far as possible.',
   SafetyCopy: 'The survivors are closed to traffic, and each makes a safety copy of its disk.',
   Resetting: 'The survivors are committing the reset to the new lineage.',
@@ -195,7 +209,7 @@ const planSchema = z
       .string()
       .meta({ description: 'Time after which the plan cannot be approved.', format: 'date-time' }),
     clusterID: z.string().max(64).meta({ description: 'ID of the cluster.' }),
-    lineage: z.string().max(1024).meta({ description: 'The lineage that lost its majority.' }),
+    lineage: z.string().max(1024).meta({ description: 'The lineage that the recovery replaces.' }),
     newLineage: z.string().max(1024).meta({ description: 'The lineage that the recovery starts.' }),
     term: z.int().meta({ description: 'First term of the new lineage.' }),
     survivors: z
@@ -214,6 +228,18 @@ const planSchema = z
       .max(1024)
       .meta({ description: 'Explains which writes may be lost and what bounds the loss.' }),
     kept: keptSchema,
+    backup: optionalText(2048, 'The backup that replaces the data of the survivors.'),
+    byPolicy: z
+      .boolean()
+      .optional()
+      .meta({
+        description:
+          'The plan needs no approval: all volumes are empty, and the policy is RestoreIfPresent.',
+      }),
+    newerBackup: optionalText(
+      2048,
+      'Names a backup that has writes which all survivors lack. Not in the hash.',
+    ),
     sequences: optionalText(
       4096,
       'Names the protected sequences, or says that numbers may repeat. Not in the hash.',
@@ -226,6 +252,36 @@ const planSchema = z
     }),
   })
   .meta({ description: 'The plan that the operator executes after approval.' });
+
+/** Schema of `status.backup`. */
+export const verifiedBackupSchema = z
+  .object({
+    selector: backupSelectorSchema.meta({
+      description: 'The value of fromBackup that selected it.',
+    }),
+    location: backupLocationSchema('Where the backup is stored.'),
+    digest: z
+      .string()
+      .max(64)
+      .meta({ description: "SHA-256 of the digests of the backup's files." }),
+    lineage: z
+      .string()
+      .max(1024)
+      .regex(/^[A-Za-z0-9_.~-]+$/)
+      .optional()
+      .meta({ description: 'The lineage that was backed up.' }),
+    lastLog: logId('Last entry in the backup.'),
+    counters: z.int().meta({ description: 'Number of keys.' }),
+    startedAt: optionalText(
+      64,
+      'The backup has the writes that were acknowledged before this time.',
+    ),
+    warnings: optionalText(2048, 'What the verification has found.'),
+  })
+  .meta({
+    description:
+      'The backup that a Job has selected and verified. Later backups do not replace it.',
+  });
 
 /** Schema of `status`: the inventory, plan and progress of a recovery. */
 export const recoveryStatusSchema = z
@@ -247,6 +303,13 @@ export const recoveryStatusSchema = z
         'x-kubernetes-list-map-keys': ['name'],
       }),
     plan: planSchema.optional(),
+    backup: verifiedBackupSchema.optional(),
+    choiceRequested: z
+      .boolean()
+      .optional()
+      .meta({
+        description: "The backup destination may record the new lineage as the cluster's history.",
+      }),
     backupAlternative: optionalText(
       2048,
       'Until a plan is approved: the newest backup, and what restoring it would lose.',
@@ -259,3 +322,4 @@ export type RecoverySpec = z.output<typeof recoverySpecSchema>;
 export type RecoveryStatus = z.output<typeof recoveryStatusSchema>;
 export type RecoveryPlan = z.output<typeof planSchema>;
 export type RecoveryReplica = z.output<typeof replicaSchema>;
+export type VerifiedBackup = z.output<typeof verifiedBackupSchema>;

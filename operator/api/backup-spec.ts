@@ -246,7 +246,7 @@ export const bootstrapSchema = z
   })
   .meta({
     description:
-      'How the cluster gets its first data. It has no effect once the group has existed.',
+      'How the cluster gets its first data. It has no effect while a volume or the status shows that the group exists.',
   });
 
 const destinationCheckSchema = z

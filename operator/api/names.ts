@@ -150,7 +150,7 @@ export function readerLabels(name: string, job: string): Readonly<Record<string,
 /** Returns the labels of any other Job and its pods. Only the NetworkPolicy selects them. */
 export function jobLabels(
   name: string,
-  component: 'backup' | 'restore' | 'ranges',
+  component: 'backup' | 'restore' | 'ranges' | 'recovery',
   job: string,
 ): Readonly<Record<string, string>> {
   return { ...commonJobLabels(name, component), [LABELS.job]: job };

@@ -10,7 +10,6 @@ import { durationMs } from '../api/duration.ts';
 import { invalidSpecText } from '../api/invalid-spec.ts';
 import { limiterFor } from '../api/limits.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
-import { ApiError } from '../controller/api-error.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { writeStatus } from '../controller/status-writer.ts';
@@ -20,9 +19,13 @@ import type { Fact, RecoveryView } from '../observation/observed.ts';
 import type { Replicas } from '../observation/group/replicas.ts';
 import { podsWithoutRules } from '../observation/template/template-state.ts';
 import { OPERATOR } from '../api/names.ts';
+import { createIfNeeded } from './create-recovery.ts';
+import { deleteJobs } from './from-backup/jobs.ts';
+import { recordChoice } from './from-backup/record-choice.ts';
+import { withBackup } from './from-backup/with-backup.ts';
 import { approvalRejection } from './plan/approval.ts';
 import { assess } from './plan/assess.ts';
-import { backupAlternative } from './plan/backup-alternative.ts';
+import { backupAlternative, newerBackup } from './plan/backup-alternative.ts';
 import { protectionText } from './plan/protected-sequences.ts';
 import { collectInventory } from './inventory/collect-inventory.ts';
 import { DiskReader } from './inventory/disk-reader.ts';
@@ -30,16 +33,9 @@ import type { DiskReport, Inventory } from './inventory/inventory.ts';
 import { executeCall } from './recovery-actions.ts';
 import { recoveryConditions } from './recovery-conditions.ts';
 import type { LastCall, RecoveryObservation, RecoveryStep } from './recovery-observation.ts';
-import {
-  isFinished,
-  newRecovery,
-  nextName,
-  ownerOf,
-  viewOf,
-  type RecoveryObject,
-} from './recovery-object.ts';
+import { isFinished, ownerOf, viewOf, type RecoveryObject } from './recovery-object.ts';
 import { recoveryStep } from './phases/recovery-step.ts';
-import { hasStarted, wasReopened } from './phases/step-of.ts';
+import { hasStarted, wasReopened, isFinal } from './phases/step-of.ts';
 import { readmitCall } from './phases/superseded-members.ts';
 import {
   VolumeReaders,
@@ -99,14 +95,21 @@ export class Recoveries {
 
   async reconcile(context: RecoveryContext): Promise<RecoveryOutcome> {
     const all = [...context.recoveries].sort(byAge);
-    for (const finished of all.filter(isFinished)) await recordGeneration(finished, context);
+    for (const finished of all.filter(isFinished)) await reconcileFinished(finished, context);
     const [current, ...others] = all.filter((one) => !isFinished(one));
     if (current === undefined) return this.#reconcileIdle(context, all);
-    const found = await this.#readInventory(context, (...member) => this.#reader.read(...member));
+    // A backup replaces the logs, so they are not verified, which would slow down a serving group.
+    const usesLogs = current.spec?.fromBackup === undefined;
+    const found = await this.#readInventory(context, (ordinal, replica) =>
+      usesLogs ? this.#reader.read(ordinal, replica) : this.#reader.readQuick(replica),
+    );
     if (!hasStarted(current.status?.state) && (await readmit(context, all, found))) {
       return { view: viewOf(current), requeueAfterMs: REQUEUE_SOON_MS };
     }
-    const inventory = await this.#volumes.read(found, readersContext(context, isPlanning(current)));
+    const inventory = await this.#volumes.read(
+      found,
+      readersContext(context, usesLogs && isPlanning(current)),
+    );
     for (const other of others)
       await this.#advance(other, inventory, context, current.metadata.name);
     return this.#advance(current, inventory, context);
@@ -156,14 +159,15 @@ export class Recoveries {
     if (error !== undefined) return recordInvalidSpec(recovery, invalidSpecText(error), context);
     const { name } = recovery.metadata;
     const lastCall = this.#last?.of === name ? this.#last.call : undefined;
-    const recoveryObservation = await observeRecovery(recovery, inventory, {
+    const base = await observeRecovery(recovery, inventory, {
       ...context,
       olderUnfinished,
       lastCall,
     });
-    const step = recoveryStep(recoveryObservation);
+    const seen = await withBackup(base, recovery, context);
+    const step = recoveryStep(seen);
     signal.throwIfAborted();
-    const written = await recordStep(recovery, step, context);
+    const written = await recordStep(recovery, step, seen, context);
     if (written.status?.state !== recovery.status?.state) reportState(written, step);
     if (olderUnfinished === undefined) this.#last = undefined;
     const outcome = { view: viewOf(written), requeueAfterMs: step.requeueAfterMs };
@@ -252,12 +256,14 @@ async function rejectionOf(
 async function recordStep(
   recovery: RecoveryObject,
   step: RecoveryStep,
-  { api, observation }: RecoveryContext,
+  { status: before, fromBackup }: RecoveryObservation,
+  context: RecoveryContext,
 ): Promise<RecoveryObject> {
-  const before = recovery.status ?? {};
+  const { api, observation } = context;
+  const { backup, choiceRequested } = before;
+  if (step.finished && (fromBackup ?? backup) !== undefined) await deleteJobs(context);
   const now = timestamp(new Date(observation.now));
-  const isUndecided = !hasStarted(step.state) && !step.finished;
-  const alternative = isUndecided ? backupAlternative(observation.status, step.plan) : undefined;
+
   const status: RecoveryStatus = {
     observedGeneration: recovery.metadata.generation ?? 0,
     state: step.state,
@@ -265,10 +271,23 @@ async function recordStep(
     since: before.state === step.state && before.since !== undefined ? before.since : now,
     replicas: [...step.replicas],
     ...(step.plan !== undefined && { plan: withSequences(step.plan, before, observation) }),
-    ...(alternative !== undefined && { backupAlternative: alternative }),
+    backup,
+    choiceRequested,
     conditions: [...recoveryConditions(recovery, step, now)],
   };
-  return recordStatus(api, recovery, withinLimits(status));
+  const described = fromBackup === undefined ? withAlternative(status, observation) : status;
+  return recordStatus(api, recovery, withinLimits(described));
+}
+
+/** Until the approval, compares the survivors with the newest backup. */
+function withAlternative(status: RecoveryStatus, observation: Observation): RecoveryStatus {
+  const { state, plan, backup } = status;
+  if (hasStarted(state) || isFinal(state)) return status;
+  return {
+    ...status,
+    backupAlternative: backupAlternative(observation.status, plan),
+    plan: plan && { ...plan, newerBackup: newerBackup(observation, backup, plan) },
+  };
 }
 
 function recordStatus(api: KubernetesApi, object: RecoveryObject, status: RecoveryStatus) {
@@ -283,6 +302,22 @@ function withSequences(
   observation: Observation,
 ): RecoveryPlan {
   return wasReopened(state) ? plan : { ...plan, sequences: protectionText(observation) };
+}
+
+/** A rollback does not wait for the destination, so a choice that was recorded is reversed after it. */
+async function reconcileFinished(
+  recovery: RecoveryObject,
+  context: RecoveryContext,
+): Promise<void> {
+  const { state, plan, choiceRequested = false } = recovery.status ?? {};
+  const lineage = context.observation.group?.lineage;
+  const mustReverse =
+    state === 'RolledBack' && choiceRequested && lineage !== undefined && lineage === plan?.lineage;
+  if (mustReverse && (await recordChoice(recovery, { lineage }, context)) === undefined) {
+    await recordStatus(context.api, recovery, { ...recovery.status, choiceRequested: false });
+  } else {
+    await recordGeneration(recovery, context);
+  }
 }
 
 /** An edit of a finished recovery has no effect, but deployment tools wait until it is observed. */
@@ -314,43 +349,4 @@ async function requireUnchanged(
   const live = await api.get(ATOMIC_CLUSTER_RECOVERY, { namespace, name });
   if (live?.metadata.uid === uid && live?.metadata.generation === generation) return;
   throw new StaleObservation('the recovery changed during this reconciliation');
-}
-
-/** Creates a recovery after the majority is lost. It only plans until an administrator approves. */
-async function createIfNeeded(
-  context: RecoveryContext,
-  all: readonly RecoveryObject[],
-): Promise<void> {
-  if (!isLost(context) || wasAborted(context, all.at(-1))) return;
-  const { observation, api, objects } = context;
-  const { name } = observation;
-  const object = newRecovery(objects.cluster, {
-    name: nextName(name, all),
-    spec: { clusterName: name },
-  });
-  try {
-    await api.create(ATOMIC_CLUSTER_RECOVERY, object);
-  } catch (error) {
-    // A conflict means that the recovery was created concurrently.
-    if (!(error instanceof ApiError && error.isConflict)) throw error;
-  }
-}
-
-function isLost({ observation, facts }: RecoveryContext): boolean {
-  const { spec, status, deleting, group } = observation;
-  const { mode, quorumLossGracePeriod } = spec.disasterRecovery;
-  const isOff = deleting || spec.paused || spec.hibernate || mode !== 'PlanOnly';
-  const heldMs = facts.get('noLeader')?.heldMs ?? 0;
-  const isPast = group === undefined && heldMs >= durationMs(quorumLossGracePeriod);
-  return !isOff && isPast && status.lineage !== undefined;
-}
-
-/**
- * Whether an administrator aborted the last recovery and the cluster has not been healthy since.
- */
-function wasAborted({ observation }: RecoveryContext, newest: RecoveryObject | undefined): boolean {
-  if (newest?.spec?.resolution !== 'Abort') return false;
-  const { since = '' } = newest.status ?? {};
-  const { observedAt = '' } = observation.status.watermark ?? {};
-  return !(Date.parse(observedAt) > Date.parse(since));
 }

@@ -26,6 +26,12 @@ export type RecoveryObservation = {
   readonly cluster: ObservedCluster;
   readonly inventory: Inventory;
   readonly assessment: Assessment;
+  /** Set if a backup replaces the data. */
+  readonly fromBackup?: {
+    readonly isVerifying: boolean;
+    /** Describes the Job that must succeed before the recovery leaves Approved or ReadOnly. */
+    readonly pending: string | undefined;
+  };
   /** Why the approval in `spec` is not valid for the plan in `status`. */
   readonly approvalRejection: ApprovalRejection | undefined;
   /** The leader's view, confirmed by a quorum; undefined if no member responds as leader. */
@@ -129,6 +135,7 @@ export type PrepareRequest = {
   readonly expectedLastLog: LogPosition;
   /** The end of the log that the recovered group continues with. */
   readonly lastLog: LogPosition;
+  readonly replacesData?: true;
 };
 
 /** Why an approval or the requested survivors were rejected. */

@@ -7,6 +7,7 @@ import { FactMemory } from '../observation/evidence.ts';
 import { participating } from '../observation/group/membership.ts';
 import { observeJob, type ObservedJob } from '../observation/jobs/job-outcome.ts';
 import { serviceAccountProblem } from '../observation/jobs/service-account.ts';
+import { workingTemplate } from '../observation/jobs/working-template.ts';
 import { serverContainerOf, type ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
 import { currentTls } from '../observation/pods/pod-tls.ts';
@@ -134,7 +135,7 @@ function jobFor(
   const { objects, owner } = context;
   const { destination } = spec.backup ?? {};
   if (group?.leader === undefined || destination?.s3 === undefined) return undefined;
-  const template = templateOf(objects, podName(name, group.leader));
+  const template = workingTemplate(objects, podName(name, group.leader));
   const { image = '' } = serverContainerOf(template.spec) ?? {};
   const clusterId = status.clusterID ?? group.clusterId;
   const members = new Set([group.leader, ...participating(group).map(({ ordinal }) => ordinal)]);
@@ -153,13 +154,4 @@ function jobFor(
       deadlineSeconds: totalDeadlineSeconds(timeouts),
     },
   );
-}
-
-/**
- * The Job takes after the leader's pod, which is known to work, unlike a new template. Only its
- * labels and annotations do not, because controllers and network plugins have added to them.
- */
-function templateOf({ statefulSet, pods }: ClusterObjects, leader: string) {
-  const { metadata = {} } = statefulSet?.spec?.template ?? {};
-  return { metadata, spec: pods.find((pod) => pod.metadata.name === leader)?.spec ?? {} };
 }

@@ -381,6 +381,7 @@ describe('atomic.v1.MaintenanceService', () => {
       stateMachine: new AtomicStateMachine(),
       desiredSettings: DEFAULT_SETTINGS,
       prepare: () => Promise.resolve(),
+      stage: () => Promise.resolve(),
       openSnapshot: unused,
     };
     await using rig = await AtomicGrpc.start(maintained, {
@@ -429,6 +430,7 @@ describe('atomic.v1.MaintenanceService', () => {
       },
       desiredSettings: DEFAULT_SETTINGS,
       prepare: () => Promise.resolve(),
+      stage: () => Promise.resolve(),
       openSnapshot: () => folder.reader(7),
     });
     using members = new MemberChannels(credentials.createInsecure());
@@ -474,6 +476,7 @@ describe('atomic.v1.MaintenanceService', () => {
       stateMachine: new AtomicStateMachine(),
       desiredSettings: DEFAULT_SETTINGS,
       prepare: () => Promise.resolve(),
+      stage: () => Promise.resolve(),
       openSnapshot: () => folder.reader(savedIndex),
     });
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());

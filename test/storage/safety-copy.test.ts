@@ -3,6 +3,7 @@ import type { LogEntry } from '../../server/raft/core/entry.ts';
 import { LogIndex, Term } from '../../common/model/ids.ts';
 import { afterPlan } from '../../common/model/lineage-path.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
+import { stagedPath } from '../../server/raft/storage/replacement.ts';
 import { peer } from '../support/raft/core-cluster.ts';
 import { crashes } from '../support/disk/crash-points.ts';
 import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
@@ -11,9 +12,9 @@ const OLD = afterPlan('root', '0ld');
 const PLAN_HASH = 'c0ffee03';
 const START = { term: Term(0), index: LogIndex(0) };
 
-const open = (disk: SimulatedDisk): Promise<OpenStorage> =>
+const open = (disk: SimulatedDisk, dataPath = '/data'): Promise<OpenStorage> =>
   openStorage(disk, {
-    dataPath: '/data',
+    dataPath,
     group: 'Test',
     peer: peer('a'),
     generateIncarnation: () => 'disk',
@@ -125,4 +126,38 @@ it('rejects a corrupt file list, which would delete files that are already resto
   const list = new TextDecoder().decode(disk.contents(`${copy}/complete.json`));
   disk.plant(`${copy}/complete.json`, new TextEncoder().encode(list.replace('log', 'lag')));
   await expect(open(disk)).rejects.toThrow(/complete\.json.*checksum does not match/);
+});
+
+it('replaces all data or none after a crash at any operation, and can roll that back', async () => {
+  const lineage = afterPlan(OLD, PLAN_HASH);
+  const order = {
+    voters: [peer('a')],
+    term: Term(2),
+    planHash: PLAN_HASH,
+    lineage,
+    lastLog: START,
+  };
+  const lineages = new Set<string | undefined>();
+  for await (const { disk } of crashes(new SimulatedDisk(), async (disk, report) => {
+    const storage = await open(disk);
+    await storage.identity.update({ lineage: OLD });
+    await storage.log.write({ entries: [entry(1, 'kept')] });
+    const staged = await open(disk, stagedPath('/data', PLAN_HASH));
+    await staged.log.write({ entries: [entry(1, 'of the'), entry(2, 'backup')] });
+    await staged.close();
+    report.ready();
+    await storage.replacement.prepare(PLAN_HASH);
+    await storage.identity.update({ prepared: { ...order, replacement: 'due' } });
+    await storage.close();
+    await (await open(disk)).close();
+  })) {
+    const started = await open(disk);
+    const found = started.identity.current().lineage;
+    lineages.add(found);
+    expect(started.log.recovered.lastIndex).toBe(found === OLD ? 1 : 2);
+    await started.close();
+    const { identity, log } = await openRolledBack(disk);
+    expect([identity.current().lineage, log.recovered.lastIndex]).toEqual([OLD, 1]);
+  }
+  expect(lineages).toEqual(new Set([OLD, lineage]));
 });

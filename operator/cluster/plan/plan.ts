@@ -122,7 +122,12 @@ function planRecovering(observed: Observed): Plan | undefined {
   const operation = { type: 'Recover', message } as const;
   const survivors = observed.pods.filter(({ report }) => report?.lineage === recovery.newLineage);
   const rules = recovery.state === 'ReadOnly' ? planRules(observed, survivors) : undefined;
-  return { ...(planPodRepair(observed) ?? rules), operation, requeueAfterMs: REQUEUE_SOON_MS };
+  // A safety copy or a backup may not fit on the volumes.
+  return {
+    ...(planPodRepair(observed) ?? rules ?? planExpansion(observed)),
+    operation,
+    requeueAfterMs: REQUEUE_SOON_MS,
+  };
 }
 
 /** How long this operator waits before it takes the fence back from another operator. */

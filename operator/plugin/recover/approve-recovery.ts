@@ -74,9 +74,10 @@ async function confirm(
   if (terminal.ask === undefined) return;
   const name = spec?.clusterName ?? '';
   const loss = lossText(plan, deps.clock.wallTime().getTime());
+  const warning = plan.newerBackup === undefined ? '' : `\nwarning: ${plan.newerBackup}`;
   const question =
     `${deps.namespace}/${name} will continue with ${survivorsText(plan)}\npossible data loss: ` +
-    `${loss}\ntype the cluster name to approve: `;
+    `${loss}${warning}\ntype the cluster name to approve: `;
   const typed = (await terminal.ask(question))?.trim() ?? '';
   if (typed === name) return;
   const why = typed === '' ? 'not confirmed' : `${typed} does not match ${name}`;

@@ -72,8 +72,8 @@ export function messageOf({ status }: RecoveryObject): string {
   return message.replace(/; lossless alternatives: .*/s, '');
 }
 
-export function isApproved({ spec }: RecoveryObject): boolean {
-  return (spec?.approvedPlanHash ?? '') !== '';
+export function isApproved({ spec, status }: RecoveryObject): boolean {
+  return (spec?.approvedPlanHash ?? '') !== '' || status?.plan?.byPolicy === true;
 }
 
 /**

@@ -85,7 +85,8 @@ function plannedSteps(
       'the plan has expired and the operator has not renewed it; check that the operator is running';
     return [{ description, command: OPERATOR_PODS }];
   }
-  return [step('to approve the plan', 'approve', ...approveFlags(plan))];
+  const approve = step('to approve the plan', 'approve', ...approveFlags(plan));
+  return plan.backup === undefined ? [approve] : [approve, step('to cancel it', 'abort')];
 }
 
 /** Returns the flags that `recover approve` needs for this plan. */
@@ -103,6 +104,7 @@ function incompleteSteps({ spec, status }: RecoveryObject, step: MakeStep): read
     return [step('to let the operator choose the survivors', 'plan', '--survivors', 'all')];
   }
   const unread = replicas.filter(({ state }) => UNREAD.has(state)).map(({ name }) => name);
+  if (spec?.fromBackup !== undefined) return [step('to cancel the recovery', 'abort')];
   // A recovery needs at least one readable disk.
   if (unread.length === 0 || !replicas.some(({ state }) => state === 'Read')) return [];
   const missing = [...new Set([...(spec?.acceptMissing ?? []), ...unread])].join(',');

@@ -1,4 +1,5 @@
 import { ATOMIC_CLUSTER_RECOVERY } from '../../api/atomic-cluster-recovery.ts';
+import { conditionOf } from '../../api/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { newRecovery, nextName, type RecoveryObject } from '../../recovery/recovery-object.ts';
@@ -16,6 +17,7 @@ import { rejection } from './next-steps.ts';
 import { requireApprover, updateRecovery } from './update-recovery.ts';
 
 export type PlanRecoveryFlags = {
+  readonly fromBackup?: string;
   /** An empty list lets the operator choose. */
   readonly survivors?: readonly string[];
   readonly acceptMissing?: readonly string[];
@@ -23,26 +25,34 @@ export type PlanRecoveryFlags = {
   readonly output: 'text' | 'json';
 };
 
-type PlanOptions = { readonly survivors?: string[]; readonly acceptMissing?: string[] };
+type PlanOptions = {
+  readonly fromBackup?: string;
+  readonly survivors?: string[];
+  readonly acceptMissing?: string[];
+};
 
 /**
- * `kubectl atomic recover plan`: requests and prints a plan for recovering from a lost majority.
+ * `kubectl atomic recover plan`: requests and prints a plan that starts from the survivors or a backup.
  */
 export async function planRecovery(
   name: string,
-  { survivors, acceptMissing, timeout: timeoutMs, output }: PlanRecoveryFlags,
+  { fromBackup, survivors, acceptMissing, timeout: timeoutMs, output }: PlanRecoveryFlags,
   context: CommandContext,
 ): Promise<void> {
   const { deps, terminal } = context;
   const cluster = await findActive(name, deps);
   const options = {
+    ...(fromBackup !== undefined && { fromBackup }),
     ...(survivors !== undefined && { survivors: [...survivors] }),
     ...(acceptMissing !== undefined && { acceptMissing: [...acceptMissing] }),
   };
   const requested = await requestPlan(cluster, options, deps);
+  if (fromBackup !== undefined && requested.spec?.fromBackup === undefined) {
+    throw new PluginError('the CRDs are too old for --from-backup: upgrade them and the operator');
+  }
   // Progress goes to standard error, so that standard output holds only the plan.
   const progress = { ...terminal, print: terminal.warn };
-  const states = ['Planned', 'Incomplete'] as const;
+  const states = ['Planned', 'Incomplete', 'Completed'] as const;
   const found = await follow(requested, { states, timeoutMs }, { deps, terminal: progress });
   const renderContext = {
     targetFlags: deps.targetFlags,
@@ -54,7 +64,7 @@ export async function planRecovery(
       ? JSON.stringify(found, undefined, 2)
       : recoveryText(found, cluster, renderContext),
   );
-  if (stateOf(found) === 'Planned') return;
+  if (stateOf(found) !== 'Incomplete') return;
   throw new PluginError(`there is no plan for ${name} yet`);
 }
 
@@ -68,8 +78,8 @@ async function requestPlan(
   requireMembers(name, [...(options.survivors ?? []), ...(options.acceptMissing ?? [])]);
   const all = await recoveriesOf(name, deps);
   const current = inProgress(all);
-  if (current === undefined) await requireLost(cluster, deps);
-  else checkOptions(current, options, deps);
+  if (current !== undefined) checkOptions(current, options, deps);
+  else if (options.fromBackup === undefined) await requireLost(cluster, deps);
   if (options.acceptMissing !== undefined) await requireApprover(deps);
   if (current !== undefined) {
     return updateRecovery(name, (recovery) => checkOptions(recovery, options, deps), deps);
@@ -145,7 +155,10 @@ async function requireLost(
   const { leader, lineage } = status ?? {};
   const notNeeded = (why: string): PluginError =>
     new PluginError(`no recovery is needed: ${why}; nothing was changed`);
-  if (lineage === undefined) throw notNeeded('the cluster has not been bootstrapped yet');
+  // A restored namespace has no status, and with empty volumes it gets no lineage.
+  const isRequired = conditionOf(status, 'RecoveryRequired')?.status === 'True';
+  if (lineage === undefined && !isRequired)
+    throw notNeeded('the cluster has not been bootstrapped yet');
   if (leader === undefined) return;
   const pod = new Map([[0, { namespace, name: leader }]]);
   const { read } = await readPages(pod, { readPage }, new PermissionTracker());

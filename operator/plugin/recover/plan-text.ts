@@ -5,10 +5,13 @@ type Row = readonly [name: string, text: string];
 
 /** Describes a plan and its risks for a reader who is new to recoveries. */
 export function planRows(plan: RecoveryPlan, nowMs: number): readonly Row[] {
-  const { uncommitted, needsAcceptUnfenced, sequences = '' } = plan;
+  const { uncommitted, needsAcceptUnfenced, sequences = '', newerBackup = '' } = plan;
   const unfenced = needsAcceptUnfenced.join(', ');
   return [
-    ['survivors', `${survivorsText(plan)}; the other members rejoin with empty disks`],
+    plan.backup === undefined
+      ? ['survivors', `${survivorsText(plan)}; the other members rejoin with empty disks`]
+      : ['continues with', survivorsText(plan)],
+    ...rowIf(newerBackup !== '', 'warning', newerBackup),
     ['possible data loss', lossText(plan, nowMs)],
     ...rowIf(sequences !== '', 'sequences', sequences),
     ...rowIf(
@@ -38,7 +41,8 @@ export function approvalRows({ hash, expiresAt }: RecoveryPlan): readonly Row[] 
   ];
 }
 
-export function survivorsText({ survivors }: RecoveryPlan): string {
+export function survivorsText({ survivors, backup }: RecoveryPlan): string {
+  if (backup !== undefined) return `the backup ${backup} on ${survivors.join(', ')}`;
   return `${survivors.join(', ')}${survivors.length === 1 ? ' only' : ''}`;
 }
 

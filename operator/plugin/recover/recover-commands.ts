@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { backupSelectorSchema } from '../../api/atomic-cluster-recovery.ts';
 import { raiseListSchema, type RaiseSpec } from '../../api/backup-spec.ts';
 import { approveRecovery, type ApproveFlags } from './approve-recovery.ts';
 import type { CommandContext } from '../io/dependencies.ts';
@@ -20,10 +21,15 @@ export function addRecoverCommands(program: Command, context: () => CommandConte
   const recover = program
     .command('recover')
     .description(
-      'Recover a cluster that has lost its majority: plan, approve, then reopen or rollback.',
+      'Recover from a lost majority, or go back to a backup: plan, approve, then reopen or rollback.',
     );
   recover
     .command('plan <NAME>')
+    .option(
+      '--from-backup <backup>',
+      'replace all data with a backup: its name, "latest", or the newest at an RFC 3339 time',
+      parseBackup,
+    )
     .option(
       '--survivors <pods>',
       'keep only these members; "all" keeps every usable member',
@@ -80,6 +86,13 @@ function parseRaise(text: string, earlier: readonly RaiseSpec[] = []): readonly 
   if (data !== undefined) return data;
   const fault = keyspace === undefined ? '' : ` (${error.issues[0]?.message ?? ''})`;
   throw new InvalidArgumentError(`expected a raise such as shop/orders=1000000${fault}.`);
+}
+
+function parseBackup(text: string): string {
+  if (backupSelectorSchema.safeParse(text).success) return text;
+  throw new InvalidArgumentError(
+    'expected a name, latest, or a time such as 2027-01-31T10:00:00Z.',
+  );
 }
 
 function parseSurvivors(text: string): readonly string[] {

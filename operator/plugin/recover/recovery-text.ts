@@ -4,7 +4,6 @@ import type { AtomicClusterObject } from '../../observation/kubernetes-objects.t
 import { findLosslessAlternatives } from '../../recovery/plan/lossless-alternatives.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { hasStarted, isFinal } from '../../recovery/phases/step-of.ts';
-import { restoreCommandText } from '../backup/location-flags.ts';
 import {
   durationText,
   pairsText,
@@ -14,7 +13,7 @@ import {
   type Column,
   type Section,
 } from '../render/text.ts';
-import { isApproved, messageOf, stateOf } from './find-recovery.ts';
+import { isApproved, messageOf, stateOf, commandText } from './find-recovery.ts';
 import { nextSteps, type RenderContext } from './next-steps.ts';
 import { approvalRows, planRows } from './plan-text.ts';
 
@@ -45,10 +44,7 @@ export function recoveryText(
       isUndecided(recovery) ? alternativeLines(recovery, cluster) : [],
     ],
     planSection(recovery, renderContext),
-    [
-      'Alternatively, restore a backup as a new cluster:',
-      backupLines(recovery, cluster, renderContext),
-    ],
+    ['Alternatively, recover from a backup:', backupLines(recovery, cluster, renderContext)],
     [
       'Next steps:',
       suspendedLines(cluster, renderContext) ?? endLines(recovery, cluster, renderContext),
@@ -101,8 +97,10 @@ function headLines(recovery: RecoveryObject, { nowMs }: RenderContext): readonly
   const cluster = `${metadata.namespace ?? ''}/${spec?.clusterName ?? ''}`;
   const decision = isUndecided(recovery) ? decisionLines(recovery) : undefined;
   if (decision !== undefined) {
+    const situation =
+      status?.plan?.backup === undefined ? 'has lost its majority' : 'can go back to a backup';
     return [
-      `${cluster} has lost its majority and needs your decision; nothing has been changed yet`,
+      `${cluster} ${situation} and needs your decision; nothing has been changed yet`,
       ...decision,
     ];
   }
@@ -141,13 +139,14 @@ function alternativeLines(
 
 function backupLines(
   recovery: RecoveryObject,
-  { status }: AtomicClusterObject,
-  { targetFlags }: RenderContext,
+  { metadata, status }: AtomicClusterObject,
+  renderContext: RenderContext,
 ): readonly string[] {
   const alternative = recovery.status?.backupAlternative;
-  const location = status?.backup?.lastComplete?.location;
-  if (!isUndecided(recovery) || alternative === undefined || location === undefined) return [];
-  return [...wrapped(alternative), `  ${restoreCommandText(location, targetFlags)}`];
+  const backup = status?.backup?.lastComplete?.name;
+  if (!isUndecided(recovery) || alternative === undefined || backup === undefined) return [];
+  const command = commandText('plan', metadata.name, renderContext, '--from-backup', backup);
+  return [...wrapped(alternative), `  ${command}`];
 }
 
 function planSection(recovery: RecoveryObject, { nowMs }: RenderContext): Section {
@@ -155,7 +154,9 @@ function planSection(recovery: RecoveryObject, { nowMs }: RenderContext): Sectio
   if (plan === undefined) return ['', []];
   const rows = planRows(plan, nowMs);
   if (isUndecided(recovery)) {
-    return ['Otherwise, the recovery plan:', pairsText([...rows, ...approvalRows(plan)])];
+    const title =
+      plan.backup === undefined ? 'Otherwise, the recovery plan:' : 'The recovery plan:';
+    return [title, pairsText([...rows, ...approvalRows(plan)])];
   }
   return [`Plan ${plan.hash}:`, pairsText(rows)];
 }

@@ -3,7 +3,7 @@ import { howToBringBack } from '../plan/restore-advice.ts';
 import { prepareRejection } from '../plan/abort-reason.ts';
 import { expiryFrom, notNeededStep } from './planning-step.ts';
 import type { ApprovalRejection } from '../recovery-observation.ts';
-import { prepareCall } from './reset-call.ts';
+import { prepareCall, callTo } from './reset-call.ts';
 import { rolledBackStep } from './roll-back-step.ts';
 import { hasStarted, wasReopened, type Decision } from './step-of.ts';
 import { inPhase, namesOf, type Survivor, type Execution } from '../plan/survivors.ts';
@@ -14,16 +14,27 @@ const CHANGED = 'the observed state has changed';
 export function approvedStep(observation: Execution): Decision {
   const { status, spec, cluster, plan, survivors } = observation;
   const unresponsive = inPhase(survivors, 'unresponsive');
-  if (unresponsive.length > 0 && !cluster.deleting)
+  if (unresponsive.length > 0 && !cluster.deleting && !isAbortedEarly(observation))
     return unresponsiveStep(observation, unresponsive);
   const end = revertedStep(observation) ?? notNeededStep(observation, plan);
   if (end !== undefined) return end;
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
     const message = 'aborted by an administrator; nothing was changed';
-    return { state: 'Aborted', message, plan };
+    // The call only frees the space of the copied backup.
+    const call = plan.backup === undefined ? undefined : callTo('undo', plan, survivors);
+    return { state: 'Aborted', message, plan, call };
   }
   if (status.state === 'Stale') return failedStep(plan, status.message ?? CHANGED);
   return revalidateStep(observation);
+}
+
+/** No member is closed until the backup is copied, and the group may still be serving. */
+function isAbortedEarly({ spec, status: { state }, plan }: Execution): boolean {
+  return (
+    plan.backup !== undefined &&
+    spec.resolution === 'Abort' &&
+    (state === 'Planned' || state === 'Approved')
+  );
 }
 
 /**
@@ -94,6 +105,8 @@ function proceedStep(observation: Execution): Decision {
     return { state: 'Approved', message, plan, soon: true };
   }
   if (state === 'Approved') {
+    const pending = observation.fromBackup?.pending;
+    if (pending !== undefined) return { state, message: pending, plan };
     const message = 'fencing clients off from the members that are left behind';
     return { state: 'Fencing', message, plan, soon: true };
   }

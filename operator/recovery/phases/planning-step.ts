@@ -29,11 +29,11 @@ export function notNeededStep(
 }
 
 function assessedStep(observation: RecoveryObservation): Decision {
-  const { status, cluster, assessment } = observation;
+  const { status, cluster, assessment, fromBackup } = observation;
   const { state = 'Detected' } = status;
   const { graceMs, noLeaderForMs } = cluster;
   // A restarted operator counts from zero, so the grace period applies only in state Detected.
-  if (state === 'Detected' && noLeaderForMs < graceMs) {
+  if (state === 'Detected' && fromBackup === undefined && noLeaderForMs < graceMs) {
     const message = `no leader for ${seconds(noLeaderForMs)}; the disks will be read after ${seconds(graceMs)}`;
     return { state, message, plan: undefined };
   }
@@ -41,6 +41,7 @@ function assessedStep(observation: RecoveryObservation): Decision {
   if (outcome.type === 'planned') return plannedStep(observation, outcome.plan);
   const { message } = outcome;
   const plan = undefined;
+  if (fromBackup?.isVerifying === true) return { state: 'Detected', message, plan };
   if (outcome.type === 'notNeeded') return { state: 'Inventory', message, plan };
   if (outcome.type === 'rejected') {
     return { state: 'Incomplete', message, plan, rejected: 'Rejected' };
@@ -61,9 +62,14 @@ function plannedStep(observation: RecoveryObservation, proposed: ProposedPlan): 
   }
   const plan = { ...proposed, expiresAt: expiryOf(recorded, now) };
   const { hash, expiresAt } = plan;
+  if (plan.byPolicy === true) {
+    const message = `all volumes are empty, so RestoreIfPresent restores ${plan.backup ?? ''}`;
+    return { state: 'Planned', message, plan, soon: true };
+  }
+  const source = plan.backup === undefined ? '' : `, which restores ${plan.backup},`;
   const command = `kubectl atomic recover plan ${inventory.name} -n ${inventory.namespace}`;
   const message =
-    `plan ${hash} is waiting for approval until ${expiresAt}; run ${command} to review it and ` +
+    `plan ${hash}${source} is waiting for approval until ${expiresAt}; run ${command} to review it and ` +
     `see how to approve it${needs(observation, plan)}`;
   return { state: 'Planned', message, plan };
 }

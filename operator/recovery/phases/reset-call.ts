@@ -26,6 +26,10 @@ export function prepareCall(observation: Execution, called = observation.survivo
       expectedLineage: plan.lineage,
       lastLog: plan.lastLog,
       ...expected,
+      ...(plan.backup !== undefined && {
+        replacesData: true as const,
+        expectedLineage: survivor.report?.lineage ?? '',
+      }),
     };
   });
   const members = requests.map(({ ordinal }) => ordinal);

@@ -16,16 +16,18 @@ export function verifyStep(observation: Execution): Decision {
     return { state, message: `${pending}${tooLate(observation)}`, plan };
   }
   const state = 'ReadOnly';
-  const isAutomatic = spec.reopen === 'Automatic' && spec.resolution === 'None';
-  const mayReopen = spec.resolution === 'Reopen' || isAutomatic;
-  if (status.state !== state || !mayReopen) {
+  if (status.state !== state || !mayReopen(spec)) {
     const message =
       `${namesOf(survivors)} can serve reads in lineage ${plan.newLineage}; set resolution ` +
       'Reopen to enable writes, or RollBack to undo the ' +
       `reset${returnedText(observation, plan)}${tooLate(observation)}`;
-    return { state, message, plan, soon: mayReopen };
+    return { state, message, plan, soon: mayReopen(spec) };
   }
   return reopeningStep(observation);
+}
+
+export function mayReopen({ reopen, resolution }: RecoveryObservation['spec']): boolean {
+  return resolution === 'Reopen' || (reopen === 'Automatic' && resolution === 'None');
 }
 
 /** Enables writes, once every survivor has what must precede the first of them. */
@@ -38,6 +40,8 @@ function reopeningStep(observation: Execution): Decision {
       'cluster is stalled, correct its spec';
     return { state: 'ReadOnly', message, plan };
   }
+  const pending = observation.fromBackup?.pending;
+  if (pending !== undefined) return { state: 'ReadOnly', message: pending, plan };
   const raise = raiseCall(observation);
   if (raise !== undefined) {
     const message = `storing the raises on ${namesOf(survivors)} before writes are enabled`;

@@ -71,7 +71,7 @@ function changeSince({ assessment, status, plan, survivors }: Execution): string
   if (current.hash === plan.hash) return undefined;
   const areAllPrepared = inPhase(survivors, 'prepared').length === survivors.length;
   const other = `it now yields plan ${current.hash}`;
-  if (!areAllPrepared || !isEquivalent(current, plan)) return other;
+  if (plan.backup !== undefined || !areAllPrepared || !isEquivalent(current, plan)) return other;
   return survivors.every((one) => matchesRecorded(one, status.replicas)) ? undefined : other;
 }
 
@@ -111,9 +111,14 @@ function matchesRecorded(
 const stale = (message: string): AbortReason => ({ state: 'Stale', message });
 
 /** Returns why no recovery is needed, or undefined if one may be. */
-export function notNeeded({ cluster, group, inventory }: RecoveryObservation): string | undefined {
+export function notNeeded({
+  cluster,
+  group,
+  inventory,
+  fromBackup,
+}: RecoveryObservation): string | undefined {
   if (cluster.deleting) return 'the cluster is being deleted';
-  if (group === undefined) return undefined;
+  if (group === undefined || fromBackup !== undefined) return undefined;
   const leader = group.leader === undefined ? 'a member' : podName(inventory.name, group.leader);
   return `no longer needed: ${leader} is the leader and has a quorum`;
 }

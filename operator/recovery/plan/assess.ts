@@ -58,7 +58,8 @@ function outcomeOf(
   if (leader === undefined) {
     const names = voters.map(({ name }) => name);
     const states = names.length === 0 ? 'no disk names the voters' : statesText(names, replicas);
-    const message = `no member has a readable, intact disk: ${states}`;
+    const command = `kubectl atomic recover plan ${inventory.name} -n ${inventory.namespace} --from-backup latest`;
+    const message = `no member has a readable, intact disk: ${states}; if there is a backup, run ${command}`;
     return { type: 'incomplete', message, losslessAlternatives };
   }
   const others = replicas.filter(({ name }) => !survivors.some((one) => one.name === name));
@@ -201,7 +202,7 @@ function invalidSurvivors(
 /**
  * Returns the unfenced members left behind, if together they could elect a leader in the old group.
  */
-function unfencedOf(
+export function unfencedOf(
   configuration: Voters,
   replicas: number,
   left: { readonly voters: Inventory['members']; readonly others: readonly RecoveryReplica[] },

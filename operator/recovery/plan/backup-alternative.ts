@@ -1,5 +1,7 @@
-import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
+import { descendsFrom } from '../../../common/model/lineage-path.ts';
+import type { RecoveryPlan, VerifiedBackup } from '../../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
+import type { Observed } from '../../observation/observed.ts';
 import { locationText } from '../../resources/backup-location.ts';
 
 type Recorded = Pick<AtomicClusterStatus, 'backup' | 'watermark' | 'lineage' | 'historyConflict'>;
@@ -30,4 +32,24 @@ function comparison(backupIndex: number, planIndex: number): string {
     return `the backup is newer than the plan, whose log ends at index ${planIndex}`;
   }
   return `the plan keeps the log up to index ${planIndex}`;
+}
+
+/** Returns a warning if the cluster's last backup, or one that a Job has found, is ahead of all survivors. */
+export function newerBackup(
+  { name, namespace, status }: Pick<Observed, 'name' | 'namespace' | 'status'>,
+  found: VerifiedBackup | undefined,
+  plan: Pick<RecoveryPlan, 'lineage' | 'lastLog' | 'backup'>,
+): string | undefined {
+  const backup = status.backup?.lastComplete ?? (found && { ...found, index: found.lastLog.index });
+  if (backup === undefined || plan.backup !== undefined) return undefined;
+  const { lineage = plan.lineage, index, location } = backup;
+  const isNewer =
+    lineage === plan.lineage ? index > plan.lastLog.index : !descendsFrom(plan.lineage, lineage);
+  if (!isNewer) return undefined;
+  const command = `kubectl atomic recover plan ${name} -n ${namespace} --from-backup ${selectorFor(backup)}`;
+  return `the backup ${locationText(location)} has writes that all survivors lack; to use it, run ${command}`;
+}
+
+function selectorFor(backup: { readonly name: string } | { readonly selector: string }): string {
+  return 'name' in backup ? backup.name : backup.selector;
 }

@@ -43,7 +43,12 @@ export function planHash(facts: PlanFacts): string {
     needs: [[...needsAcceptMissing].sort(), [...needsAcceptUnfenced].sort()],
     kept: [kept.what, kept.index ?? null],
   };
-  return createHash('sha256').update(canonical(safe)).digest('hex').slice(0, HASH_LENGTH);
+  return hashOfFacts(safe);
+}
+
+/** Returns a plan hash that does not depend on the order of the fields. */
+export function hashOfFacts(facts: object): string {
+  return createHash('sha256').update(canonical(facts)).digest('hex').slice(0, HASH_LENGTH);
 }
 
 function canonical(value: unknown): string {

@@ -56,9 +56,20 @@ function phaseOf(
   const { report } = member;
   if (report === undefined) return isLost(observation, member.name) ? 'gone' : 'unresponsive';
   const { reset, lineage } = report;
+  if (isEmptyAsPlanned(observation, report)) return reset === undefined ? 'untouched' : 'prepared';
   if (reset?.planHash !== plan.hash) return otherPhaseOf(plan, report);
   const expectedLineage = reset.phase === 'PREPARED' ? plan.lineage : plan.newLineage;
   return lineage === expectedLineage ? PHASES[reset.phase] : 'unusable';
+}
+
+/** An empty disk can take a backup, so it counts as gone only if it has replaced the planned one. */
+function isEmptyAsPlanned(
+  { status: { plan, replicas = [] } }: RecoveryObservation,
+  { joined, incarnation, reset, corruption }: DiskReport,
+): boolean {
+  if (plan?.backup === undefined || joined || corruption !== '') return false;
+  if (reset !== undefined) return reset.planHash === plan.hash;
+  return replicas.some((one) => one.incarnation === incarnation);
 }
 
 /** Returns the phase of a disk without a reset of this plan. A later lineage implies `reopened`. */

@@ -34,6 +34,23 @@ const ttl = { seconds: 100_000n, nanos: 0 };
 /** A ServerReflectionRequest with `list_services`. */
 const LIST_SERVICES = Buffer.from([0x3a, 0]);
 
+/** Begins a transfer that is never completed. */
+const FIRST_PART = api.StageBackupRequest.create({
+  group,
+  planHash: 'abcdef01',
+  manifest: JSON.stringify({
+    format: 1,
+    group,
+    counters: 0,
+    lastIncludedIndex: 1,
+    lastIncludedTerm: 1,
+    consistency: 'stale',
+    restoreId: 'abcdef01',
+    source: '',
+    files: [{ name: 'counters.bin', size: 1, crc32c: '0'.repeat(8), sha256: '0'.repeat(64) }],
+  }),
+});
+
 export async function runGrpcCases(target: Target): Promise<void> {
   const cases = [counters, reservations, transactions, sessions, users, braft, discovery, reports];
   for (const run of cases) await run(target);
@@ -183,8 +200,10 @@ async function reports({ member, leader, others, keyspace, memberHas }: Target):
       expect.objectContaining({ name: keyspace, limitBytes: 2 ** 20 }),
     );
   }
-  if (memberHas('0.4.0'))
+  if (memberHas('0.4.0')) {
     expect((await member.call(MAINTENANCE.getContinuity, { group })).leader).toBe(leader.peer);
+    await member.call(MAINTENANCE.stageBackup, FIRST_PART);
+  }
   const { peers } = await member.call(CLI.listPeers, { groupId }, { relayTo: leader });
   expect(peers).toHaveLength(others.length + 1);
   const activity = { group, samplesMax: 1 };

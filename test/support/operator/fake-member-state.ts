@@ -4,6 +4,8 @@ import type { Raise } from '../../../common/backup/raise.ts';
 export type FakeGroup = {
   readonly clusterId: string;
   readonly lineage: string;
+  /** The location of the backup from which the group was recovered. */
+  readonly source?: string;
   /** A peer ID, like the keys of `voters`. */
   leader: string;
   term: number;
@@ -23,6 +25,8 @@ export type FakeDisk = {
   /** Undefined on an empty disk. */
   group: FakeGroup | undefined;
   reset: FakeReset | undefined;
+  /** The backup that a Job has copied to the server. */
+  staged?: { readonly planHash: string; readonly clusterId: string; readonly source: string };
   /** The raises that the server has stored for a reopening. */
   raises?: readonly Raise[];
   /** Description of the corruption; empty if the disk is intact. */
@@ -33,7 +37,7 @@ export type FakeReset = {
   readonly planHash: string;
   readonly phase: 'PREPARED' | 'COMMITTED' | 'CLOSED';
   /** The state that a rollback restores. */
-  readonly before: FakeGroup;
+  readonly before: FakeGroup | undefined;
   readonly next: FakeGroup;
 };
 

@@ -39,6 +39,8 @@ export class FakeMembers {
   /** If set, the calls about sequences and raises fail with it. */
   sequenceFailure: Error | undefined;
   calls = 0;
+  /** Runs before each step of a reset, which fails if it throws. */
+  beforeReset: (step: string) => void = () => undefined;
 
   /** Starts a server at `ip`, with an empty disk if the member has none yet. */
   start(ip: string, cluster: ClusterName, ordinal: number): void {
@@ -180,10 +182,12 @@ export class FakeMembers {
       replica: () => respond((own) => this.#resets.report(own)),
       prepareReset: (plan) =>
         respond((own) => {
+          this.beforeReset('prepare');
           this.#resets.prepare(own, plan);
         }),
       resetStep: (step, { planHash }) =>
         respond((own) => {
+          this.beforeReset(step);
           this.#resets.step(own, step, planHash);
         }),
       [Symbol.dispose]: () => undefined,

@@ -1,7 +1,7 @@
 import { MembershipError } from '../../../client/index.ts';
 import { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { Replica } from '../../../operator/observation/group/replicas.ts';
-import { hasVoter, type FakeDisk, type FakeGroup } from './fake-member-state.ts';
+import { hasVoter, type FakeDisk, type FakeGroup, bootstrapGroup } from './fake-member-state.ts';
 
 type ResetPlan = Parameters<Replica['prepareReset']>[0];
 
@@ -20,7 +20,14 @@ export class FakeResets {
   /** Returns the GetReplica response for a disk. */
   report(disk: FakeDisk): GetReplicaResponse {
     const { peer, incarnation, group, reset, corruption } = disk;
-    const own = { peerId: peer, incarnation, corruption, verified: true, version: '1.0.0' };
+    const own = {
+      peerId: peer,
+      incarnation,
+      corruption,
+      verified: true,
+      version: '1.0.0',
+      reset: reset && { planHash: reset.planHash, phase: reset.phase },
+    };
     if (group === undefined || !hasVoter(group, disk)) return { ...EMPTY, ...own };
     const { clusterId, lineage, term, index, configurationIndex, fence, voters } = group;
     return {
@@ -38,7 +45,6 @@ export class FakeResets {
       knownAppliedIndex: index,
       peers: [...voters.keys()],
       stateHash: 'same',
-      reset: reset && { planHash: reset.planHash, phase: reset.phase },
     };
   }
 
@@ -47,11 +53,12 @@ export class FakeResets {
     const { group, incarnation, reset } = disk;
     if (reset?.planHash === planHash) return;
     const isAsExpected =
-      incarnation === plan.expectedIncarnation && group?.lineage === plan.expectedLineage;
-    if (group === undefined || !isAsExpected || group.index !== plan.expectedLastLog?.index) {
+      incarnation === plan.expectedIncarnation && (group?.lineage ?? '') === plan.expectedLineage;
+    const base = dataFor(disk, plan);
+    if (base === undefined || !isAsExpected) {
       throw rejection('the disk does not match the plan');
     }
-    const next = this.#newGroups.get(planHash) ?? this.#createGroup(group, plan);
+    const next = this.#newGroups.get(planHash) ?? this.#createGroup(base, plan);
     this.#newGroups.set(planHash, next);
     disk.reset = { planHash, phase: 'PREPARED', before: group, next };
   }
@@ -91,6 +98,19 @@ export class FakeResets {
         disk.reset = undefined;
     }
   }
+}
+
+/** Returns the data with which a plan continues, if the disk has it. */
+function dataFor(disk: FakeDisk, plan: ResetPlan): FakeGroup | undefined {
+  const { group, staged } = disk;
+  if (plan.replacesData !== true)
+    return group?.index === plan.expectedLastLog?.index ? group : undefined;
+  if (staged?.planHash !== plan.planHash) return undefined;
+  return {
+    ...bootstrapGroup(disk, staged.clusterId),
+    source: staged.source,
+    index: plan.lastLog?.index ?? 0,
+  };
 }
 
 function rejection(message: string): MembershipError {

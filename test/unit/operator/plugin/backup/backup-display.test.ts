@@ -3,8 +3,6 @@ import {
   ATOMIC_BACKUP,
   type AtomicBackupObject,
 } from '../../../../../operator/api/atomic-backup.ts';
-import { ATOMIC_CLUSTER } from '../../../../../operator/api/atomic-cluster.ts';
-import type { AtomicClusterObject } from '../../../../../operator/observation/kubernetes-objects.ts';
 import {
   commandsIn,
   loseDisks,
@@ -52,16 +50,13 @@ describe('the newest backup', () => {
     await loseDisks(run);
     const { out } = await run.follow(['recover', 'plan', 'c0']);
     expect(out.replaceAll(/\n +/g, ' ')).toContain(
-      'Alternatively, restore a backup as a new cluster: the newest backup is nightly in ' +
+      'Alternatively, recover from a backup: the newest backup is nightly in ' +
         's3://backups/id/one, with 5 counters up to index 1; restoring it loses writes ' +
         'acknowledged after 2025-12-31T21:00:00Z (at least 2 committed log entries)',
     );
-    const restore = commandsIn(out).find(([name]) => name === 'restore') ?? [];
-    await run.run(...restore.with(1, 'new'), '--no-wait');
-    const key = { namespace: 'demo', name: 'new' };
-    expect(run.kubernetes.api.peek<AtomicClusterObject>(ATOMIC_CLUSTER, key)?.spec).toEqual({
-      bootstrap: { restoreFrom: { location: LOCATION } },
-    });
+    expect(commandsIn(out)).toContainEqual(
+      'recover plan c0 -n demo --from-backup nightly'.split(' '),
+    );
   });
 
   it('is offered when no disk is left for a plan', async () => {

@@ -1,0 +1,267 @@
+// Each test takes its commands from a status or from the output of the previous command, so every
+// remedy is run in the state that names it.
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
+import { CLAIMS } from '../../operator/resources/resource-types.ts';
+import type { ClaimObject } from '../model/kubernetes.ts';
+import {
+  BackupRecoveryWorld,
+  SOURCE,
+  WITH_POLICY,
+  WITH_BACKUPS,
+} from '../support/operator/backup-recovery-world.ts';
+import { PluginRun, type PluginResult } from '../support/operator/plugin-run.ts';
+
+const CLAIM = { namespace: 'demo', name: 'data-c0-2' };
+const FROM_LATEST = 'kubectl atomic recover plan c0 --from-backup latest';
+
+let run: PluginRun;
+let world: BackupRecoveryWorld;
+beforeEach(() => {
+  run = new PluginRun();
+  world = new BackupRecoveryWorld(run.kubernetes);
+});
+afterEach(async () => {
+  await run.stop();
+  expect(world.violations).toEqual([]);
+});
+
+/** Lets time pass, while the Jobs run and a group of three takes writes. */
+async function pass(seconds: number): Promise<void> {
+  for (let second = 0; second < seconds; second++) {
+    await run.clock.advance(1_000);
+    world.run();
+    const { group } = world.disks[0] ?? {};
+    if (group && world.disks.every((disk) => disk.group === group && !disk.reset)) group.index++;
+  }
+}
+
+/** Runs the first `recover` command in the text that contains `part`, and returns its output. */
+async function paste(
+  text: string | undefined,
+  part = '',
+  { code = 0, flags = [] as string[] } = {},
+): Promise<string> {
+  const command = text?.match(/recover \w+ c0( -\S+ [^\s;]+)*/g)?.find((one) => one.includes(part));
+  if (command === undefined) throw new Error(`no command with "${part}" in: ${text ?? ''}`);
+  const results: PluginResult[] = [];
+  void run.start([...command.split(' '), ...flags]).ended.then((result) => results.push(result));
+  while (results.length === 0) await pass(1);
+  expect(results).toEqual([expect.objectContaining({ code })]);
+  return results[0]?.out ?? '';
+}
+
+const NO_WAIT = { flags: ['--no-wait'] };
+const required = () => run.kubernetes.condition('RecoveryRequired')?.message;
+const sources = () => world.disks.map(({ group }) => group?.source);
+const readOnly = async () => paste(await paste(FROM_LATEST), 'approve');
+
+async function complete(plan: string): Promise<void> {
+  await paste(await paste(plan, 'approve'), 'reopen');
+  await expectRecovered();
+}
+
+async function expectRecovered(): Promise<void> {
+  await pass(5);
+  expect(world.status).toEqual(expect.objectContaining({ state: 'Completed' }));
+  expect(sources()).toEqual([SOURCE, SOURCE, SOURCE]);
+  expect(run.kubernetes.settled()).toBe(1);
+}
+
+describe('a healthy cluster', () => {
+  beforeEach(() => run.settle(1, WITH_POLICY));
+
+  it('keeps its plan under load, and goes back twice', async () => {
+    const plan = await paste(FROM_LATEST);
+    expect(plan).toContain('all writes acknowledged after 2026-01-01T00:00:00Z are lost');
+    const planned = world.recovery;
+    world.index++;
+    await pass(60);
+    expect(world.recovery).toEqual(planned);
+    await complete(await paste(required()));
+    await complete(await paste(FROM_LATEST));
+    expect(run.kubernetes.cluster(0)?.status?.lineage?.sequence).toBe(2);
+  });
+
+  it('offers another backup instead of a corrupt one', async () => {
+    world.faults.set('find_backup', 'it is corrupt');
+    await paste(FROM_LATEST, '', { code: 1 });
+    expect(required()).toContain('it is corrupt');
+    expect(world.steps).toBe(0);
+    world.faults.clear();
+    await complete(await paste(required(), '--from-backup'));
+  });
+
+  it('voids an approval if the backup is changed with it', async () => {
+    await paste(FROM_LATEST);
+    world.apply({ approvedPlanHash: world.status.plan?.hash ?? '', fromBackup: 'OTHER' });
+    await pass(10);
+    expect([world.status.state, world.steps]).toEqual(['Failed', 0]);
+  });
+
+  describe('whose volume is too small for the backup', () => {
+    beforeEach(async () => {
+      world.faults.set('stage_backup', 'the volume is full');
+      await paste(await paste(FROM_LATEST), 'approve', NO_WAIT);
+      await pass(10);
+      expect(run.kubernetes.condition('Available')?.status).toBe('True');
+    });
+
+    it('continues with larger volumes', async () => {
+      run.kubernetes.applyClusters(1, { ...WITH_POLICY, storage: { size: '99Gi' } });
+      await pass(10);
+      expect(run.kubernetes.api.peek<ClaimObject>(CLAIMS, CLAIM)?.status?.capacity).toEqual({
+        storage: '99Gi',
+      });
+      world.faults.clear();
+      await pass(45);
+      expect(world.status.state).toBe('ReadOnly');
+    });
+
+    it('can abort, even while a member is down', async () => {
+      const remedy = required();
+      run.down.add('c0-2');
+      expect(await paste(remedy, 'abort')).toContain('Aborted');
+    });
+  });
+
+  describe('whose destination fails at the reopening', () => {
+    let steps: string;
+    beforeEach(async () => {
+      steps = await readOnly();
+      world.faults.set('backup', 'the bucket is down');
+      await paste(steps, 'reopen', NO_WAIT);
+      await pass(20);
+      expect(required()).toMatch(/is ReadOnly: .*the bucket is down/);
+    });
+
+    it('reopens once the destination works', async () => {
+      world.faults.clear();
+      await pass(45);
+      await expectRecovered();
+    });
+
+    it('can roll back, and then records the former lineage', async () => {
+      await paste(steps, 'rollback');
+      world.faults.clear();
+      await pass(120);
+      expect(sources()).not.toContain(SOURCE);
+      expect(world.chosen).toBe(world.status.plan?.lineage);
+      expect(world.status.choiceRequested).toBe(false);
+    });
+  });
+});
+
+describe('a cluster that has lost data', () => {
+  it('names a backup that is newer than its survivor, even without a status', async () => {
+    await run.settle(1, WITH_POLICY);
+    world.index = 1_000;
+    world.restoreNamespace([1, 2]);
+    await pass(30);
+    expect(await paste(required())).toMatch(/survivors\s+lack/);
+    await complete(await paste(world.status.plan?.newerBackup));
+  });
+
+  it('is offered the newest backup without the policy, also after a rollback', async () => {
+    await run.settle(1, WITH_BACKUPS);
+    world.restoreNamespace();
+    await pass(60);
+    await paste(await paste(await paste(required()), 'approve'), 'rollback');
+    expect(sources()).not.toContain(SOURCE);
+    await pass(30);
+    await complete(await paste(required()));
+  });
+
+  it('is only offered it if its status knows the lost volumes', async () => {
+    await run.settle(1, WITH_POLICY);
+    run.kubernetes.loseNodes(0, 1, 2);
+    await pass(60);
+    await complete(await paste(required()));
+  });
+
+  it('asks for a destination if it has none', async () => {
+    await run.settle(1, { disasterRecovery: WITH_BACKUPS.disasterRecovery });
+    world.restoreNamespace();
+    await pass(30);
+    await paste(required(), '', { code: 1 });
+    await paste(required(), '--from-backup', { code: 1 });
+    expect(required()).toContain('no spec.backup.destination: set it');
+    run.kubernetes.applyClusters(1, WITH_BACKUPS);
+    await pass(10);
+    await complete(await paste(required()));
+  });
+});
+
+describe('RestoreIfPresent in a restored namespace', () => {
+  const raises = [{ keyspace: 'default', prefix: 'visits', amount: '5' }];
+  beforeEach(() =>
+    run.settle(1, { ...WITH_BACKUPS, bootstrap: { ...WITH_POLICY.bootstrap, raises } }),
+  );
+
+  function setClaim(phase: string, name = CLAIM.name): void {
+    const { metadata, spec } = run.kubernetes.api.peek<ClaimObject>(CLAIMS, CLAIM) ?? {};
+    const { labels = {}, annotations = {} } = metadata ?? {};
+    run.kubernetes.api.put(CLAIMS, {
+      metadata: { ...CLAIM, name, labels, annotations },
+      spec,
+      status: { phase },
+    });
+  }
+
+  it.each(['Reopen', 'Abort'])(
+    'restores and raises, beside a restored recovery with %s',
+    async (resolution) => {
+      world.restoreNamespace();
+      const spec = {
+        clusterName: 'c0',
+        fromBackup: 'OLD',
+        approvedPlanHash: 'abcdef01',
+        resolution,
+      };
+      run.kubernetes.api.put(ATOMIC_CLUSTER_RECOVERY, {
+        metadata: { namespace: 'demo', name: 'c0-recovery-1' },
+        spec,
+      });
+      await pass(60);
+      await expectRecovered();
+      expect(world.disks[0]?.raises).toEqual(raises);
+    },
+  );
+
+  it.each([
+    ['a member does not respond', () => run.down.add('c0-2')],
+    [
+      'a claim is not bound',
+      () => {
+        setClaim('Pending');
+      },
+    ],
+  ])('waits while %s', async (_, hide) => {
+    hide();
+    world.restoreNamespace();
+    await pass(60);
+    await paste(required(), '', { code: 1 });
+    await pass(30);
+    expect(world.steps).toBe(0);
+    run.down.clear();
+    setClaim('Bound');
+    await pass(40);
+    await expectRecovered();
+  });
+
+  it.each(['Approved', 'SafetyCopy'])(
+    'writes nothing if a further claim appears in the state %s',
+    async (state) => {
+      world.restoreNamespace();
+      run.kubernetes.afterRequest = () => {
+        if (world.status.state !== state || run.down.has('c0-3')) return undefined;
+        run.down.add('c0-3');
+        setClaim('Bound', 'data-c0-3');
+        return undefined;
+      };
+      await pass(60);
+      expect(world.status.state).toBe('Failed');
+      expect(world.disks.flatMap(({ group, reset }) => group ?? reset ?? [])).toEqual([]);
+    },
+  );
+});
