@@ -7,6 +7,8 @@ metadata:
   name: counters-1
 spec:
   clusterName: counters
+  # To replace all data with a backup, also in a healthy cluster: its name, latest, or a time.
+  # fromBackup: latest
   # Members to continue with. Default: all members whose disk is readable and has the latest
   # lineage.
   survivors: []

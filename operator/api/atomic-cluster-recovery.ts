@@ -229,13 +229,10 @@ const planSchema = z
       .meta({ description: 'Explains which writes may be lost and what bounds the loss.' }),
     kept: keptSchema,
     backup: optionalText(2048, 'The backup that replaces the data of the survivors.'),
-    byPolicy: z
-      .boolean()
-      .optional()
-      .meta({
-        description:
-          'The plan needs no approval: all volumes are empty, and the policy is RestoreIfPresent.',
-      }),
+    byPolicy: z.boolean().optional().meta({
+      description:
+        'The plan needs no approval: all volumes are empty, and the policy is RestoreIfPresent.',
+    }),
     newerBackup: optionalText(
       2048,
       'Names a backup that has writes which all survivors lack. Not in the hash.',
@@ -304,12 +301,9 @@ export const recoveryStatusSchema = z
       }),
     plan: planSchema.optional(),
     backup: verifiedBackupSchema.optional(),
-    choiceRequested: z
-      .boolean()
-      .optional()
-      .meta({
-        description: "The backup destination may record the new lineage as the cluster's history.",
-      }),
+    choiceRequested: z.boolean().optional().meta({
+      description: "The backup destination may record the new lineage as the cluster's history.",
+    }),
     backupAlternative: optionalText(
       2048,
       'Until a plan is approved: the newest backup, and what restoring it would lose.',

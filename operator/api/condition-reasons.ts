@@ -136,13 +136,14 @@ export const CONDITIONS = {
   },
   RecoveryRequired: {
     meaning:
-      'A majority has been unavailable for longer than the grace period: restore members or ' +
-      'approve a recovery.',
+      'A majority has been unavailable for longer than the grace period, or a recovery is ' +
+      'unfinished: restore members, or approve or abort the recovery.',
     reasons: {
       MajorityLost: 'A majority is lost and no recovery is in progress.',
-      Planning: 'An AtomicClusterRecovery is inspecting the disks; the message names it.',
+      Planning:
+        'An AtomicClusterRecovery is inspecting the disks or a backup; the message names it.',
       Incomplete:
-        'There is no plan yet because a disk could not be read; the message gives the remedy.',
+        'There is no plan yet because a disk or the backup could not be read; the message gives the remedy.',
       PlanReady: 'A plan is waiting for approval; the message names it.',
       Running: 'An approved recovery is in progress; the message gives its name and state.',
       ReadOnly: 'The group is read-only until an administrator chooses Reopen or RollBack.',

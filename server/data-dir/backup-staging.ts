@@ -57,9 +57,9 @@ export class BackupStaging {
    * Call it at startup. It removes an interrupted transfer, and passes the ranges of a backup that
    * was just installed on to the opening of its lineage.
    */
-  async recover({ lineage = '', reset }: Identity, preparation: PreparationFile): Promise<void> {
+  async recover({ lineage, reset }: Identity, preparation: PreparationFile): Promise<void> {
     await remove(this.#incoming);
-    if (reset?.planned?.isReplaced !== true) return;
+    if (lineage === undefined || reset?.planned?.isReplaced !== true) return;
     const path = stagedPath(this.#group.dataPath, reset.planned.planHash);
     const record = join(path, RESTORE_RECORD_FILE);
     if ((await nodeFileSystem.stat(record)) === undefined) return;

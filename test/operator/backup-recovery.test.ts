@@ -2,8 +2,8 @@
 // remedy is run in the state that names it.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
+import type { ClaimObject } from '../../operator/observation/kubernetes-objects.ts';
 import { CLAIMS } from '../../operator/resources/resource-types.ts';
-import type { ClaimObject } from '../model/kubernetes.ts';
 import {
   BackupRecoveryWorld,
   SOURCE,

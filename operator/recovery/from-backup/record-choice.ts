@@ -1,6 +1,6 @@
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
 import type { BackupLocation } from '../../api/backup-spec.ts';
-import { completionOf } from '../../backup/backup-object.ts';
+import { completionOf, choiceBackup } from '../../backup/backup-object.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { withCustomMetadata } from '../../resources/custom-metadata.ts';
 import type { RecoveryObject } from '../recovery-object.ts';

@@ -4,7 +4,7 @@ import type { BackupManifest } from '../../../common/backup/manifest.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { toPeerId } from '../../../common/model/peer-id.ts';
 import { BackupError } from '../backup/backup-error.ts';
-import { checkedReader, readManifest } from '../backup/backup.ts';
+import { checkedReader, readManifest, digestOf } from '../backup/backup.ts';
 import type { BackupFolder } from '../backup/store.ts';
 import { withCommandError } from '../exit-code.ts';
 import { sourceRanges } from '../sequences/source-ranges.ts';

@@ -121,7 +121,7 @@ async function expectRebuild(stock: number): Promise<void> {
 
 /** Returns the stored name of the backup. */
 async function backUpWith(stock: number): Promise<string> {
-  await shop('set', 'stock', String(stock));
+  await shop('exchange', 'stock', String(stock));
   const { location } = await new BackupsUnderTest(cluster).take(`stock-${stock}`);
   return location?.s3?.url.split('/').at(-1) ?? '';
 }
@@ -129,7 +129,7 @@ async function backUpWith(stock: number): Promise<string> {
 /** Ends with a read-only cluster, whose stock before the recovery was 99. */
 async function goBack(backup: string): Promise<void> {
   const [, hash = ''] = /--plan (\w+)/.exec(await recover('plan', `--from-backup=${backup}`)) ?? [];
-  await shop('set', 'stock', '99');
+  await shop('exchange', 'stock', '99');
   await recover('approve', `--plan=${hash}`, '--yes');
 }
 

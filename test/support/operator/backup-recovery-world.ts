@@ -12,8 +12,8 @@ import {
   JOBS,
   ADMISSION_POLICIES,
   ADMISSION_POLICY_BINDINGS,
+  PODS,
 } from '../../../operator/resources/resource-types.ts';
-import { PODS } from '../kubernetes/kinds.ts';
 import { flagOf, type BackupJob } from './fake-backup-jobs.ts';
 import type { FakeKubernetes } from './fake-kubernetes.ts';
 import type { FakeDisk } from './fake-member-state.ts';

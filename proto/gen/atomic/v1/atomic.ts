@@ -855,6 +855,18 @@ export interface CounterRaise {
 export interface PrepareReopeningResponse {
 }
 
+export interface StageBackupRequest {
+  group: string;
+  planHash: string;
+  /** Only in the first call: the JSON of a restore request, with the new voters and the cluster ID. */
+  manifest: string;
+  /** At most 1 MiB of one file. */
+  data: Uint8Array;
+}
+
+export interface StageBackupResponse {
+}
+
 export interface BackupRequest {
   group: string;
   /** Sends the member's state even if it cannot confirm that it is up to date. */
@@ -7092,6 +7104,140 @@ export const PrepareReopeningResponse: MessageFns<PrepareReopeningResponse> = {
   },
 };
 
+function createBaseStageBackupRequest(): StageBackupRequest {
+  return { group: "", planHash: "", manifest: "", data: new Uint8Array(0) };
+}
+
+export const StageBackupRequest: MessageFns<StageBackupRequest> = {
+  encode(message: StageBackupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    if (message.planHash !== "") {
+      writer.uint32(18).string(message.planHash);
+    }
+    if (message.manifest !== "") {
+      writer.uint32(26).string(message.manifest);
+    }
+    if (message.data.length !== 0) {
+      writer.uint32(34).bytes(message.data);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StageBackupRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStageBackupRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.planHash = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.manifest = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.data = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<StageBackupRequest>): StageBackupRequest {
+    return StageBackupRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StageBackupRequest>): StageBackupRequest {
+    const message = createBaseStageBackupRequest();
+    message.group = object.group ?? "";
+    message.planHash = object.planHash ?? "";
+    message.manifest = object.manifest ?? "";
+    message.data = object.data ?? new Uint8Array(0);
+    return message;
+  },
+};
+
+function createBaseStageBackupResponse(): StageBackupResponse {
+  return {};
+}
+
+export const StageBackupResponse: MessageFns<StageBackupResponse> = {
+  encode(_: StageBackupResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StageBackupResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStageBackupResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<StageBackupResponse>): StageBackupResponse {
+    return StageBackupResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<StageBackupResponse>): StageBackupResponse {
+    const message = createBaseStageBackupResponse();
+    return message;
+  },
+};
+
 function createBaseBackupRequest(): BackupRequest {
   return { group: "", allowStale: false };
 }
@@ -8128,6 +8274,20 @@ export const MaintenanceServiceService = {
       Buffer.from(PrepareReopeningResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): PrepareReopeningResponse => PrepareReopeningResponse.decode(value),
   },
+  /**
+   * Stores a backup beside the data of one member, which keeps serving, for a PrepareReset with
+   * replaces_data. Send the manifest, and then the bytes of its files in order. The call with the
+   * last byte verifies the backup. After a failure, start again with the manifest.
+   */
+  stageBackup: {
+    path: "/atomic.v1.MaintenanceService/StageBackup" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: StageBackupRequest): Buffer => Buffer.from(StageBackupRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): StageBackupRequest => StageBackupRequest.decode(value),
+    responseSerialize: (value: StageBackupResponse): Buffer => Buffer.from(StageBackupResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): StageBackupResponse => StageBackupResponse.decode(value),
+  },
 } as const;
 
 export interface MaintenanceServiceServer extends UntypedServiceImplementation {
@@ -8180,6 +8340,12 @@ export interface MaintenanceServiceServer extends UntypedServiceImplementation {
    * lineage. Call it on every survivor between CommitReset and ReopenReset.
    */
   prepareReopening: handleUnaryCall<PrepareReopeningRequest, PrepareReopeningResponse>;
+  /**
+   * Stores a backup beside the data of one member, which keeps serving, for a PrepareReset with
+   * replaces_data. Send the manifest, and then the bytes of its files in order. The call with the
+   * last byte verifies the backup. After a failure, start again with the manifest.
+   */
+  stageBackup: handleUnaryCall<StageBackupRequest, StageBackupResponse>;
 }
 
 export interface MaintenanceServiceClient extends Client {
@@ -8390,6 +8556,26 @@ export interface MaintenanceServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: PrepareReopeningResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Stores a backup beside the data of one member, which keeps serving, for a PrepareReset with
+   * replaces_data. Send the manifest, and then the bytes of its files in order. The call with the
+   * last byte verifies the backup. After a failure, start again with the manifest.
+   */
+  stageBackup(
+    request: StageBackupRequest,
+    callback: (error: ServiceError | null, response: StageBackupResponse) => void,
+  ): ClientUnaryCall;
+  stageBackup(
+    request: StageBackupRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: StageBackupResponse) => void,
+  ): ClientUnaryCall;
+  stageBackup(
+    request: StageBackupRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: StageBackupResponse) => void,
   ): ClientUnaryCall;
 }
 

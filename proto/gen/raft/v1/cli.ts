@@ -404,7 +404,15 @@ export interface PrepareResetRequest {
    * Last entry of the longest surviving log. A member needs all entries up to it to lead the new
    * lineage.
    */
-  lastLog: ReplicaLogId | undefined;
+  lastLog:
+    | ReplicaLogId
+    | undefined;
+  /**
+   * Replaces the member's data with the backup that StageBackup has stored for this plan, and that
+   * ends at last_log. The group may have a leader, the disk may be empty, and expected_last_log is
+   * ignored. CommitReset restarts the server, which then moves the former data to safety/PLAN_HASH.
+   */
+  replacesData?: boolean | undefined;
 }
 
 export interface PrepareResetResponse {
@@ -4107,6 +4115,7 @@ function createBasePrepareResetRequest(): PrepareResetRequest {
     expectedLineage: "",
     expectedLastLog: undefined,
     lastLog: undefined,
+    replacesData: undefined,
   };
 }
 
@@ -4141,6 +4150,9 @@ export const PrepareResetRequest: MessageFns<PrepareResetRequest> = {
     }
     if (message.lastLog !== undefined) {
       ReplicaLogId.encode(message.lastLog, writer.uint32(82).fork()).join();
+    }
+    if (message.replacesData !== undefined) {
+      writer.uint32(88).bool(message.replacesData);
     }
     return writer;
   },
@@ -4238,6 +4250,14 @@ export const PrepareResetRequest: MessageFns<PrepareResetRequest> = {
             message.lastLog = ReplicaLogId.decode(reader, reader.uint32());
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.replacesData = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4269,6 +4289,7 @@ export const PrepareResetRequest: MessageFns<PrepareResetRequest> = {
     message.lastLog = (object.lastLog !== undefined && object.lastLog !== null)
       ? ReplicaLogId.fromPartial(object.lastLog)
       : undefined;
+    message.replacesData = object.replacesData ?? undefined;
     return message;
   },
 };
