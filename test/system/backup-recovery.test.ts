@@ -104,6 +104,7 @@ requires('weed')(
     await client.add('orders', 1n);
 
     const prepareFirst = await stage('aaaaaaaa');
+    expect(readFileSync(cluster.server(0).log, 'utf8')).not.toMatch(/StageBackup.*data\\":/);
     await client.exchange('stock', 3n);
     await Promise.all(cluster.servers.map(prepareFirst));
     await step('commit', 'aaaaaaaa');

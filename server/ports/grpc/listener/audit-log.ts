@@ -61,7 +61,7 @@ export class AuditLog {
       result,
       reason: result === 'OK' ? undefined : bounded(ending.details),
       request: bounded(
-        call.request === undefined ? undefined : JSON.stringify(call.request, plain),
+        call.request === undefined ? undefined : JSON.stringify(withoutData(call.request), plain),
       ),
       relayTo: bounded(call.headers[RELAY_METADATA]),
       repeated: repeated || undefined,
@@ -79,6 +79,12 @@ function sentStatusOf({ stream }: ServedCall): CallStatus {
     code: typeof known === 'number' ? known : status.UNKNOWN,
     details: decodeURI(String(details)),
   };
+}
+
+/** The bytes of a backup hold the keys and values of all keyspaces. */
+function withoutData(request: unknown): unknown {
+  if (typeof request !== 'object' || request === null || !('data' in request)) return request;
+  return { ...request, data: undefined };
 }
 
 function plain(_key: string, value: unknown): unknown {
