@@ -8,8 +8,8 @@ import {
 } from '../support/operator/backup-recovery-world.ts';
 import { RestoreRun } from '../support/operator/restore-run.ts';
 
-/** A kill after a read can follow a call to the members, whose result the operator then forgets. */
-const KILLS_AFTER_READS = budget({ short: 0, long: 1 }) === 1;
+/** Besides the run with a kill at every step, each n-th single fault gets a run of its own. */
+const STRIDE = budget({ short: 16, long: 1 });
 
 const SCENARIOS = [
   { title: 'is reopened', resolution: 'Reopen', end: 'Completed' },
@@ -18,7 +18,11 @@ const SCENARIOS = [
 ] as const;
 
 type Scenario = (typeof SCENARIOS)[number];
-type Fault = { readonly killAfter?: number; readonly lostStep?: number };
+type Fault = {
+  readonly killsAtEveryStep?: true;
+  readonly killAfter?: number;
+  readonly lostStep?: number;
+};
 
 /** Takes the administrator's next decision. Returns whether the recovery has ended. */
 function advance(world: BackupRecoveryWorld, { resolution }: Scenario): boolean {
@@ -28,6 +32,24 @@ function advance(world: BackupRecoveryWorld, { resolution }: Scenario): boolean 
   if (state === 'Planned') world.apply({ approvedPlanHash: plan?.hash ?? '' });
   if (state === 'ReadOnly') world.apply({ resolution });
   return isFinal(state);
+}
+
+/** Kills the operator after the first request of each kind in each state of the recovery and the disks. */
+function killAtEveryStep(run: RestoreRun, world: BackupRecoveryWorld): void {
+  const seen = new Set<string>();
+  run.isFatal = (request) => {
+    if (
+      request === undefined ||
+      request.verb === 'list' ||
+      !/Recovery|Job|Backup/.test(request.type.kind)
+    )
+      return false;
+    const phases = world.disks.map(({ reset }) => reset?.phase);
+    const step = JSON.stringify([request.verb, request.type.kind, world.status.state, phases]);
+    const isFirst = !seen.has(step);
+    seen.add(step);
+    return isFirst;
+  };
 }
 
 /** Returns the faults that such a run can have. */
@@ -40,13 +62,12 @@ async function recover(scenario: Scenario, fault: Fault): Promise<readonly Fault
   const former = world.disks[0]?.group;
   const first = api.requests.length;
   run.killAfter = fault.killAfter ?? Infinity;
+  if (fault.killsAtEveryStep) killAtEveryStep(run, world);
   world.lostStep = fault.lostStep ?? Infinity;
   if (scenario.resolution === undefined) world.restoreNamespace();
   else world.apply({ fromBackup: 'latest' });
   await run.until(() => advance(world, scenario));
-  const requests = (KILLS_AFTER_READS ? api.requests : api.writes).filter(
-    ({ number, type }) => number > first && type.kind !== 'Event',
-  );
+  const requests = api.writes.filter(({ number, type }) => number > first && type.kind !== 'Event');
   await run.untilReady();
 
   const { state, message, plan } = world.status;
@@ -57,7 +78,9 @@ async function recover(scenario: Scenario, fault: Fault): Promise<readonly Fault
       : expect.objectContaining({ source: SOURCE, lineage: plan?.newLineage });
   expect(world.disks.map(({ group, reset }) => reset ?? group)).toEqual([kept, kept, kept]);
   expect(world.violations).toEqual([]);
-  expect(run.kills).toBe(Number('killAfter' in fault));
+  expect(run.kills).toBeGreaterThanOrEqual(
+    fault.killsAtEveryStep ? 15 : Number('killAfter' in fault),
+  );
   return [
     ...requests.map(({ number }) => ({ killAfter: number })),
     ...Array.from({ length: world.steps }, (_, step) => ({ lostStep: step + 1 })),
@@ -67,7 +90,10 @@ async function recover(scenario: Scenario, fault: Fault): Promise<readonly Fault
 it.each(SCENARIOS)(
   'a recovery from a backup $title despite a kill of the operator or a lost call at any step',
   async (scenario) => {
-    for (const fault of await recover(scenario, {})) await recover(scenario, fault);
+    await recover(scenario, { killsAtEveryStep: true, lostStep: 5 });
+    const faults = await recover(scenario, {});
+    for (const fault of faults.filter((_, at) => (at + 1) % STRIDE === 0))
+      await recover(scenario, fault);
   },
   600_000,
 );

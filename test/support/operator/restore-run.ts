@@ -5,6 +5,7 @@ import type { AtomicClusterObject } from '../../../operator/observation/kubernet
 import type { CopiedDisk } from '../../../operator/observation/jobs/restore-jobs.ts';
 import { ANNOTATIONS, claimName, commonLabels } from '../../../operator/api/names.ts';
 import { CLAIMS } from '../../../operator/resources/resource-types.ts';
+import type { FakeRequest } from '../kubernetes/fake-api-server.ts';
 import { FakeClock } from '../kubernetes/fake-clock.ts';
 import { FakeKubernetes } from './fake-kubernetes.ts';
 import { FakeRestoreJobs, RESTORED_CLUSTER } from './fake-restore-jobs.ts';
@@ -21,6 +22,8 @@ export class RestoreRun implements AsyncDisposable {
   readonly jobs = new FakeRestoreJobs(this.kubernetes);
   /** The operator is killed after this request, counted from 1, and another one starts. */
   killAfter = Infinity;
+  /** It is also killed after each request for which this returns true. */
+  isFatal: (request: FakeRequest | undefined) => boolean = () => false;
   kills = 0;
   #isKilled = false;
   #operator = this.#start();
@@ -86,7 +89,8 @@ export class RestoreRun implements AsyncDisposable {
     const call = async <T>(request: () => Promise<T>): Promise<T> => {
       if (this.#isKilled) throw killed();
       const response = request();
-      if (api.requests.length < this.killAfter) return response;
+      if (api.requests.length < this.killAfter && !this.isFatal(api.requests.at(-1)))
+        return response;
       this.killAfter = Infinity;
       this.#isKilled = true;
       this.kills++;
