@@ -63,7 +63,7 @@ describe('the newest backup', () => {
     run.kubernetes.loseNodes(0);
     await loseDisks(run);
     const { out, code } = await run.follow(['recover', 'plan', 'c0']);
-    expect(commandsIn(out).map(([name]) => name)).toEqual(['restore']);
+    expect(commandsIn(out).map(([name]) => name)).toEqual(['recover']);
     expect(code).toBe(1);
   });
 
