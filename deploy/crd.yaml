@@ -68,7 +68,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 13
+          title: Schema revision 14
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -2604,7 +2604,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 13
+          title: Schema revision 14
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -3183,7 +3183,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 13
+          title: Schema revision 14
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -117,7 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 13
+          title: Schema revision 14
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -1890,7 +1890,7 @@ spec:
                       x-kubernetes-validations:
                         - rule: "[has(self.backupName), has(self.location), has(self.volumes)].filter(set, set).size() == 1"
                           message: set exactly one of backupName, location and volumes
-                  description: How the cluster gets its first data. It has no effect once the group has existed.
+                  description: How the cluster gets its first data. It has no effect while a volume or the status shows that the group exists.
                 sequences:
                   maxItems: 32
                   type: array
@@ -2657,7 +2657,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 13
+          title: Schema revision 14
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2682,10 +2682,15 @@ spec:
                   type: string
                   minLength: 1
                   maxLength: 40
-                  description: Name of the AtomicCluster in the same namespace that lost its majority. Immutable.
+                  description: Name of the AtomicCluster in the same namespace. Immutable.
                   x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: "clusterName is immutable: create another recovery"
+                fromBackup:
+                  description: "Replaces all data with a backup: the name of an AtomicBackup or of a stored backup, latest, or the newest one at an RFC 3339 time. Default: latest if all volumes are empty."
+                  type: string
+                  maxLength: 253
+                  pattern: ^[A-Za-z0-9][A-Za-z0-9.:+-]*$
                 survivors:
                   default: []
                   description: "Members that form the new group. Default: all members with a readable disk in the latest lineage."
@@ -2773,6 +2778,8 @@ spec:
               x-kubernetes-validations:
                 - rule: oldSelf.approvedPlanHash == '' || (self.survivors == oldSelf.survivors && self.acceptUnfenced == oldSelf.acceptUnfenced && self.acceptMissing == oldSelf.acceptMissing)
                   message: "survivors and accepted risks cannot change after approval: create another recovery"
+                - rule: "oldSelf.approvedPlanHash == '' || (has(self.fromBackup) ? has(oldSelf.fromBackup) && self.fromBackup == oldSelf.fromBackup : !has(oldSelf.fromBackup))"
+                  message: "fromBackup cannot change after approval: create another recovery"
                 - rule: has(self.raises) || !has(oldSelf.raises)
                   message: "survivors may have stored the raises: set raises to [] instead of removing it"
             status:
@@ -2893,7 +2900,7 @@ spec:
                     lineage:
                       type: string
                       maxLength: 1024
-                      description: The lineage that lost its majority.
+                      description: The lineage that the recovery replaces.
                     newLineage:
                       type: string
                       maxLength: 1024
@@ -2956,6 +2963,17 @@ spec:
                       required:
                         - what
                       description: The acknowledged writes that are guaranteed to be kept.
+                    backup:
+                      description: The backup that replaces the data of the survivors.
+                      type: string
+                      maxLength: 2048
+                    byPolicy:
+                      description: "The plan needs no approval: all volumes are empty, and the policy is RestoreIfPresent."
+                      type: boolean
+                    newerBackup:
+                      description: Names a backup that has writes which all survivors lack. Not in the hash.
+                      type: string
+                      maxLength: 2048
                     sequences:
                       description: Names the protected sequences, or says that numbers may repeat. Not in the hash.
                       type: string
@@ -3003,6 +3021,120 @@ spec:
                     - loss
                     - kept
                   description: The plan that the operator executes after approval.
+                backup:
+                  type: object
+                  properties:
+                    selector:
+                      type: string
+                      maxLength: 253
+                      pattern: ^[A-Za-z0-9][A-Za-z0-9.:+-]*$
+                      description: The value of fromBackup that selected it.
+                    location:
+                      type: object
+                      properties:
+                        s3:
+                          type: object
+                          properties:
+                            url:
+                              type: string
+                              maxLength: 512
+                              pattern: ^s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/[A-Za-z0-9_.=+-]+)*\/?$
+                              description: "Bucket and optional prefix: s3://BUCKET/PREFIX."
+                            endpoint:
+                              description: "URL of an S3-compatible service. Default: Amazon S3."
+                              type: string
+                              maxLength: 255
+                              pattern: ^https?:\/\/[^\s@$]+$
+                            region:
+                              description: "Region of the bucket. Default: that of the environment, or us-east-1."
+                              type: string
+                              maxLength: 64
+                              pattern: ^[A-Za-z0-9_-]+$
+                            secretName:
+                              type: string
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                            encryption:
+                              description: "Server-side encryption that every write requests. Default: the bucket's."
+                              type: string
+                              enum:
+                                - AES256
+                                - aws:kms
+                            kmsKeyID:
+                              description: ID, ARN or alias of the key for aws:kms.
+                              type: string
+                              maxLength: 512
+                              pattern: ^[A-Za-z0-9:/_.-]+$
+                          required:
+                            - url
+                          description: A location in S3-compatible storage.
+                          x-kubernetes-validations:
+                            - rule: "!has(self.kmsKeyID) || (has(self.encryption) && self.encryption == 'aws:kms')"
+                              message: "kmsKeyID requires encryption: aws:kms"
+                        volume:
+                          type: object
+                          properties:
+                            claimName:
+                              type: string
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              description: PersistentVolumeClaim in this namespace.
+                            path:
+                              description: "Relative path of a directory on the volume. Default: its root."
+                              type: string
+                              maxLength: 512
+                              pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]*(\/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$
+                          required:
+                            - claimName
+                          description: A directory on a volume. The claim is deleted with its namespace.
+                      description: Where the backup is stored.
+                      x-kubernetes-validations:
+                        - rule: has(self.s3) != has(self.volume)
+                          message: set exactly one of s3 and volume
+                    digest:
+                      type: string
+                      maxLength: 64
+                      description: SHA-256 of the digests of the backup's files.
+                    lineage:
+                      description: The lineage that was backed up.
+                      type: string
+                      maxLength: 1024
+                      pattern: ^[A-Za-z0-9_.~-]+$
+                    lastLog:
+                      type: object
+                      properties:
+                        term:
+                          type: integer
+                          description: Term.
+                        index:
+                          type: integer
+                          description: Index.
+                      required:
+                        - term
+                        - index
+                      description: Last entry in the backup.
+                    counters:
+                      type: integer
+                      description: Number of keys.
+                    startedAt:
+                      description: The backup has the writes that were acknowledged before this time.
+                      type: string
+                      maxLength: 64
+                    warnings:
+                      description: What the verification has found.
+                      type: string
+                      maxLength: 2048
+                  required:
+                    - selector
+                    - location
+                    - digest
+                    - lastLog
+                    - counters
+                  description: The backup that a Job has selected and verified. Later backups do not replace it.
+                choiceRequested:
+                  description: The backup destination may record the new lineage as the cluster's history.
+                  type: boolean
                 backupAlternative:
                   description: "Until a plan is approved: the newest backup, and what restoring it would lose."
                   type: string
@@ -3108,7 +3240,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 13
+          title: Schema revision 14
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -152,6 +152,14 @@ export const RECOVERY_STATES = {
 
 export type RecoveryState = keyof typeof RECOVERY_STATES;
 
+/** States in which the operator takes no further action. */
+export const FINAL_STATES: ReadonlySet<RecoveryState> = new Set([
+  'Completed',
+  'Aborted',
+  'RolledBack',
+  'Failed',
+]);
+
 const logId = (description: string) =>
   z
     .object({

@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 13,
-  hash: '53b7939a5a181236e996e362dbee1b94224f640de765a9b3206a70b73cc8413c',
+  revision: 14,
+  hash: 'ee9a6449c532fdc35305585237c75f9294f893beb31e3738ddc7ac81c1ec843e',
 };

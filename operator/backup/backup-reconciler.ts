@@ -3,6 +3,7 @@ import {
   backupStatusSchema,
   type AtomicBackupObject,
 } from '../api/atomic-backup.ts';
+import { FINAL_STATES, type RecoveryStatus } from '../api/atomic-cluster-recovery.ts';
 import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
 import { limiterFor } from '../api/limits.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
@@ -22,7 +23,6 @@ import {
 import { currentTls } from '../observation/pods/pod-tls.ts';
 import { serviceAccountProblem } from '../observation/jobs/service-account.ts';
 import { StaleObservation } from '../observation/observe.ts';
-import { isFinished, type RecoveryObject } from '../recovery/recovery-object.ts';
 import { backupJob } from '../resources/backup-job.ts';
 import { withCustomMetadata } from '../resources/custom-metadata.ts';
 import { OPERATOR } from '../api/names.ts';
@@ -49,7 +49,7 @@ export type BackupReconcilerOptions = {
     readonly clusters: Pick<ObjectStore<AtomicClusterObject>, 'get'>;
     readonly statefulSets: Pick<ObjectStore<StatefulSetObject>, 'get'>;
     backupsOf(clusterKey: string): readonly AtomicBackupObject[];
-    recoveriesOf(cluster: AtomicClusterObject): readonly RecoveryObject[];
+    recoveriesOf(cluster: AtomicClusterObject): readonly { readonly status?: RecoveryStatus }[];
   };
   readonly recorder: Pick<EventRecorder, 'event'>;
   readonly clock: Clock;
@@ -72,7 +72,11 @@ export class BackupReconciler {
     const cluster = stores.clusters.get(key);
     const view = {
       cluster: validated(cluster),
-      hasRecovery: cluster !== undefined && !stores.recoveriesOf(cluster).every(isFinished),
+      hasRecovery:
+        cluster !== undefined &&
+        !stores
+          .recoveriesOf(cluster)
+          .every(({ status }) => FINAL_STATES.has(status?.state ?? 'Detected')),
       backups: stores.backupsOf(key).toSorted(byAge),
       nowMs: clock.wallTime().getTime(),
     };

@@ -1,4 +1,8 @@
-import type { RecoveryPlan, RecoveryState } from '../../api/atomic-cluster-recovery.ts';
+import {
+  type RecoveryPlan,
+  type RecoveryState,
+  FINAL_STATES,
+} from '../../api/atomic-cluster-recovery.ts';
 import type {
   RecoveryObservation,
   RecoveryStep,
@@ -12,14 +16,6 @@ const SOON_MS = 500;
 const WAIT_MS = 2_000;
 /** Requeue delay for a finished recovery. */
 const IDLE_MS = 60_000;
-
-/** States in which the operator takes no further action. */
-const FINAL_STATES: ReadonlySet<RecoveryState> = new Set([
-  'Completed',
-  'Aborted',
-  'RolledBack',
-  'Failed',
-]);
 
 /** States in which the approval has been validated and the plan is being executed. */
 const APPROVED_STATES: ReadonlySet<RecoveryState> = new Set([
