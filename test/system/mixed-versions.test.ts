@@ -497,7 +497,7 @@ describe.each(VERSIONS)('the %s members', (version) => {
     const others = (await definedMethods()).filter((path) => !internal.includes(path));
     const missing = others.filter((path) => !served[version].has(path));
     const newer = others.filter((path) => !has.old(ADDED_METHODS[path] ?? FIRST_RELEASE.version));
-    // All newer methods belong to sequences, whose cases also run after the upgrade.
-    expect(missing).toEqual(version === 'new' && hasSequences ? [] : newer);
+    const needRules = newer.filter((path) => !/GetContinuity|StageBackup/.test(path));
+    expect(missing).toEqual({ old: newer, new: hasSequences ? [] : needRules }[version]);
   });
 });

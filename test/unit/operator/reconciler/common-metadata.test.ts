@@ -84,7 +84,9 @@ describe('spec.commonMetadata', () => {
     const owner = { apiVersion: 'v1', kind: 'AtomicCluster', name: 'c0', uid: '1' };
     const task = { job: 'job', owner, image: 'a:1', tls: undefined, clusterId: 'id' };
     const labelled = { metadata: commonMetadata, spec: { template: { metadata: commonMetadata } } };
-    expect(rangeJob(source, { ...task, destination: BUCKET })).toMatchObject(labelled);
+    expect(rangeJob(source, { ...task, destination: BUCKET, members: [0] })).toMatchObject(
+      labelled,
+    );
     expect(readerJob(source, { ...task, ordinal: 0 })).toMatchObject(labelled);
   });
 
