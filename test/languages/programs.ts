@@ -64,6 +64,14 @@ export const redsyncApplication = cached(() => buildGoModule('test/languages/loc
 /** Builds the program that runs kstatus and Argo CD's Lua engine, and returns its path. */
 export const gitopsHealth = cached(() => buildGoModule('test/long/gitops', 'gitops-health'));
 
+/** Builds the program that applies a manifest as Flux does, and returns its path. */
+export const fluxApply = cached(() => buildGoModule('test/cluster/add-ons/flux', 'flux-apply'));
+
+/** Builds the program that runs cert-manager's controllers, and returns its path. */
+export const certManagerControllers = cached(() =>
+  buildGoModule('test/cluster/add-ons/cert-manager', 'cert-manager'),
+);
+
 /** Builds Envoy's rate limit service and returns its path. Its releases have no version numbers. */
 export const envoyRateLimitService = cached(() =>
   installGoProgram(
@@ -94,7 +102,7 @@ export function phpServer(script: string): (redisPort: number, port: number) => 
 }
 
 /** Returns a function that calls `build` once per process. */
-function cached<T>(build: () => Promise<T>): () => Promise<T> {
+export function cached<T>(build: () => Promise<T>): () => Promise<T> {
   let result: Promise<T> | undefined;
   return () => (result ??= build());
 }

@@ -61,7 +61,6 @@ export class BareApiServer implements AsyncDisposable {
 
   /** Starts the server; resolves when it serves the operator's CRDs. */
   static async start(options: BareApiServerOptions = {}): Promise<BareApiServer> {
-    const print = (line: string): boolean => process.stderr.write(`${line}\n`);
     const server = new BareApiServer(await findPrograms(PROGRAMS, print), options);
     try {
       await server.#start();
@@ -76,6 +75,11 @@ export class BareApiServer implements AsyncDisposable {
   /** Path of the administrator's kubeconfig, for kubectl and Helm. */
   get kubeconfigPath(): string {
     return join(this.#folder, 'kubeconfig');
+  }
+
+  /** The variables with which a program acts as the administrator. */
+  get environment(): Readonly<Record<string, string>> {
+    return { KUBECONFIG: this.kubeconfigPath, KUBECACHEDIR: join(this.#folder, 'client-cache') };
   }
 
   /** Returns a new client for the administrator, or one that impersonates `user`. */
@@ -176,6 +180,15 @@ export class BareApiServer implements AsyncDisposable {
       'current-context': 'bare',
     });
   }
+}
+
+/** Returns the path of kubectl, which it installs if necessary. */
+export async function findKubectl(): Promise<string> {
+  return join(await findPrograms(['kubectl'], print), 'kubectl');
+}
+
+function print(line: string): void {
+  process.stderr.write(`${line}\n`);
 }
 
 function etcdFlags(folder: string, clients: string, peers: string): readonly string[] {

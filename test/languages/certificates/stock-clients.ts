@@ -1,9 +1,7 @@
 // Stock clients verify a real server with the certificates that the project issues or recommends.
 import { expect } from '@jest/globals';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseAllDocuments } from 'yaml';
-import { z } from 'zod';
 import { memberCertificate } from '../../../operator/certificates/member-certificate.ts';
 import { validityOf } from '../../../operator/certificates/validity.ts';
 import { createAuthority } from '../../../operator/certificates/x509.ts';
@@ -20,6 +18,7 @@ import {
   strictInterpreter,
   type Command,
 } from '../programs.ts';
+import { guideBlock, runOpenSsl } from './guide-recipes.ts';
 import { X509Certificate } from 'node:crypto';
 
 const HERE = 'test/languages/certificates';
@@ -66,7 +65,6 @@ const SOURCES: readonly Source[] = [
     name: "the guide's OpenSSL recipe",
     create: (folder) => runOpenSsl(folder, guideBlock('sh', 'openssl req')),
   },
-  { name: "the guide's cert-manager recipe", create: likeCertManager },
   {
     name: 'the OpenSSL recipe of 0.2.0, whose CA has no key usage',
     create: (folder) =>
@@ -79,8 +77,8 @@ const SOURCES: readonly Source[] = [
 ];
 
 /** Declares a test for each source and client. */
-export function testStockClients(clients: readonly StockClient[]): void {
-  for (const source of SOURCES) {
+export function testStockClients(clients: readonly StockClient[], sources = SOURCES): void {
+  for (const source of sources) {
     for (const client of clients) {
       const isRejected = source.failsStrictClients === true && client.isStrict === true;
       const title = `${client.name} ${isRejected ? 'rejects' : 'accepts'} ${source.name}`;
@@ -128,45 +126,4 @@ async function issuedByOperator(): Promise<TlsParts> {
   const goal = { namespace: 'demo', name: 'counters', additionalNames: [], lifetimeMs: DAY_MS };
   const signer = { ...ca, certificate: new X509Certificate(ca.cert) };
   return { ...(await memberCertificate(goal, signer, undefined, Date.now())), ca: ca.cert };
-}
-
-function guideBlock(language: string, text: string): string {
-  const blocks = readFileSync('docs/guides/kubernetes-security.md', 'utf8').split('```');
-  const block = blocks.find((one) => one.startsWith(`${language}\n`) && one.includes(text));
-  if (block === undefined) throw new Error(`the guide has no ${language} block with ${text}`);
-  return block.slice(language.length);
-}
-
-async function runOpenSsl(cwd: string, script: string): Promise<TlsParts> {
-  await run('bash', ['-ec', `kubectl() { :; }\n${script}`], { cwd });
-  const read = (name: string) => readFileSync(join(cwd, name), 'utf8');
-  return { cert: read('tls.crt'), key: read('tls.key'), ca: read('ca.crt') };
-}
-
-const certificateSchema = z.object({
-  spec: z.object({
-    commonName: z.string(),
-    dnsNames: z.array(z.string()),
-    usages: z.array(z.string()),
-  }),
-});
-
-/** cert-manager needs a cluster, so OpenSSL signs what the Certificate requests, with its default key. */
-async function likeCertManager(folder: string): Promise<TlsParts> {
-  const [, certificate] = parseAllDocuments(guideBlock('yaml', 'cert-manager.io'));
-  const { commonName, dnsNames, usages } = certificateSchema.parse(certificate?.toJS()).spec;
-  const named = usages.map((usage) =>
-    usage.replace(/ (.)/, (_, letter: string) => letter.toUpperCase()),
-  );
-  const extensions = [
-    'basicConstraints=critical,CA:FALSE',
-    `keyUsage=critical,${named.filter((usage) => !usage.endsWith('Auth')).join()}`,
-    `extendedKeyUsage=${named.filter((usage) => usage.endsWith('Auth')).join()}`,
-    `subjectAltName=${dnsNames.map((name) => `DNS:${name}`).join()}`,
-    'subjectKeyIdentifier=none',
-  ];
-  writeFileSync(join(folder, 'extensions'), extensions.join('\n'));
-  const request = `openssl req -new -newkey rsa:2048 -noenc -keyout tls.key -subj /CN=${commonName}`;
-  const signing = 'openssl x509 -req -CA ca.crt -CAkey ca.key -extfile extensions -out tls.crt';
-  return runOpenSsl(folder, `${guideBlock('sh', 'openssl req')}\n${request} | ${signing}`);
 }
