@@ -325,3 +325,17 @@ export type RecoveryStatus = z.output<typeof recoveryStatusSchema>;
 export type RecoveryPlan = z.output<typeof planSchema>;
 export type RecoveryReplica = z.output<typeof replicaSchema>;
 export type VerifiedBackup = z.output<typeof verifiedBackupSchema>;
+
+type WithRaises = Pick<RecoverySpec, 'raises'>;
+
+/** The parts of a recovery that affect backups. */
+export type RecoveryProgress = { readonly spec?: WithRaises; readonly status?: RecoveryStatus };
+
+/** Returns the raises of the reopening, if any. A restore by policy defaults to those of `bootstrap`. */
+export function raisesOf(
+  { spec, status }: RecoveryProgress,
+  bootstrap: WithRaises | undefined,
+): RecoverySpec['raises'] {
+  const sources = status?.plan?.byPolicy === true ? [spec, bootstrap] : [spec];
+  return sources.map((source) => source?.raises ?? []).find((raises) => raises.length > 0);
+}

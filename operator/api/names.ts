@@ -81,7 +81,7 @@ export const ANNOTATIONS = {
   adoptClusterId: 'atomicraft.dev/adopt-cluster-id',
   /** Set by an administrator to the ID of a history conflict, to keep the leader's history. */
   acceptHistory: 'atomicraft.dev/accept-history',
-  /** On the AtomicBackup that records a recovery: `CLUSTER_UID LINEAGE SOURCE_BACKUP`. */
+  /** On the AtomicBackup that records a recovery: the chosen lineage. */
   choice: 'atomicraft.dev/choice',
   /** On a range Job: the destination in which it records ranges. */
   destination: 'atomicraft.dev/destination',

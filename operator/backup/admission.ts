@@ -2,15 +2,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Retention } from '../../common/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
+import { FINAL_STATES } from '../api/atomic-cluster-recovery.ts';
 import { conditionOf } from '../api/condition.ts';
-import { ANNOTATIONS } from '../api/names.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { locationRejection, locationText } from '../resources/backup-location.ts';
-import type { BackupTask } from '../resources/backup-job.ts';
 import { isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
 import { failed, type BackupReason, type Transition } from './backup-status.ts';
 import {
-  abandonedBackupOf,
   hasCurrentBackup,
   isProvisional,
   originOf,
@@ -72,7 +70,7 @@ export function obstacleOf({ metadata, spec, status }: ValidCluster): string | u
  * awaits approval may name any backup as its source.
  */
 export function keepOf(backup: AtomicBackupObject, view: ClusterBackups): Retention | undefined {
-  if (view.hasRecovery === true) return undefined;
+  if (hasUnfinishedRecovery(view)) return undefined;
   const { spec, status } = backup;
   const policy = view.cluster.spec.backup;
   const followsPolicy =
@@ -81,22 +79,14 @@ export function keepOf(backup: AtomicBackupObject, view: ClusterBackups): Retent
   return followsPolicy && isIntact && hasCurrentBackup(view) ? policy?.retention : undefined;
 }
 
-/** Returns what the Job of a running backup records about the cluster's history. */
-export function historyOf(
-  backup: AtomicBackupObject,
-  cluster: ValidCluster,
-): NonNullable<BackupTask['history']> {
-  const [uid, lineage, source] =
-    backup.metadata.annotations?.[ANNOTATIONS.choice]?.split(' ') ?? [];
-  // A namespace restore creates old AtomicBackups again, which must not repeat their choice.
-  if (lineage !== undefined && uid === cluster.metadata.uid) return { lineage, source };
-  return { abandon: abandonedBackupOf(cluster), isProvisional: isProvisional(cluster) };
-}
-
 /** Returns the reason of the DataIntact condition if it is False. */
 export function integrityProblemOf({ status }: ValidCluster): string | undefined {
   const intact = conditionOf(status, 'DataIntact');
   return intact?.status === 'False' ? intact.reason : undefined;
+}
+
+function hasUnfinishedRecovery({ recoveries = [] }: ClusterBackups): boolean {
+  return recoveries.some(({ status }) => !FINAL_STATES.has(status?.state ?? 'Detected'));
 }
 
 function leaderObstacleOf({ status }: ValidCluster): string | undefined {

@@ -1,7 +1,5 @@
 import { createHash } from 'node:crypto';
-import { posix } from 'node:path';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
-import type { BackupLocation } from '../api/backup-spec.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import type { Condition } from '../controller/status-writer.ts';
@@ -64,8 +62,6 @@ export function firstBackup(
 
 type Choice = {
   readonly lineage: string;
-  /** The backup from which that lineage was recovered. */
-  readonly source?: BackupLocation | undefined;
   /** Any JSON. Another value gives another name. */
   readonly attempt?: unknown;
 };
@@ -73,16 +69,15 @@ type Choice = {
 /** Returns a backup that makes a lineage the one that a rebuild restores, named CLUSTER-chosen-HASH. */
 export function choiceBackup(
   { metadata }: KubernetesObject,
-  { lineage, source, attempt }: Choice,
+  { lineage, attempt }: Choice,
 ): AtomicBackupObject {
   const { namespace = '', name, uid = '' } = metadata;
-  const sourceName = posix.basename(source?.s3?.url ?? source?.volume?.path ?? '');
   return {
     metadata: {
       namespace,
       name: `${name}-chosen-${hashOf(JSON.stringify([uid, lineage, attempt]))}`,
       labels: { [LABELS.managedBy]: OPERATOR, [LABELS.cluster]: name },
-      annotations: { [ANNOTATIONS.choice]: `${uid} ${lineage} ${sourceName}`.trimEnd() },
+      annotations: { [ANNOTATIONS.choice]: lineage },
     },
     spec: { clusterName: name },
   };

@@ -3,7 +3,7 @@ import {
   backupStatusSchema,
   type AtomicBackupObject,
 } from '../api/atomic-backup.ts';
-import { FINAL_STATES, type RecoveryStatus } from '../api/atomic-cluster-recovery.ts';
+import type { RecoveryProgress } from '../api/atomic-cluster-recovery.ts';
 import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
 import { limiterFor } from '../api/limits.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
@@ -27,10 +27,11 @@ import { backupJob } from '../resources/backup-job.ts';
 import { withCustomMetadata } from '../resources/custom-metadata.ts';
 import { OPERATOR } from '../api/names.ts';
 import { JOBS } from '../resources/resource-types.ts';
-import { admit, historyOf, keepOf } from './admission.ts';
+import { admit, keepOf } from './admission.ts';
 import { backupEvent, failed, statusAfter, type Transition } from './backup-status.ts';
 import { isPending, isRunning, jobNameOf } from './backup-object.ts';
 import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
+import { historyOf } from './history.ts';
 import { dueBackup } from './due-backup.ts';
 import { mustAbandon, progressOf, withoutJob, withWarnings } from './progress.ts';
 import { expiredBackups, obsoleteBackups } from './retention.ts';
@@ -49,7 +50,7 @@ export type BackupReconcilerOptions = {
     readonly clusters: Pick<ObjectStore<AtomicClusterObject>, 'get'>;
     readonly statefulSets: Pick<ObjectStore<StatefulSetObject>, 'get'>;
     backupsOf(clusterKey: string): readonly AtomicBackupObject[];
-    recoveriesOf(cluster: AtomicClusterObject): readonly { readonly status?: RecoveryStatus }[];
+    recoveriesOf(cluster: AtomicClusterObject): readonly RecoveryProgress[];
   };
   readonly recorder: Pick<EventRecorder, 'event'>;
   readonly clock: Clock;
@@ -72,11 +73,7 @@ export class BackupReconciler {
     const cluster = stores.clusters.get(key);
     const view = {
       cluster: validated(cluster),
-      hasRecovery:
-        cluster !== undefined &&
-        !stores
-          .recoveriesOf(cluster)
-          .every(({ status }) => FINAL_STATES.has(status?.state ?? 'Detected')),
+      recoveries: cluster === undefined ? [] : stores.recoveriesOf(cluster),
       backups: stores.backupsOf(key).toSorted(byAge),
       nowMs: clock.wallTime().getTime(),
     };
@@ -275,7 +272,7 @@ function jobFor(
       destination,
       writerId: cluster.metadata.uid,
       keep: keepOf(backup, view),
-      history: historyOf(backup, cluster),
+      history: historyOf(backup, view),
     },
   );
 }

@@ -1,4 +1,5 @@
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
+import type { RecoveryProgress } from '../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterSpec, AtomicClusterStatus } from '../api/atomic-cluster.ts';
 import type { BackupSummary } from '../api/backup-spec.ts';
 import { conditionOf } from '../api/condition.ts';
@@ -18,8 +19,8 @@ export type BackupView = {
   readonly cluster: ValidCluster | 'missing' | 'invalid';
   /** Includes the backups of former clusters of the same name. */
   readonly backups: readonly AtomicBackupObject[];
-  /** Whether the cluster has an unfinished recovery. Default: false. */
-  readonly hasRecovery?: boolean;
+  /** Default: none. */
+  readonly recoveries?: readonly RecoveryProgress[];
   /** Milliseconds since the epoch. */
   readonly nowMs: number;
 };

@@ -313,7 +313,7 @@ async function reconcileFinished(
   const lineage = context.observation.group?.lineage;
   const mustReverse =
     state === 'RolledBack' && choiceRequested && lineage !== undefined && lineage === plan?.lineage;
-  if (mustReverse && (await recordChoice(recovery, { lineage }, context)) === undefined) {
+  if (mustReverse && (await recordChoice(recovery, lineage, context)) === undefined) {
     await recordStatus(context.api, recovery, { ...recovery.status, choiceRequested: false });
   } else {
     await recordGeneration(recovery, context);

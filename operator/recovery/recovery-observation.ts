@@ -28,6 +28,8 @@ export type RecoveryObservation = {
   readonly assessment: Assessment;
   /** Set if a backup replaces the data. */
   readonly fromBackup?: {
+    /** The time since the recovery was created. */
+    readonly ageMs: number;
     readonly isVerifying: boolean;
     /** Describes the Job that must succeed before the recovery leaves Approved or ReadOnly. */
     readonly pending: string | undefined;

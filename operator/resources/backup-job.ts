@@ -1,5 +1,5 @@
 import type { Retention } from '../../common/backup/retention.ts';
-import type { BackupLocation } from '../api/backup-spec.ts';
+import type { BackupLocation, RaiseSpec } from '../api/backup-spec.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { destinationAccess } from './backup-location.ts';
 import {
@@ -40,6 +40,8 @@ export type BackupTask = {
     /** The lineage that replaces all other histories, and the name of the backup that it began with. */
     readonly lineage?: string;
     readonly source?: string | undefined;
+    /** What the reopening of that lineage is going to apply. */
+    readonly raises?: readonly RaiseSpec[] | undefined;
     /** The name of the backup whose writes are given up. */
     readonly abandon?: string | undefined;
     readonly isProvisional?: boolean;
@@ -90,6 +92,7 @@ function historySettings(history: BackupTask['history'] = {}): PodAccess {
   const values = {
     ATOMIC_CHOOSE_LINEAGE: history.lineage,
     ATOMIC_KEEP_BACKUP: history.source,
+    ATOMIC_PENDING_RAISES: history.raises && JSON.stringify(history.raises),
     ATOMIC_ABANDON: history.abandon,
     ATOMIC_PROVISIONAL: history.isProvisional === true ? 'true' : undefined,
   };

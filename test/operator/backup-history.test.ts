@@ -53,15 +53,9 @@ it('reports a backup whose writes are missing, and records the decision with ano
   expect(flagOf(rig.jobs.only, '--keep')).toBe('7');
 });
 
-it.each([
-  ['records the choice of a recovery', {}, ['x.1', STORED]],
-  ['does not repeat it in a restored namespace', { uid: 'former' }, [undefined, undefined]],
-])('%s', async (_, changes, expected) => {
+it('records no choice that a recovery has not requested', async () => {
   await rig.create();
-  const metadata = { ...cluster().metadata, ...changes };
-  const source = { s3: { url: `s3://bucket/daily/id/${STORED}` } };
-  rig.api.put(ATOMIC_BACKUP, choiceBackup({ metadata }, { lineage: 'x.1', source }));
+  rig.api.put(ATOMIC_BACKUP, choiceBackup(cluster(), { lineage: 'x.1' }));
   await rig.poll();
-  const variables = ['ATOMIC_CHOOSE_LINEAGE', 'ATOMIC_KEEP_BACKUP'];
-  expect(variables.map((name) => variableOf(rig.jobs.only, name))).toEqual(expected);
+  expect(variableOf(rig.jobs.only, 'ATOMIC_CHOOSE_LINEAGE')).toBeUndefined();
 });

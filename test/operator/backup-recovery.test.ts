@@ -1,6 +1,7 @@
 // Each test takes its commands from a status or from the output of the previous command, so every
 // remedy is run in the state that names it.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
 import type { ClaimObject } from '../../operator/observation/kubernetes-objects.ts';
 import { CLAIMS } from '../../operator/resources/resource-types.ts';
@@ -10,6 +11,7 @@ import {
   WITH_POLICY,
   WITH_BACKUPS,
 } from '../support/operator/backup-recovery-world.ts';
+import { variableOf } from '../support/operator/fake-backup-jobs.ts';
 import { PluginRun, type PluginResult } from '../support/operator/plugin-run.ts';
 
 const CLAIM = { namespace: 'demo', name: 'data-c0-2' };
@@ -54,6 +56,7 @@ async function paste(
 const NO_WAIT = { flags: ['--no-wait'] };
 const required = () => run.kubernetes.condition('RecoveryRequired')?.message;
 const sources = () => world.disks.map(({ group }) => group?.source);
+const backedUpWith = (name: string) => world.backups.map((job) => variableOf(job, name));
 const readOnly = async () => paste(await paste(FROM_LATEST), 'approve');
 
 async function complete(plan: string): Promise<void> {
@@ -81,6 +84,19 @@ describe('a healthy cluster', () => {
     await complete(await paste(required()));
     await complete(await paste(FROM_LATEST));
     expect(run.kubernetes.cluster(0)?.status?.lineage?.sequence).toBe(2);
+  });
+
+  it('aborts a plan that is still unapproved after a day', async () => {
+    await paste(FROM_LATEST);
+    const wallTime = run.clock.wallTime.bind(run.clock);
+    for (const [hours, state] of [
+      [23, 'Planned'],
+      [24, 'Aborted'],
+    ] as const) {
+      run.clock.wallTime = () => new Date(wallTime().getTime() + hours * 3_600_000);
+      await pass(10);
+      expect(world.status.state).toBe(state);
+    }
   });
 
   it('offers another backup instead of a corrupt one', async () => {
@@ -139,6 +155,27 @@ describe('a healthy cluster', () => {
       world.faults.clear();
       await pass(45);
       await expectRecovered();
+      expect(backedUpWith('ATOMIC_KEEP_BACKUP')).toEqual([SOURCE.split('/').at(-1)]);
+    });
+
+    it('includes raises that were added meanwhile in the backup', async () => {
+      const raises = [{ keyspace: 'default', prefix: 'visits', amount: '5' }];
+      world.apply({ raises });
+      world.faults.clear();
+      await pass(45);
+      await expectRecovered();
+      expect(backedUpWith('ATOMIC_PENDING_RAISES')).toEqual([JSON.stringify(raises)]);
+    });
+
+    it('reverses the choice with whichever backup is the first after a rollback', async () => {
+      await paste(steps, 'rollback');
+      await pass(15);
+      world.faults.clear();
+      const metadata = { namespace: 'demo', name: 'manual' };
+      run.kubernetes.api.put(ATOMIC_BACKUP, { metadata, spec: { clusterName: 'c0' } });
+      await pass(10);
+      expect(world.backups[0]?.metadata.ownerReferences?.[0]?.name).toBe('manual');
+      expect(backedUpWith('ATOMIC_CHOOSE_LINEAGE')[0]).toBe(world.status.plan?.lineage);
     });
 
     it('can roll back, and then records the former lineage', async () => {
@@ -225,6 +262,7 @@ describe('RestoreIfPresent in a restored namespace', () => {
       await pass(60);
       await expectRecovered();
       expect(world.disks[0]?.raises).toEqual(raises);
+      expect(backedUpWith('ATOMIC_PENDING_RAISES')).toEqual([JSON.stringify(raises)]);
     },
   );
 

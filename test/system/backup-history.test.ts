@@ -3,6 +3,9 @@ import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { connect } from '../../client/index.ts';
 import { jobResultSchema } from '../../common/backup/job-result.ts';
+import { INT64_MAX } from '../../common/counters/operation.ts';
+import { readManifest } from '../../server/cli/backup/backup.ts';
+import { directoryFolder } from '../../server/cli/backup/directory-store.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
 let cluster: ClusterProcess;
@@ -64,4 +67,21 @@ it('names the backup that an older volume lacks, after it has passed that index 
   expect(chosen.warnings).toEqual([]);
   expect(remaining()).toEqual([lost]);
   expect((await findNewest()).stdout.trim()).toBe(chosen.location);
+});
+
+it('restores the pending raises of the backup that records a choice', async () => {
+  {
+    await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
+    await client.exchange('stock', 7n);
+    await client.exchange('stock-max', INT64_MAX - 1n);
+  }
+  const { lineage = '' } = await readManifest(directoryFolder((await backUp()).location));
+  const raises = JSON.stringify([{ keyspace: 'default', prefix: 'stock', amount: 100 }]);
+  await backUp(`--choose-lineage=${lineage}`, `--pending-raises=${raises}`);
+
+  const paths = [`--from=${pathOf('backups')}`, `--data-path=${pathOf('rebuilt')}`];
+  await cluster.atomic('admin', 'restore', ...paths, '--restore-id=rebuilt');
+  await copyWhileStopped(pathOf('rebuilt'), cluster.server(0).dataPath);
+  await using rebuilt = connect({ servers: cluster.conf, timeoutMs: 60_000 });
+  expect([await rebuilt.get('stock'), await rebuilt.get('stock-max')]).toEqual([107n, INT64_MAX]);
 });

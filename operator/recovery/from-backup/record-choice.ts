@@ -1,5 +1,5 @@
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
-import type { BackupLocation } from '../../api/backup-spec.ts';
+import { raisesOf } from '../../api/atomic-cluster-recovery.ts';
 import { completionOf, choiceBackup } from '../../backup/backup-object.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { withCustomMetadata } from '../../resources/custom-metadata.ts';
@@ -12,12 +12,15 @@ import { type BackupContext, RETRY_MS } from './jobs.ts';
  */
 export async function recordChoice(
   recovery: RecoveryObject,
-  choice: { readonly lineage: string; readonly source?: BackupLocation | undefined },
+  lineage: string,
   context: BackupContext,
 ): Promise<string | undefined> {
   const { api, objects, observation, signal } = context;
   if (observation.spec.backup === undefined) return undefined;
-  const desired = choiceBackup(objects.cluster, { ...choice, attempt: recovery.metadata.uid });
+  const { uid, generation } = recovery.metadata;
+  // The backup includes the raises, so each edit of them needs another.
+  const attempt = [uid, generation, raisesOf(recovery, observation.spec.bootstrap)];
+  const desired = choiceBackup(objects.cluster, { lineage, attempt });
   const waiting = `waiting for the AtomicBackup ${desired.metadata.name}, which a rebuild will restore`;
   const live = await api.get<AtomicBackupObject>(ATOMIC_BACKUP, desired.metadata);
   signal.throwIfAborted();

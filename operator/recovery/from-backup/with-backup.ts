@@ -1,7 +1,11 @@
 // A recovery from a backup has the steps of any other. It waits for three Jobs between them: one
 // verifies the backup before the plan, one copies it to the members before they are closed, and one
 // records the choice before writes are enabled. Each starts only from a state that is in the status.
-import type { RecoverySpec, RecoveryStatus } from '../../api/atomic-cluster-recovery.ts';
+import {
+  raisesOf,
+  type RecoverySpec,
+  type RecoveryStatus,
+} from '../../api/atomic-cluster-recovery.ts';
 import { ordinalOf, peerAddress } from '../../api/names.ts';
 import type { Observation } from '../../observation/observe.ts';
 import { hasStarted } from '../phases/step-of.ts';
@@ -44,6 +48,7 @@ export async function withBackup(
     status: { ...status, backup, ...(isReopening && { choiceRequested: true }) },
     assessment: { replicas: steadyReplicas(inventory), outcome },
     fromBackup: {
+      ageMs: Date.parse(seen.now) - Date.parse(recovery.metadata.creationTimestamp ?? seen.now),
       isVerifying: (backup ?? failure) === undefined,
       pending: await (isReopening ? pendingChoice : pendingCopy)(recovery, context),
     },
@@ -51,14 +56,10 @@ export async function withBackup(
 }
 
 /** The operator has no permission to approve, so the policy takes the place of these fields. */
-function withPolicy(
-  { spec, status: { plan } }: RecoveryObservation,
-  cluster: Observation,
-): RecoverySpec {
+function withPolicy({ spec, status }: RecoveryObservation, cluster: Observation): RecoverySpec {
+  const { plan } = status;
   if (plan?.byPolicy !== true) return spec;
-  const raises = [spec.raises, cluster.spec.bootstrap?.raises].find(
-    (one) => (one ?? []).length > 0,
-  );
+  const raises = raisesOf({ spec, status }, cluster.spec.bootstrap);
   return { ...spec, approvedPlanHash: plan.hash, reopen: 'Automatic', ...(raises && { raises }) };
 }
 
@@ -152,8 +153,8 @@ async function pendingChoice(
   recovery: RecoveryObject,
   context: BackupContext,
 ): Promise<string | undefined> {
-  const { plan, backup, choiceRequested = false } = recovery.status ?? {};
+  const { plan, choiceRequested = false } = recovery.status ?? {};
   if (!choiceRequested || plan === undefined)
     return 'recording the choice in the backup destination';
-  return recordChoice(recovery, { lineage: plan.newLineage, source: backup?.location }, context);
+  return recordChoice(recovery, plan.newLineage, context);
 }

@@ -5,6 +5,7 @@ import type { ProposedPlan, RecoveryObservation } from '../recovery-observation.
 import type { Decision } from './step-of.ts';
 
 const EXPIRES_AFTER_MS = 1_800_000;
+const FORGOTTEN_AFTER_MS = 24 * 3_600_000;
 
 /** Returns the next step before approval: assesses the disks and publishes a plan for review. */
 export function planningStep(observation: RecoveryObservation): Decision {
@@ -15,7 +16,24 @@ export function planningStep(observation: RecoveryObservation): Decision {
   }
   // A reset that another recovery left unfinished needs attention even if there is a leader.
   const leftover = observation.cluster.deleting ? undefined : leftoverStep(observation);
-  return leftover ?? notNeededStep(observation, status.plan) ?? assessedStep(observation);
+  return (
+    leftover ??
+    notNeededStep(observation, status.plan) ??
+    forgottenStep(observation) ??
+    assessedStep(observation)
+  );
+}
+
+/**
+ * Aborts a recovery that was left unapproved beside a working group. It pauses retention, and after a
+ * later loss of the majority it would offer its old backup in place of the survivors.
+ */
+function forgottenStep({ fromBackup, group, status }: RecoveryObservation): Decision | undefined {
+  if (group === undefined || (fromBackup?.ageMs ?? 0) < FORGOTTEN_AFTER_MS) return undefined;
+  const message =
+    'not approved within 24 hours, and the cluster has a leader; nothing was changed; to go ' +
+    'back to a backup, create a new recovery';
+  return { state: 'Aborted', message, plan: status.plan };
 }
 
 /** Aborts the recovery if the cluster has a leader again or is being deleted. */

@@ -16,13 +16,15 @@ export type RaiseResult = {
 /**
  * As `raiseWithPauses`, for a state that no server uses.
  *
- * @throws Error that names the key if a sum exceeds int64. The state must then be discarded.
+ * @throws Error that names the key if a sum exceeds int64 and may not saturate. The state
+ * must then be discarded.
  */
 export function raiseCounters(
   { keyspaces }: { readonly keyspaces: Keyspaces },
   rules: readonly Raise[],
+  atOverflow: 'throw' | 'saturate' = 'throw',
 ): RaiseResult {
-  const work = raiseWithPauses(keyspaces, rules, 'throw');
+  const work = raiseWithPauses(keyspaces, rules, atOverflow);
   for (;;) {
     const next = work.next();
     if (next.done === true) return next.value;

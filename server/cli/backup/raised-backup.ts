@@ -1,7 +1,11 @@
 // A restore with raises first saves the raised state as a backup of the new cluster, and then stages
 // that backup. The next restore therefore starts from the raised values, whenever it happens.
 import { isDeepStrictEqual } from 'node:util';
-import { WITHOUT_HISTORY, type BackupSource } from '../../../common/backup/manifest.ts';
+import {
+  WITHOUT_HISTORY,
+  type BackupSource,
+  type SourceFile,
+} from '../../../common/backup/manifest.ts';
 import type { Raise } from '../../../common/backup/raise.ts';
 import { loadSnapshotStreams, stateFileOf } from '../../atomic/snapshot/files.ts';
 import type { AtomicState } from '../../atomic/state/atomic-state.ts';
@@ -85,6 +89,18 @@ export async function saveRaised(source: LoadedState, task: RaiseTask): Promise<
   const folder = destination.child(clusterId).child(newBackupName(new Date()));
   const backup = { description: raised, files: [stateFileOf(state)] };
   return { folder, manifest: await saveBackup(backup, await folder.openWriter()), warnings: [] };
+}
+
+/** Yields the snapshot of a read-only group with the values that its reopening is going to produce. */
+export async function* raisedFiles(
+  files: BackupSource['files'],
+  rules: readonly Raise[],
+): AsyncGenerator<SourceFile> {
+  for await (const { name, bytes } of files) {
+    const state = await loadSnapshotStreams([name], () => bytes);
+    raiseCounters(state, rules, 'saturate');
+    yield stateFileOf(state);
+  }
 }
 
 function unmatchedWarnings(unmatched: readonly Raise[]): string[] {

@@ -1,6 +1,8 @@
 import { Command, Option } from 'commander';
 import { isPlainName, type BackupSource } from '../../../common/backup/manifest.ts';
+import { raisesSchema } from '../../../common/backup/raise.ts';
 import { DAILY_MAX, HOURLY_MAX } from '../../../common/backup/retention.ts';
+import { parseJson } from '../../../common/files/parse-json.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { peerAddress, toPeerId } from '../../../common/model/peer-id.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
@@ -36,6 +38,7 @@ type BackupFlags = GroupFlags &
     readonly keep?: number;
     readonly keepHourly?: number;
     readonly keepDaily?: number;
+    readonly pendingRaises?: string;
     readonly peer?: string;
     readonly dataPath?: string;
     readonly allowStale?: boolean;
@@ -134,6 +137,7 @@ function withHistoryFlags(command: Command): Command {
     ['--abandon <name>', 'ATOMIC_ABANDON', 'give up the backup whose writes the group lacks'],
     ['--choose-lineage <id>', 'ATOMIC_CHOOSE_LINEAGE', 'let this lineage replace all histories'],
     ['--keep-backup <name>', 'ATOMIC_KEEP_BACKUP', 'with --choose-lineage: exempt it from --keep'],
+    ['--pending-raises <json>', 'ATOMIC_PENDING_RAISES', 'include the raises of the reopening'],
     ['--provisional', 'ATOMIC_PROVISIONAL', 'a recovery can still be rolled back'],
   ] as const;
   for (const [flag, variable, description] of flags) {
@@ -151,6 +155,9 @@ async function backUp(run: BackupRun): Promise<SavedBackup> {
   }
   if (flags.keep === undefined && (flags.keepHourly ?? flags.keepDaily) !== undefined) {
     throw new Error('--keep-hourly and --keep-daily require --keep');
+  }
+  if (flags.pendingRaises !== undefined && flags.chooseLineage === undefined) {
+    throw new Error('--pending-raises requires --choose-lineage');
   }
   using location = await locationOf(target, flags, signal);
   return await (flags.to === undefined ? saveInto : saveTo)(location.folder, run);
@@ -214,7 +221,7 @@ async function save(
   const { mibPerSecond } = flags;
   const pace: Pace = mibPerSecond === undefined ? (bytes) => bytes : paceAt(mibPerSecond);
   const description = { ...source.description, startedAt: started.toISOString() };
-  const paced = { description, files: pacedFiles(source.files, pace) };
+  const paced = { description, files: pacedFiles(await filesOf(source, flags), pace) };
   const warnings: string[] = [];
   const ancestry = async () => {
     try {
@@ -245,6 +252,16 @@ async function save(
     warnings: [...warningsOf(manifest), ...warnings],
     ...(warnings.includes(SHARED) && { destinationShared: true }),
   };
+}
+
+/** A rebuild from the backup that precedes a reopening must not lack the raises of that reopening. */
+async function filesOf(
+  { files }: OpenSource,
+  { pendingRaises }: BackupFlags,
+): Promise<BackupSource['files']> {
+  if (pendingRaises === undefined) return files;
+  const { raisedFiles } = await import('../backup/raised-backup.ts');
+  return raisedFiles(files, parseJson(raisesSchema, pendingRaises));
 }
 
 function checkedClusterId({ name, description }: OpenSource, expected: string | undefined): string {

@@ -14,7 +14,7 @@ import {
   ADMISSION_POLICY_BINDINGS,
   PODS,
 } from '../../../operator/resources/resource-types.ts';
-import { flagOf, type BackupJob } from './fake-backup-jobs.ts';
+import { flagOf, variableOf, type BackupJob } from './fake-backup-jobs.ts';
 import type { FakeKubernetes } from './fake-kubernetes.ts';
 import type { FakeDisk } from './fake-member-state.ts';
 import { exitWith, RESTORED_CLUSTER } from './fake-restore-jobs.ts';
@@ -29,8 +29,8 @@ export const SOURCE = `${DESTINATION}/id/20260101T000000Z-1`;
 
 /** Plays the Jobs and the destination of `c0`, which holds `SOURCE` once the cluster has started. */
 export class BackupRecoveryWorld {
-  /** The lineage of the last backup that a Job has taken. */
-  chosen: string | undefined;
+  /** The Jobs that have taken a backup, oldest first. */
+  readonly backups: BackupJob[] = [];
   /** The last log index in `SOURCE`. */
   index = 2;
   /** The message with which each command fails. */
@@ -62,6 +62,11 @@ export class BackupRecoveryWorld {
 
   get status(): RecoveryStatus {
     return this.recovery?.status ?? {};
+  }
+
+  /** The last lineage that a backup has recorded as the choice. */
+  get chosen(): string | undefined {
+    return this.backups.flatMap((job) => variableOf(job, 'ATOMIC_CHOOSE_LINEAGE') ?? []).at(-1);
   }
 
   get disks(): readonly FakeDisk[] {
@@ -111,7 +116,7 @@ export class BackupRecoveryWorld {
     const message = this.faults.get(command);
     if (message !== undefined) return { ok: false, reason: 'Failed', message };
     if (command === 'stage_backup') this.#stage(job);
-    if (command === 'backup') this.chosen = this.disks[0]?.group?.lineage;
+    if (command === 'backup') this.backups.push(job);
     return {
       ok: true,
       location: SOURCE,
