@@ -1,5 +1,5 @@
-// An extension. Raft trusts its disks, but an older copy of a disk looks like a current one. A running
-// process can still tell whether it has kept every entry that it has acknowledged.
+// An extension. Raft trusts its disks (§2), but an older copy of a disk looks like a current one. A
+// running process can still tell whether it has kept every entry that it has acknowledged.
 import { Term, type LogIndex, type PeerId } from '../../../common/model/ids.ts';
 import { votersChanged } from './configuration.ts';
 import type { Configuration } from './membership.ts';
