@@ -141,11 +141,12 @@ export async function startGroup(
   });
   const { incarnation } = storage.identity.current();
   const snapshotIndex = storage.snapshots.lastIndex();
-  const staging = new BackupStaging(group, options);
+  const staging = new BackupStaging(group, options, () => storage.identity.current());
   try {
     await marker.recover({ incarnation, snapshotIndex });
-    await staging.recover(storage.identity.current(), preparation);
+    await staging.recover(preparation);
   } catch (error) {
+    staging.close();
     await storage.close();
     throw error;
   }
@@ -177,6 +178,7 @@ export async function startGroup(
       inFlightBytesMax: options.inFlightBytesMax,
     });
   } catch (error) {
+    staging.close();
     await node.shutdown();
     if (!(error instanceof SnapshotFormatError)) throw error;
     throw corruptFile(`the snapshot in ${dataPath}`, error.message, error);
@@ -186,8 +188,13 @@ export async function startGroup(
   if (!storage.identity.current().joined) {
     logger.info('not a member yet: waiting to be added or bootstrapped; see --initial_state');
   }
+  const served = serve(node, stateMachine, { options, deps, problems, preparation });
   return {
-    ...serve(node, stateMachine, { options, deps, problems, preparation }),
+    ...served,
+    close: () => {
+      staging.close();
+      served.close();
+    },
     problems,
     prepare: (next) => preparation.write(next),
     stage: (part) => staging.receive(part),

@@ -15,6 +15,11 @@ const MEMORY_PER_BUDGET_BYTE = 4;
 /** The smallest budget that a server can have. Counters below it fit at every member. */
 export const BUDGET_MIB_MIN = 1;
 
+/** Returns the memory limit in MiB with which each of `groups` can load and save such a state. */
+export function memoryNeededMib(stateBytes: number, groups: number): number {
+  return Math.ceil((RESERVE_BYTES + 2 * stateBytes * groups) / MIB);
+}
+
 /** Returns the default memory budget in MiB of each of the `groups` of a server. */
 export function derivedBudgetMib(server: {
   readonly memoryBytes: number;

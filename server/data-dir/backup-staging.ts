@@ -1,5 +1,6 @@
 // Receives a backup while the member serves, and restores it into a directory of its own, which a
 // planned reset can then install (raft/storage/replacement.ts).
+import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { appendFile, mkdir, readFile, rename, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
@@ -15,6 +16,10 @@ import { sealedJson, unsealedJson } from '../../common/files/sealed-json.ts';
 import { silentLogger } from '../../common/logging/logger.ts';
 import { RaftError, messageOf } from '../../common/model/error.ts';
 import { PLAN_HASH_PATTERN } from '../../common/model/lineage-path.ts';
+import { BUDGET_MIB_MIN, memoryNeededMib } from '../../common/model/memory-budget.ts';
+import { MIB, memoryLimitBytes } from '../atomic/service/desired-settings.ts';
+import { logicalBytes } from '../atomic/state/table/key-chunk.ts';
+import { WORD_BYTES } from '../atomic/state/table/record.ts';
 import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import type { Identity } from '../raft/storage/meta/identity-storage.ts';
@@ -24,7 +29,9 @@ import type { PreparationFile } from './preparation-file.ts';
 import { restoreIfRequested } from './restore.ts';
 
 /** The space that the staging leaves to the member's log. */
-const SPARE_BYTES = 32 * 2 ** 20;
+const SPARE_BYTES = 32 * MIB;
+/** A backup that no reset has used for this long is removed: its recovery may have been deleted. */
+const UNUSED_MS = 3_600_000;
 
 /** See StageBackupRequest in atomic.proto. */
 type StagingPart = {
@@ -44,10 +51,13 @@ export class BackupStaging {
   readonly #group: ServerGroup;
   readonly #options: ServerOptions;
   readonly #incoming: string;
+  readonly #identity: () => Identity;
+  #expiry: NodeJS.Timeout | undefined;
   #transfer: Transfer | undefined;
   #isBusy = false;
 
-  constructor(group: ServerGroup, options: ServerOptions) {
+  constructor(group: ServerGroup, options: ServerOptions, identity: () => Identity) {
+    this.#identity = identity;
     this.#group = group;
     this.#options = { ...options, conf: new Set() };
     this.#incoming = join(group.dataPath, REPLACEMENT_FOLDER, 'incoming');
@@ -57,7 +67,9 @@ export class BackupStaging {
    * Call it at startup. It removes an interrupted transfer, and passes the ranges of a backup that
    * was just installed on to the opening of its lineage.
    */
-  async recover({ lineage, reset }: Identity, preparation: PreparationFile): Promise<void> {
+  async recover(preparation: PreparationFile): Promise<void> {
+    const { lineage, reset } = this.#identity();
+    if (existsSync(dirname(this.#incoming))) this.#scheduleExpiry();
     await remove(this.#incoming);
     if (lineage === undefined || reset?.planned?.isReplaced !== true) return;
     const path = stagedPath(this.#group.dataPath, reset.planned.planHash);
@@ -78,6 +90,7 @@ export class BackupStaging {
       throw new RaftError('EINVAL', 'this transfer was interrupted; start it again');
     }
     this.#isBusy = true;
+    this.#scheduleExpiry();
     try {
       await (request === undefined ? this.#append(data) : this.#begin(planHash, request));
       if (this.#transfer?.files.length === 0) await this.#finish(planHash);
@@ -90,8 +103,37 @@ export class BackupStaging {
     }
   }
 
+  close(): void {
+    clearTimeout(this.#expiry);
+  }
+
+  #scheduleExpiry(): void {
+    clearTimeout(this.#expiry);
+    this.#expiry = setTimeout(() => void this.#expire(), UNUSED_MS).unref();
+  }
+
+  async #expire(): Promise<void> {
+    const folder = dirname(this.#incoming);
+    if (!existsSync(folder)) return;
+    this.#scheduleExpiry();
+    if (this.#isBusy || this.#identity().prepared !== undefined) return;
+    this.#isBusy = true;
+    this.#transfer = undefined;
+    try {
+      // Synchronous, so that a reset that is being prepared fails its last check of the staged data.
+      for (const name of readdirSync(folder))
+        rmSync(join(folder, name, 'identity.json'), { force: true });
+      await remove(folder);
+    } catch {
+      // The next expiry retries.
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
   async #begin(planHash: string, request: RestoreRequest): Promise<void> {
     await remove(dirname(this.#incoming));
+    checkMemory(request, this.#options.groups.length);
     await checkSpace(this.#group.dataPath, request);
     const folder = join(this.#incoming, RESTORE_FOLDER);
     await mkdir(folder, { recursive: true, mode: DIRECTORY_MODE });
@@ -138,6 +180,17 @@ function parseRequest(planHash: string, manifest: string): RestoreRequest {
   } catch (cause) {
     throw new RaftError('EINVAL', `manifest: ${messageOf(cause)}`, { cause });
   }
+}
+
+/** A member that runs out of memory while it loads the backup could not even roll back. */
+function checkMemory({ counters, files }: RestoreRequest, groups: number): void {
+  const words = files.reduce((sum, { size }) => sum + size, 0) / WORD_BYTES;
+  const stateBytes = logicalBytes(counters, words);
+  const neededMib = memoryNeededMib(stateBytes, groups);
+  if (stateBytes <= BUDGET_MIB_MIN * MIB || neededMib * MIB <= memoryLimitBytes()) return;
+  const cause = `the backup needs a memory limit of at least ${neededMib}Mi`;
+  const remedy = 'abort the recovery, raise spec.pod.resources.limits.memory, and plan again';
+  throw new RaftError('EINVAL', `${cause}; ${remedy}`);
 }
 
 /** A restore copies the received files once. */
