@@ -8,7 +8,7 @@ import {
 } from '../../../common/backup/manifest.ts';
 import { rootOf } from '../../../common/model/lineage-path.ts';
 import type { CompleteEntry } from './catalog.ts';
-import { abandonedAmong, latestAmong, positionOf, precedes } from './order.ts';
+import { abandonedAmong, continuedBeside, latestAmong, positionOf, precedes } from './order.ts';
 
 /** What an administrator has decided about the history of the group. */
 export type HistoryFlags = {
@@ -77,6 +77,7 @@ function lackedAmong(earlier: readonly CompleteEntry[], description: Description
     (one) => one.manifest.lineage === description.lineage && precedes(one, own),
   );
   const known = new Set(previous?.manifest.lacks);
+  for (const { name } of continuedBeside(own, earlier)) known.add(name);
   return related.filter((one) => known.has(one.name) || !precedes(one, own));
 }
 

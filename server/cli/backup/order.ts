@@ -33,6 +33,33 @@ export function haveDiverged(a: Backup, b: Backup): boolean {
   return contradicts(a.manifest, b.manifest) || contradicts(b.manifest, a.manifest);
 }
 
+/**
+ * Returns the backups that a former lineage of `backup` took after it had seen the recovery in the
+ * destination. Two groups are then writing, such as a cluster and its copy in a drill.
+ */
+export function continuedBeside<T extends Backup>(backup: Backup, backups: readonly T[]): T[] {
+  const own = positionOf(backup.manifest);
+  const abandoned = abandonedAmong(backups);
+  const path = backups.filter(
+    ({ manifest }) => manifest.provisional !== true && leadsTo(positionOf(manifest), own),
+  );
+  const lineages = Map.groupBy(path, ({ manifest }) => manifest.lineage ?? '');
+  return [...lineages].flatMap(([former, ofFormer]) => {
+    const recovered = new Set(
+      path
+        .filter(
+          ({ manifest: { lineage = '' } }) => lineage !== former && descendsFrom(lineage, former),
+        )
+        .map(({ name }) => name),
+    );
+    const ordered = ofFormer.filter(({ name }) => !abandoned.has(name)).sort(byPosition);
+    const first = ordered.findIndex(({ manifest: { lacks, choice } }) =>
+      (lacks ?? choice?.abandons ?? []).some((name) => recovered.has(name)),
+    );
+    return first === -1 ? [] : ordered.slice(first);
+  });
+}
+
 /** Returns the names of the backups whose history an administrator has given up. */
 export function abandonedAmong(backups: readonly Backup[]): ReadonlySet<string> {
   return new Set(backups.flatMap(({ manifest }) => manifest.choice?.abandons ?? []));
@@ -50,7 +77,9 @@ export function latestAmong<T extends Backup>(backups: readonly T[]): T[] {
   const candidates = chosen.length > 0 ? chosen : backups;
   const histories = Map.groupBy(candidates, ({ manifest }) => historyOf(positionOf(manifest)));
   const ends = [...histories.values()].flatMap(endsOf);
-  const latest = ends.filter((end) => !ends.some((other) => other !== end && precedes(end, other)));
+  const replaces = (other: T, end: T): boolean =>
+    other !== end && precedes(end, other) && !continuedBeside(other, backups).includes(end);
+  const latest = ends.filter((end) => !ends.some((other) => replaces(other, end)));
   // Only altered manifests can be each other's ancestors.
   return latest.length > 0 ? latest : ends;
 }

@@ -2,7 +2,7 @@ import { MANIFEST_FILE, type BackupManifest } from '../../../common/backup/manif
 import { keptOf, type Kept, type Retention } from '../../../common/backup/retention.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { clusterEntries, isComplete, timeInName, type CompleteEntry } from './catalog.ts';
-import { abandonedAmong, haveDiverged, precedes } from './order.ts';
+import { abandonedAmong, continuedBeside, haveDiverged, precedes } from './order.ts';
 import type { BackupFolder } from './store.ts';
 
 const HOUR_MS = 60 * 60 * 1_000;
@@ -111,7 +111,9 @@ function partition(name: string, backups: readonly CompleteEntry[]): Partition {
     history: [...givenUp, ...older.sort((a, b) => (precedes(a, b) ? -1 : 1)), newest],
     others,
     isDisputed:
-      newest.manifest.lacks !== undefined || others.some((other) => haveDiverged(other, newest)),
+      newest.manifest.lacks !== undefined ||
+      continuedBeside(newest, backups).length > 0 ||
+      others.some((other) => haveDiverged(other, newest)),
   };
 }
 

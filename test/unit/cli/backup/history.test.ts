@@ -95,6 +95,34 @@ describe('a group that lacks the writes of a backup', () => {
   });
 });
 
+describe('a copy that is recovered while the original still runs', () => {
+  const expectNoChoice = () => expect(selected()).rejects.toMatchObject({ reason: 'Ambiguous' });
+  let original: string;
+
+  beforeEach(async () => {
+    await backUp(at(10));
+    await backUp(recovered('x.1', 11), { chooseLineage: 'x.1' });
+    original = await backUp(at(20));
+  });
+
+  it('does not replace the original with a concurrent backup', async () => {
+    const copy = await saveSample(folder, '2026-03-01T03:00:01Z', recovered('x.1', 30));
+    expect(await retainedBy(copy)).toContain(original);
+    await expectNoChoice();
+  });
+
+  it('does not replace the original with later backups, unless it is chosen', async () => {
+    await expectNoChoice();
+    const copy = await backUp(recovered('x.1', 30));
+    await expectNoChoice();
+    expect(await backUp(at(21), { abandon: copy })).toBe(await selected());
+    const last = await backUp(at(22));
+    await backUp(recovered('x.1', 31));
+    await expectNoChoice();
+    expect(await backUp(recovered('x.1', 32), { abandon: last })).toBe(await selected());
+  });
+});
+
 describe('a recovery from a backup', () => {
   it.each([
     ['x.1', 'x.1.2'],
