@@ -256,12 +256,13 @@ async function rejectionOf(
 async function recordStep(
   recovery: RecoveryObject,
   step: RecoveryStep,
-  { status: before, fromBackup }: RecoveryObservation,
+  { status: before, fromBackup, uncheckedBackups }: RecoveryObservation,
   context: RecoveryContext,
 ): Promise<RecoveryObject> {
   const { api, observation } = context;
   const { backup, choiceRequested } = before;
-  if (step.finished && (fromBackup ?? backup) !== undefined) await deleteJobs(context);
+  if (step.finished && (fromBackup ?? backup ?? step.plan?.newerBackup) !== undefined)
+    await deleteJobs(context);
   const now = timestamp(new Date(observation.now));
 
   const status: RecoveryStatus = {
@@ -275,18 +276,26 @@ async function recordStep(
     choiceRequested,
     conditions: [...recoveryConditions(recovery, step, now)],
   };
-  const described = fromBackup === undefined ? withAlternative(status, observation) : status;
+  const described =
+    fromBackup === undefined ? withAlternative(status, observation, uncheckedBackups) : status;
   return recordStatus(api, recovery, withinLimits(described));
 }
 
 /** Until the approval, compares the survivors with the newest backup. */
-function withAlternative(status: RecoveryStatus, observation: Observation): RecoveryStatus {
+function withAlternative(
+  status: RecoveryStatus,
+  observation: Observation,
+  uncheckedBackups: string | undefined,
+): RecoveryStatus {
   const { state, plan, backup } = status;
   if (hasStarted(state) || isFinal(state)) return status;
   return {
     ...status,
     backupAlternative: backupAlternative(observation.status, plan),
-    plan: plan && { ...plan, newerBackup: newerBackup(observation, backup, plan) },
+    plan: plan && {
+      ...plan,
+      newerBackup: newerBackup(observation, backup, plan) ?? uncheckedBackups,
+    },
   };
 }
 

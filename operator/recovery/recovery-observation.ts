@@ -34,6 +34,8 @@ export type RecoveryObservation = {
     /** Describes the Job that must succeed before the recovery leaves Approved or ReadOnly. */
     readonly pending: string | undefined;
   };
+  /** A warning for the plan, while it is unknown whether a backup is newer than the survivors. */
+  readonly uncheckedBackups?: string;
   /** Why the approval in `spec` is not valid for the plan in `status`. */
   readonly approvalRejection: ApprovalRejection | undefined;
   /** The leader's view, confirmed by a quorum; undefined if no member responds as leader. */

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
 import type { ClaimObject } from '../../operator/observation/kubernetes-objects.ts';
-import { CLAIMS } from '../../operator/resources/resource-types.ts';
+import { CLAIMS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
 import {
   BackupRecoveryWorld,
   SOURCE,
@@ -84,6 +84,24 @@ describe('a healthy cluster', () => {
     await complete(await paste(required()));
     await complete(await paste(FROM_LATEST));
     expect(run.kubernetes.cluster(0)?.status?.lineage?.sequence).toBe(2);
+  });
+
+  it('selects the latest backup again when the command is repeated', async () => {
+    await paste(FROM_LATEST);
+    world.index = 5;
+    const plan = await paste(FROM_LATEST);
+    expect(world.status.plan?.lastLog.index).toBe(5);
+    expect(world.status.plan?.loss).toMatch(/has 1 key$/);
+    await complete(plan);
+  });
+
+  it('plans from the survivors after a loss, unless a backup was chosen since', async () => {
+    await paste(FROM_LATEST);
+    run.kubernetes.loseNodes(1, 2);
+    await pass(30);
+    expect(await paste(required())).toMatch(/survivors:?\s+c0-0 only/);
+    await paste(FROM_LATEST);
+    await complete(await paste(required()));
   });
 
   it('aborts a plan that is still unapproved after a day', async () => {
@@ -199,6 +217,50 @@ describe('a cluster that has lost data', () => {
     await complete(await paste(world.status.plan?.newerBackup));
   });
 
+  it('warns while it cannot check the backups, and still recovers from its survivor', async () => {
+    await run.settle(1, WITH_POLICY);
+    world.restoreNamespace([1, 2]);
+    for (let second = 0; second < 30; second++) await run.clock.advance(1_000);
+    expect(world.status.plan?.newerBackup).toMatch(/not been able to check.*still running/);
+    world.faults.set('find_backup', 'the bucket is down');
+    await pass(4);
+    expect(world.status.plan?.newerBackup).toMatch(/not been able to check.*bucket is down/);
+    await paste(await paste(await paste(required()), 'approve'), 'reopen');
+    expect(world.status.state).toBe('Completed');
+  });
+
+  it.each([[[]], [[1, 2]], [[0, 1, 2]]])(
+    'gets more memory for a backup after losing %j',
+    async (lost) => {
+      await run.settle(1, WITH_BACKUPS);
+      world.restoreNamespace(lost);
+      await pass(30);
+      world.faults.set('stage_backup', 'the backup needs a memory limit of at least 9000Mi');
+      await paste(await paste(FROM_LATEST), 'approve', NO_WAIT);
+      await pass(10);
+      await paste(required(), 'abort');
+      run.kubernetes.applyClusters(1, {
+        ...WITH_BACKUPS,
+        pod: { resources: { limits: { memory: '9Gi' } } },
+        updateStrategy: { canaryDeadline: '30s' },
+      });
+      await pass(15);
+      expect(JSON.stringify(run.kubernetes.api.peekAll(STATEFUL_SETS))).toContain('9Gi');
+      world.faults.clear();
+      await complete(await paste(FROM_LATEST));
+    },
+  );
+
+  it('does not report its empty volumes as adopted', async () => {
+    await run.settle(1, WITH_BACKUPS);
+    const restoreFrom = { location: { s3: { url: SOURCE } } };
+    run.kubernetes.applyClusters(1, { ...WITH_BACKUPS, bootstrap: { restoreFrom } });
+    world.restoreNamespace();
+    await pass(40);
+    await complete(await paste(required()));
+    expect(run.kubernetes.condition('Restored')).toBeUndefined();
+  });
+
   it('is offered the newest backup without the policy, also after a rollback', async () => {
     await run.settle(1, WITH_BACKUPS);
     world.restoreNamespace();
@@ -261,6 +323,7 @@ describe('RestoreIfPresent in a restored namespace', () => {
       });
       await pass(60);
       await expectRecovered();
+      expect(run.kubernetes.condition('Restored')).toBeUndefined();
       expect(world.disks[0]?.raises).toEqual(raises);
       expect(backedUpWith('ATOMIC_PENDING_RAISES')).toEqual([JSON.stringify(raises)]);
     },
@@ -287,7 +350,7 @@ describe('RestoreIfPresent in a restored namespace', () => {
     await expectRecovered();
   });
 
-  it.each(['Approved', 'SafetyCopy'])(
+  it.each(['Approved', 'Fencing', 'SafetyCopy'])(
     'writes nothing if a further claim appears in the state %s',
     async (state) => {
       world.restoreNamespace();
@@ -299,7 +362,9 @@ describe('RestoreIfPresent in a restored namespace', () => {
       };
       await pass(60);
       expect(world.status.state).toBe('Failed');
-      expect(world.disks.flatMap(({ group, reset }) => group ?? reset ?? [])).toEqual([]);
+      expect(
+        world.disks.flatMap(({ group, reset, staged }) => group ?? reset ?? staged ?? []),
+      ).toEqual([]);
     },
   );
 });

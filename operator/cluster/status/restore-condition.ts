@@ -1,3 +1,4 @@
+import { rootOf } from '../../../common/model/lineage-path.ts';
 import type { RestoreStatus } from '../../api/backup-spec.ts';
 import { clusterIdOf, lineageOf } from '../../observation/group/lineage.ts';
 import type { Observed } from '../../observation/observed.ts';
@@ -9,7 +10,8 @@ export function restored(observed: Observed, plan: Plan): ConditionState | undef
   const { yes, no } = condition('Restored');
   const { spec, status, uid } = observed;
   const hasSource = spec.bootstrap?.restoreFrom !== undefined;
-  if (lineageOf(observed) === undefined) {
+  const lineage = lineageOf(observed);
+  if (lineage === undefined) {
     return hasSource || isUnderWay(observed, plan)
       ? unfinished(observed, plan)
       : notRestored(observed);
@@ -18,6 +20,8 @@ export function restored(observed: Observed, plan: Plan): ConditionState | undef
   if (uid !== undefined && clusterId === uid)
     return yes('Restored', resultText(status.restore ?? {}));
   if (!hasSource) return notRestored(observed);
+  // A recovery may have filled empty volumes from a backup, and reports that itself.
+  if (lineage !== rootOf(lineage)) return undefined;
   return no('Adopted', `the volumes already held the data of cluster ${clusterId ?? ''}`);
 }
 

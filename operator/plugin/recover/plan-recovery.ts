@@ -46,12 +46,20 @@ export async function planRecovery(
     ...(survivors !== undefined && { survivors: [...survivors] }),
     ...(acceptMissing !== undefined && { acceptMissing: [...acceptMissing] }),
   };
+  // Progress goes to standard error, so that standard output holds only the plan.
+  const progress = { ...terminal, print: terminal.warn };
+  requireMembers(name, [...(survivors ?? []), ...(acceptMissing ?? [])]);
+  const aborted = await abortOutdated(cluster, options, deps);
+  if (aborted !== undefined) {
+    terminal.warn(
+      `replacing ${aborted.metadata.name}, whose plan is unapproved and may be outdated`,
+    );
+    await follow(aborted, { states: ['Aborted'], timeoutMs }, { deps, terminal: progress });
+  }
   const requested = await requestPlan(cluster, options, deps);
   if (fromBackup !== undefined && requested.spec?.fromBackup === undefined) {
     throw new PluginError('the CRDs are too old for --from-backup: upgrade them and the operator');
   }
-  // Progress goes to standard error, so that standard output holds only the plan.
-  const progress = { ...terminal, print: terminal.warn };
   const states = ['Planned', 'Incomplete', 'Completed'] as const;
   const found = await follow(requested, { states, timeoutMs }, { deps, terminal: progress });
   const renderContext = {
@@ -68,6 +76,37 @@ export async function planRecovery(
   throw new PluginError(`there is no plan for ${name} yet`);
 }
 
+/** Aborts and returns the recovery in progress, if its backup is not what the options ask for. */
+async function abortOutdated(
+  cluster: AtomicClusterObject,
+  options: PlanOptions,
+  deps: PluginDependencies,
+): Promise<RecoveryObject | undefined> {
+  const { name } = cluster.metadata;
+  const current = inProgress(await recoveriesOf(name, deps));
+  if (current === undefined || !isOutdated(current, cluster, options)) return undefined;
+  if (options.fromBackup === undefined) await requireLost(cluster, deps);
+  if (options.acceptMissing !== undefined) await requireApprover(deps);
+  const abortUnlessApproved = (recovery: RecoveryObject) => {
+    checkOptions(recovery, options, deps);
+    return { resolution: 'Abort' } as const;
+  };
+  return updateRecovery(name, abortUnlessApproved, deps);
+}
+
+/** Whether a recovery has pinned an earlier `latest`, or chose a backup before the leader was lost. */
+function isOutdated(
+  { metadata, spec, status }: RecoveryObject,
+  cluster: AtomicClusterObject,
+  { fromBackup }: PlanOptions,
+): boolean {
+  if (spec?.fromBackup === undefined) return false;
+  if (fromBackup === 'latest' && status?.backup?.selector === fromBackup) return true;
+  const { reason, lastTransitionTime = '' } = conditionOf(cluster.status, 'Available') ?? {};
+  const { creationTimestamp = '' } = metadata;
+  return reason === 'NoLeader' && Date.parse(lastTransitionTime) > Date.parse(creationTimestamp);
+}
+
 /** Applies the options to the recovery in progress, or creates a recovery with them. */
 async function requestPlan(
   cluster: AtomicClusterObject,
@@ -75,7 +114,6 @@ async function requestPlan(
   deps: PluginDependencies,
 ): Promise<RecoveryObject> {
   const { name } = cluster.metadata;
-  requireMembers(name, [...(options.survivors ?? []), ...(options.acceptMissing ?? [])]);
   const all = await recoveriesOf(name, deps);
   const current = inProgress(all);
   if (current !== undefined) checkOptions(current, options, deps);

@@ -72,7 +72,7 @@ function planOf(
   };
   const disks = survivors.map(({ report }) => report.incarnation);
   const hash = hashOfFacts({ ...facts, uid, digest, disks });
-  const loss = `all writes acknowledged after ${startedAt} are lost; the backup has ${counters} keys`;
+  const loss = `all writes acknowledged after ${startedAt} are lost; the backup has ${counters} ${counters === 1 ? 'key' : 'keys'}`;
   return {
     ...facts,
     hash,

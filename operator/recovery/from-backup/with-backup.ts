@@ -97,8 +97,15 @@ async function withNewestBackup(
   const isUnknown =
     spec.backup !== undefined && (status.watermark ?? status.backup?.lastComplete) === undefined;
   if (!isUnknown || seen.spec.approvedPlanHash !== '') return seen;
-  const { backup } = await selectBackup(recovery, LATEST, context);
-  return { ...seen, status: { ...seen.status, backup } };
+  const { backup, failure = 'the Job is still running' } = await selectBackup(
+    recovery,
+    LATEST,
+    context,
+  );
+  if (backup !== undefined) return { ...seen, status: { ...seen.status, backup } };
+  // Only a warning, because the survivors must be usable while the destination is down.
+  const uncheckedBackups = `a backup may be newer than the survivors, because the operator has not been able to check the destination: ${failure}`;
+  return { ...seen, status: { ...seen.status, backup }, uncheckedBackups };
 }
 
 function withoutPlan(
@@ -116,7 +123,7 @@ function withoutPlan(
           `to select another, run kubectl atomic recover plan ${name} -n ${namespace} --from-backup NAME`,
           ...(hasOnlyBackups(cluster)
             ? [
-                `to start without one, delete the AtomicCluster and the claims data-${name}-*, and create it again`,
+                `to start without one, delete the AtomicCluster and the claims data-${name}-*, create it again, and set spec.bootstrap.ignoreBackupsFor if its status asks for that`,
               ]
             : []),
         ];

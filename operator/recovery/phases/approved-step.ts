@@ -12,6 +12,15 @@ const CHANGED = 'the observed state has changed';
 
 /** Returns the next step for an approved plan that is not, or no longer, on any observed disk. */
 export function approvedStep(observation: Execution): Decision {
+  const { status, plan, survivors } = observation;
+  const step = nextStep(observation);
+  const mayBeCopied = plan.backup !== undefined && status.state !== 'Planned';
+  if (!mayBeCopied || (step.state !== 'Aborted' && step.state !== 'Failed')) return step;
+  // The call only frees the space of the copied backup. A member that misses it does so later.
+  return { ...step, call: callTo('undo', plan, survivors) };
+}
+
+function nextStep(observation: Execution): Decision {
   const { status, spec, cluster, plan, survivors } = observation;
   const unresponsive = inPhase(survivors, 'unresponsive');
   if (unresponsive.length > 0 && !cluster.deleting && !isAbortedEarly(observation))
@@ -20,9 +29,7 @@ export function approvedStep(observation: Execution): Decision {
   if (end !== undefined) return end;
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
     const message = 'aborted by an administrator; nothing was changed';
-    // The call only frees the space of the copied backup.
-    const call = plan.backup === undefined ? undefined : callTo('undo', plan, survivors);
-    return { state: 'Aborted', message, plan, call };
+    return { state: 'Aborted', message, plan };
   }
   if (status.state === 'Stale') return failedStep(plan, status.message ?? CHANGED);
   return revalidateStep(observation);

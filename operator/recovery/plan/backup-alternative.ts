@@ -19,7 +19,7 @@ export function backupAlternative(
   const missing = (watermark?.commitIndex ?? 0) - index;
   const bound = missing > 0 ? ` (at least ${missing} committed log entries)` : '';
   const described =
-    `the newest backup is ${name} in ${locationText(location)}, with ${counters} counters up to ` +
+    `the newest backup is ${name} in ${locationText(location)}, with ${counters} ${counters === 1 ? 'counter' : 'counters'} up to ` +
     `index ${index}; restoring it loses writes acknowledged after ${startedAt}${bound}`;
   // After an earlier recovery or a conflict, the backup may hold a history that was given up.
   const hasOneHistory = lineage?.sequence === 0 && historyConflict === undefined;

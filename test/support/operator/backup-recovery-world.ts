@@ -122,7 +122,7 @@ export class BackupRecoveryWorld {
       location: SOURCE,
       sizeBytes: 100,
       index: this.index,
-      counters: 7,
+      counters: 1,
       startedAt: '2026-01-01T00:00:00Z',
       identity: { lineage: this.#lineage, term: 1, digest: 'abc' },
       warnings: [],

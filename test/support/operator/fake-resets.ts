@@ -80,6 +80,7 @@ export class FakeResets {
 
   step(disk: FakeDisk, step: Parameters<Replica['resetStep']>[0], planHash: string): void {
     const { reset } = disk;
+    if (step === 'undo' && disk.staged?.planHash === planHash) delete disk.staged;
     if (reset?.planHash !== planHash) throw rejection(`plan ${planHash} is not on this disk`);
     const { before, next } = reset;
     switch (step) {
