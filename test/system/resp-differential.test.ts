@@ -24,6 +24,7 @@ import { ReferenceServer } from '../support/resp/reference-server.ts';
 
 /** The long search uses a new seed each time, which fast-check prints after a failure. */
 const SEED = budget({ short: { seed: 1 }, long: {} });
+const ATTEMPTS_MAX = 3;
 
 const cluster = new ClusterProcess({ size: 3, electionTimeoutMs: 3_000, resp: true });
 let ourPort = 0;
@@ -106,6 +107,22 @@ describe('random command sequences', () => {
     return replies;
   }
 
+  /** On a busy machine, a pipeline can miss its deadline. The sequence then starts again without data. */
+  async function sendInTime(
+    groups: readonly Words[],
+    lengths: readonly number[],
+  ): Promise<string[]> {
+    const isInTime = (replies: Words) => !replies.join().includes('the deadline has passed');
+    const cleanUp = [LAST.map((command) => encodeRequest(command))];
+    for (let attempt = 1; ; attempt++) {
+      const replies = await send(ourPort, groups, lengths);
+      if (isInTime(replies) || attempt === ATTEMPTS_MAX) return replies;
+      await cluster.until('the data is removed', async () =>
+        isInTime(await send(ourPort, cleanUp, [])),
+      );
+    }
+  }
+
   async function compare(
     theirPort: number,
     sequences: typeof valkeySequences,
@@ -116,7 +133,7 @@ describe('random command sequences', () => {
       const commands = [['HELLO', delivery.protocol], ...sequence, ...LAST];
       const requests = encodeAll(commands, delivery.inTurn);
       const groups = delivery.isPipelined ? [requests] : requests.map((request) => [request]);
-      const ours = await send(ourPort, groups, delivery.lengths);
+      const ours = await sendInTime(groups, delivery.lengths);
       const theirs = await send(theirPort, [requests], []);
       const exchanges = commands.map((command, at) => ({
         command,

@@ -84,9 +84,8 @@ describe('spec.commonMetadata', () => {
     const owner = { apiVersion: 'v1', kind: 'AtomicCluster', name: 'c0', uid: '1' };
     const task = { job: 'job', owner, image: 'a:1', tls: undefined, clusterId: 'id' };
     const labelled = { metadata: commonMetadata, spec: { template: { metadata: commonMetadata } } };
-    expect(rangeJob(source, { ...task, destination: BUCKET, members: [0] })).toMatchObject(
-      labelled,
-    );
+    const attempt = { members: [0], generation: 1, timeouts: 0, deadlineSeconds: 60 };
+    expect(rangeJob(source, { ...task, ...attempt, destination: BUCKET })).toMatchObject(labelled);
     expect(readerJob(source, { ...task, ordinal: 0 })).toMatchObject(labelled);
   });
 
