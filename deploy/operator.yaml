@@ -117,7 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 14
+          title: Schema revision 15
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -2657,7 +2657,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 14
+          title: Schema revision 15
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2971,7 +2971,7 @@ spec:
                       description: "The plan needs no approval: all volumes are empty, and the policy is RestoreIfPresent."
                       type: boolean
                     newerBackup:
-                      description: Names a backup that has writes which all survivors lack. Not in the hash.
+                      description: Names a backup that has writes which all survivors lack, or says that the destination was not checked. Not in the hash.
                       type: string
                       maxLength: 2048
                     sequences:
@@ -3240,7 +3240,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 14
+          title: Schema revision 15
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -243,7 +243,7 @@ const planSchema = z
     }),
     newerBackup: optionalText(
       2048,
-      'Names a backup that has writes which all survivors lack. Not in the hash.',
+      'Names a backup that has writes which all survivors lack, or says that the destination was not checked. Not in the hash.',
     ),
     sequences: optionalText(
       4096,

@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 14,
-  hash: 'ee9a6449c532fdc35305585237c75f9294f893beb31e3738ddc7ac81c1ec843e',
+  revision: 15,
+  hash: '0cbcfd7b0a78603d3f5aa25c4fd2f8b73582b9589e111e3be3074718d285ea37',
 };

@@ -31,6 +31,7 @@ const WRITERS = [
   'server/raft/storage/log/segmented-log.ts',
   'server/raft/storage/snapshot/content.ts',
   // Downloaded files are verified before they are used.
+  'server/data-dir/backup-staging.ts',
   'server/raft/storage/snapshot/intake.ts',
 ];
 const WRITING =

@@ -108,7 +108,7 @@ it('replaces a connection attempt that gets no response, and closes its socket',
 });
 
 it('replaces a connection that has become silent, and keeps one that responds', async () => {
-  const report = { term: 1, leader: '', isContinuous: true, cannotClose: false };
+  const report = { term: 1, leader: '', isContinuous: true, catchUpIndex: 0, cannotClose: false };
   const connections = new Set<string>();
   let silent = new Set<string>();
   const getContinuity: handleUnaryCall<unknown, typeof report> = (call, respond) => {
