@@ -106,7 +106,8 @@ export const REJECTIONS: ReadonlyMap<number | undefined, Failure> = new Map([
       reason: 'RANGE_EXHAUSTED',
       message:
         'the sequence has no numbers left until its next range is recorded in the backup ' +
-        'destination; try again, and tell the administrator if this lasts',
+        'destination; try again, and tell the administrator if this lasts (without Kubernetes, ' +
+        '`atomic admin take_ranges` records it)',
     }),
   ],
   [

@@ -463,6 +463,8 @@ export const BACKUP_CONDITIONS = {
         'claim, image or quota. The backup fails if the pod does not start within ten minutes.',
       DestinationInvalid: 'There is no destination, or it cannot be used.',
       DestinationOwned: 'The destination belongs to a cluster with another namespace or name.',
+      Restored:
+        'The object was restored without its status, and does not run again. A recovery can still select its original backup.',
       Superseded: 'A later scheduled backup was created before this one started.',
       AccessDenied: 'The credentials are missing or wrong, or lack a permission.',
       NotFound: 'The bucket does not exist.',

@@ -83,6 +83,10 @@ export const ANNOTATIONS = {
   acceptHistory: 'atomicraft.dev/accept-history',
   /** On the AtomicBackup that records a recovery: the chosen lineage. */
   choice: 'atomicraft.dev/choice',
+  /** On an AtomicBackup: its own `NAME/UID`. In a restored object, it still has the original UID. */
+  request: 'atomicraft.dev/request',
+  /** On an AtomicBackup that was complete: the name of its folder in the destination. */
+  storedAs: 'atomicraft.dev/stored-as',
   /** On a range Job: the destination in which it records ranges. */
   destination: 'atomicraft.dev/destination',
   /** On a range Job: the generation of the AtomicCluster from which it was built. */

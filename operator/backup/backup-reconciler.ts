@@ -34,6 +34,7 @@ import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts'
 import { historyOf } from './history.ts';
 import { dueBackup } from './due-backup.ts';
 import { mustAbandon, progressOf, withoutJob, withWarnings } from './progress.ts';
+import { annotationsPatch } from './restored-object.ts';
 import { expiredBackups, obsoleteBackups } from './retention.ts';
 
 const STALE_REQUEUE_MS = 200;
@@ -78,13 +79,38 @@ export class BackupReconciler {
       nowMs: clock.wallTime().getTime(),
     };
     try {
-      return await this.#reconciliation(key, view, context);
+      const backups: AtomicBackupObject[] = [];
+      for (const backup of view.backups) backups.push(await this.#annotate(backup, context));
+      return await this.#reconciliation(key, { ...view, backups }, context);
     } catch (error) {
       if (error instanceof StaleObservation || (error instanceof ApiError && error.isConflict)) {
         context.logger.debug('observation is stale, reconciling again', { reason: error.message });
         return { requeueAfterMs: STALE_REQUEUE_MS };
       }
       throw error;
+    }
+  }
+
+  /** Returns the backup with the annotations that outlast a restore of the namespace. */
+  async #annotate(
+    backup: AtomicBackupObject,
+    { signal, logger }: ReconcileContext,
+  ): Promise<AtomicBackupObject> {
+    const annotations = annotationsPatch(backup);
+    if (annotations === undefined) return backup;
+    signal.throwIfAborted();
+    const { name, uid, resourceVersion } = backup.metadata;
+    const body = { metadata: { uid, resourceVersion, annotations } };
+    try {
+      return await this.#options.api.patch<AtomicBackupObject>(ATOMIC_BACKUP, backup.metadata, {
+        body,
+        fieldManager: OPERATOR,
+      });
+    } catch (error) {
+      // A policy that rejects one object must not stop all backups.
+      if (!(error instanceof ApiError) || !error.isRejection) throw error;
+      logger.warn('cannot annotate the backup', { backup: name, reason: error.message });
+      return backup;
     }
   }
 

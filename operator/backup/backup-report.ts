@@ -9,6 +9,7 @@ import { obstacleOf } from './admission.ts';
 import { belongsTo, completionOf, isUnfinished } from './backup-object.ts';
 import { completeBackups, lastInDestination, type ClusterBackups } from './backup-view.ts';
 import { lastScheduleTime, scheduleOf } from './due-backup.ts';
+import { isRestored } from './restored-object.ts';
 import type { ParsedSchedule, Schedule } from './schedule.ts';
 
 /** Time after a scheduled time by which a backup should be complete. */
@@ -57,12 +58,23 @@ function verdictOf(
   }
   const newest =
     last === undefined
-      ? 'no backup is complete'
+      ? noBackupText(view)
       : `the newest complete backup is ${last.name}, from ${last.startedAt}${warningsOf(view)}`;
   const problem = problemOf(view, schedule, last);
   if (problem !== undefined) return { ...problem, message: `${problem.message}; ${newest}` };
   if (last !== undefined) return { reason: 'Complete', message: newest };
   return { reason: 'NoBackup', message: `${newest}: ${delayOf(view)}` };
+}
+
+function noBackupText({ backups }: ClusterBackups): string {
+  return backups.some(isRestored)
+    ? 'the destination may hold earlier backups, but none was taken since the namespace was restored'
+    : 'no backup is complete';
+}
+
+function wasSkipped(backup: AtomicBackupObject): boolean {
+  const { reason } = completionOf(backup) ?? {};
+  return reason === 'Restored' || reason === 'Superseded';
 }
 
 /** Repeats the warnings of the last backup in the destination, with a leading separator. */
@@ -109,7 +121,7 @@ function isSuspended({ cluster: { spec } }: ClusterBackups): boolean {
 function failureOf(view: ClusterBackups, last: LastComplete): Verdict | undefined {
   const ended = view.backups
     .filter((backup) => !isUnfinished(backup) && backup.spec?.destination === undefined)
-    .at(-1);
+    .findLast((backup) => !wasSkipped(backup));
   if (ended?.status?.phase !== 'Failed') return undefined;
   // A later backup may have succeeded whose AtomicBackup was deleted.
   const failedAt = ended.status.conditions?.find(({ type }) => type === 'Stalled');
@@ -138,5 +150,6 @@ function delayOf({ cluster, backups }: ClusterBackups): string {
   }
   const obstacle = obstacleOf(cluster);
   if (obstacle !== undefined) return `the cluster ${obstacle}`;
+  if (cluster.status.leader === undefined) return 'the cluster has no leader';
   return `to take one now, run kubectl atomic backup ${cluster.metadata.name}`;
 }

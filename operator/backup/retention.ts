@@ -8,6 +8,7 @@ import { isStoredIn } from '../resources/backup-location.ts';
 import { belongsTo, scheduledTimeOf } from './backup-object.ts';
 import type { Transition } from './backup-status.ts';
 import type { ClusterBackups } from './backup-view.ts';
+import { originalBackupOf } from './restored-object.ts';
 
 /** Number of failed scheduled backups that are kept for diagnosis. */
 const FAILED_KEPT = 3;
@@ -62,7 +63,17 @@ export function obsoleteBackups({
     inPhase('Complete').filter((one) => belongsTo(one, status.clusterID)),
     spec.backup,
   );
-  return [...inPhase('Expired'), ...inPhase('Failed').slice(0, -FAILED_KEPT), ...surplus];
+  const failures = inPhase('Failed').filter((one) => !selectsKeptBackup(one, backups));
+  return [...inPhase('Expired'), ...failures.slice(0, -FAILED_KEPT), ...surplus];
+}
+
+/** A restored object stays until retention has passed its original backup. */
+function selectsKeptBackup(
+  backup: AtomicBackupObject,
+  all: readonly AtomicBackupObject[],
+): boolean {
+  const name = originalBackupOf(backup);
+  return name !== undefined && all.every(({ status }) => name >= (status?.oldestKept ?? ''));
 }
 
 /** The oldest ones stay, because they precede whatever has stopped the retention. */

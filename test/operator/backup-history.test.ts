@@ -36,6 +36,9 @@ it('reports a backup whose writes are missing, and records the decision with ano
     status: 'False',
     message: expect.stringContaining(`--from-backup ${STORED}`),
   });
+  expect(rig.kubernetes.condition('DataIntact')?.message).toMatch(
+    /Stop the writers.*Both histories have a backup/,
+  );
   const annotations = { [ANNOTATIONS.acceptHistory]: cluster().status?.historyConflict?.id ?? '' };
   await rig.request('undecided');
   expect(flagOf(rig.jobs.only, '--keep')).toBeUndefined();

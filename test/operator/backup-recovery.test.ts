@@ -1,17 +1,19 @@
 // Each test takes its commands from a status or from the output of the previous command, so every
 // remedy is run in the state that names it.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { protectionText } from '../../operator/recovery/plan/protected-sequences.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
 import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
 import type { ClaimObject } from '../../operator/observation/kubernetes-objects.ts';
-import { CLAIMS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { CLAIMS, JOBS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
 import {
   BackupRecoveryWorld,
   SOURCE,
   WITH_POLICY,
   WITH_BACKUPS,
 } from '../support/operator/backup-recovery-world.ts';
-import { variableOf } from '../support/operator/fake-backup-jobs.ts';
+import { flagOf, variableOf, type BackupJob } from '../support/operator/fake-backup-jobs.ts';
 import { PluginRun, type PluginResult } from '../support/operator/plugin-run.ts';
 
 const CLAIM = { namespace: 'demo', name: 'data-c0-2' };
@@ -115,6 +117,23 @@ describe('a healthy cluster', () => {
       await pass(10);
       expect(world.status.state).toBe(state);
     }
+  });
+
+  it('accepts the location of a backup', async () => {
+    await paste('recover plan c0 --from-backup s3://bucket/id/20260101T000000Z-1a2b3c4d');
+    expect(world.status.backup?.selector).toBe('20260101T000000Z-1a2b3c4d');
+  });
+
+  it('rejects a time without a zone', async () => {
+    const { err } = await run.start('recover plan c0 --from-backup 2026-01-01T10:00:00'.split(' '))
+      .ended;
+    expect(err).toContain('Z or an offset');
+    expect(world.recovery).toBeUndefined();
+  });
+
+  it('mentions no missing majority after an abort or a rollback', async () => {
+    expect(await paste(await paste(FROM_LATEST), 'abort')).not.toContain('majority');
+    expect(await paste(await readOnly(), 'rollback')).not.toContain('majority');
   });
 
   it('offers another backup instead of a corrupt one', async () => {
@@ -288,6 +307,55 @@ describe('a cluster that has lost data', () => {
     run.kubernetes.applyClusters(1, WITH_BACKUPS);
     await pass(10);
     await complete(await paste(required()));
+  });
+});
+
+describe('a restored namespace', () => {
+  /** Restores the namespace with a recreated AtomicBackup, and returns its name. */
+  async function restore(lost: readonly number[]): Promise<string> {
+    await run.settle(1, WITH_BACKUPS);
+    const { api } = run.kubernetes;
+    const [metadata, spec] = [{ namespace: 'demo', name: 'old' }, { clusterName: 'c0' }];
+    api.put(ATOMIC_BACKUP, { metadata, spec });
+    await pass(15);
+    const { annotations = {} } = api.peek(ATOMIC_BACKUP, metadata)?.metadata ?? {};
+    api.remove(ATOMIC_BACKUP, metadata);
+    world.backups.length = 0;
+    api.put(ATOMIC_BACKUP, { metadata: { ...metadata, annotations }, spec });
+    await pass(1);
+    world.restoreNamespace(lost);
+    const backup = { ...WITH_BACKUPS.backup, suspend: false };
+    run.kubernetes.applyClusters(1, { ...WITH_BACKUPS, backup });
+    await pass(40);
+    return metadata.name;
+  }
+
+  it('takes a first backup, and selects the original backup by an old name', async () => {
+    const name = await restore([]);
+    const owners = world.backups.map(({ metadata }) => metadata.ownerReferences?.[0]?.name);
+    expect(owners).toEqual([expect.stringMatching(/^c0-first-/)]);
+    world.apply({ fromBackup: name });
+    await run.clock.advance(3_000);
+    const jobs = run.kubernetes.api.peekAll<BackupJob>(JOBS);
+    expect(jobs.flatMap((job) => flagOf(job, '--select') ?? [])).toEqual([
+      SOURCE.split('/').at(-1),
+    ]);
+  });
+
+  it('asks for an approval with empty volumes, and reports no failed backup', async () => {
+    await restore([0, 1, 2]);
+    expect(run.kubernetes.condition('Stalled')?.message).toContain('needs an approval');
+    expect(run.kubernetes.condition('BackedUp')?.message).toMatch(/^the destination may hold/);
+  });
+
+  it('names its sequences in the plan and at the reopening', async () => {
+    await restore([0, 1, 2]);
+    const steps = await paste(await paste(required()), 'approve');
+    const sequences = [{ keyspace: 'default', prefix: 'orders', step: 1_000 }];
+    const spec = atomicClusterSpecSchema.parse({ ...WITH_BACKUPS, sequences });
+    expect(protectionText({ spec, status: {} })).toMatch(/^protected if .*orders/);
+    run.kubernetes.applyClusters(1, { ...WITH_BACKUPS, sequences });
+    expect(await paste(steps, 'reopen', NO_WAIT)).toContain('SequencesReady');
   });
 });
 

@@ -138,6 +138,7 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
   );
   await admin(cluster, 'close_sequences');
   expect(await admin(cluster, 'list_sequences')).toMatch(/orders +closed +100 +500 +600 +0/);
+  expect(await set(550)).toContain('run take_ranges');
   expect(await admin(cluster, 'grant_range', ...rule, '--to=900')).toContain('give --from');
   expect(
     await admin(cluster, 'delete_sequence', '--keyspace=default', '--key=orders', '--yes'),

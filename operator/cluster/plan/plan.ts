@@ -21,7 +21,7 @@ import { planRoomForVoter } from './room.ts';
 import { planScale, planScaleDownFirst } from './scale.ts';
 import { planStorageClass } from './storage-class.ts';
 import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
-import { conflictText, openConflict } from '../../observation/group/history-conflict.ts';
+import { openConflict } from '../../observation/group/history-conflict.ts';
 import { awaitsRenewal } from '../../observation/pods/pod-tls.ts';
 import type { RecoveryState } from '../../api/atomic-cluster-recovery.ts';
 
@@ -89,13 +89,15 @@ function planExpiredCertificate(observed: Observed): Plan | undefined {
  * pods and expanding volumes continue: they discard nothing, and make the disks readable.
  */
 function planHistoryConflict(observed: Observed): Plan | undefined {
-  const conflict = openConflict(observed);
-  if (conflict === undefined) return undefined;
+  if (openConflict(observed) === undefined) return undefined;
   const repair = observed.group === undefined ? planTemplateFix : planPodRepair;
   return {
     requeueAfterMs: REQUEUE_LATER_MS,
     ...(repair(observed) ?? planExpansion(observed)),
-    stalled: { reason: 'HistoryConflict', message: conflictText(observed, conflict) },
+    stalled: {
+      reason: 'HistoryConflict',
+      message: 'acknowledged writes may be lost: see the DataIntact condition',
+    },
   };
 }
 

@@ -72,6 +72,8 @@ export function planWithoutLeader(observed: Observed): Plan | undefined {
   if (group !== undefined) return undefined;
   const repair = planTemplateFix(observed) ?? planExpansion(observed);
   if (repair !== undefined) return repair;
+  const approval = planApproval(observed);
+  if (approval !== undefined) return approval;
   const graceMs = durationMs(spec.disasterRecovery.quorumLossGracePeriod);
   const next = gate('Repair', 'no leader is confirmed by a quorum');
   // A restarted operator has forgotten for how long the leader has been missing.
@@ -81,4 +83,12 @@ export function planWithoutLeader(observed: Observed): Plan | undefined {
     'a majority of the members has not participated for longer than the grace period: ' +
     'restore their nodes and original volumes, never older copies; the operator takes no destructive action';
   return { ...next, stalled: { reason: 'QuorumLost', message } };
+}
+
+/** A restored cluster has no lineage, so it would seem to be starting while its plan awaits approval. */
+function planApproval({ spec, status, recovery }: Observed): Plan | undefined {
+  if (status.lineage !== undefined || recovery?.state !== 'Planned') return undefined;
+  if (spec.bootstrap?.policy === 'RestoreIfPresent') return undefined;
+  const message = `${recovery.name} needs an approval: see the RecoveryRequired condition`;
+  return { ...gate('Recover', message), stalled: { reason: 'QuorumLost', message } };
 }

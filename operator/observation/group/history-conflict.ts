@@ -53,10 +53,14 @@ export function conflictText({ name, namespace }: Observed, conflict: HistoryCon
     ...(regression === undefined ? [] : [regression]),
     ...(names === '' ? [] : [`committed entries on ${names} are missing from the group's log`]),
   ];
+  const precaution =
+    backup !== undefined && evidence.length === 1
+      ? 'Both histories have a backup'
+      : 'Delete no volume, because it may hold the only copy, and back up both histories first';
   return (
-    `acknowledged writes may be lost: ${evidence.join('; ')}. Delete no volume, because it may ` +
-    'hold the only copy; the operator replaces no member until you decide. Back up both ' +
-    `histories first (docs/runbooks/history-conflict.md). ${recovery}To continue with the ` +
+    `acknowledged writes may be lost: ${evidence.join('; ')}. Stop the writers, because a leader ` +
+    `still accepts writes. ${precaution}; the operator replaces no member until you decide ` +
+    `(docs/runbooks/history-conflict.md). ${recovery}To continue with the ` +
     `leader's history and give up the other, run ${changeCommand('annotate', { name, namespace })} ` +
     `--overwrite ${ANNOTATIONS.acceptHistory}=${id}`
   );

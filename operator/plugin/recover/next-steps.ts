@@ -54,8 +54,10 @@ const abortSteps: StepsOf = (_, step) => [
 const rollbackSteps: StepsOf = (_, step) => [
   step('to roll back to the state before the recovery', 'rollback'),
 ];
-const newPlanSteps: StepsOf = (_, step) => [
-  step('to create a new plan if the majority is still missing', 'plan'),
+const newPlanSteps: StepsOf = ({ spec }, step) => [
+  spec?.fromBackup === undefined
+    ? step('to create a new plan if the majority is still missing', 'plan')
+    : step('if you still want to go back to a backup', 'plan', '--from-backup', spec.fromBackup),
 ];
 
 /** Next steps by state. In the other states the administrator can only wait. */

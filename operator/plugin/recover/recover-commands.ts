@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { z } from 'zod';
 import { backupSelectorSchema } from '../../api/atomic-cluster-recovery.ts';
 import { raiseListSchema, type RaiseSpec } from '../../api/backup-spec.ts';
 import { approveRecovery, type ApproveFlags } from './approve-recovery.ts';
@@ -15,6 +16,8 @@ import { outputOption, timeoutOption } from '../io/options.ts';
 import type { ViewFlags } from '../render/view.ts';
 
 const TIMEOUT = '10m';
+/** The last part of a backup's location, which is unique in its destination. */
+const STORED_NAME = /\/(\d{8}T\d{6}[A-Za-z0-9.-]+)\/?$/;
 
 /** Adds `kubectl atomic recover` and its subcommands. */
 export function addRecoverCommands(program: Command, context: () => CommandContext): void {
@@ -27,7 +30,7 @@ export function addRecoverCommands(program: Command, context: () => CommandConte
     .command('plan <NAME>')
     .option(
       '--from-backup <backup>',
-      'replace all data with a backup: its name, "latest", or the newest at an RFC 3339 time',
+      'replace all data with a backup: its name or location, "latest", or the newest at an RFC 3339 time',
       parseBackup,
     )
     .option(
@@ -89,9 +92,16 @@ function parseRaise(text: string, earlier: readonly RaiseSpec[] = []): readonly 
 }
 
 function parseBackup(text: string): string {
-  if (backupSelectorSchema.safeParse(text).success) return text;
+  const selector = STORED_NAME.exec(text)?.[1] ?? text;
+  const isTime = /^\d{4}-\d\d-\d\dT|^\d.*:/.test(selector);
+  if (isTime && !z.iso.datetime({ offset: true }).safeParse(selector).success) {
+    throw new InvalidArgumentError(
+      'a time needs a date, seconds, and Z or an offset, as in 2027-01-31T10:00:00Z.',
+    );
+  }
+  if (backupSelectorSchema.safeParse(selector).success) return selector;
   throw new InvalidArgumentError(
-    'expected a name, latest, or a time such as 2027-01-31T10:00:00Z.',
+    'expected the name or location of a backup, latest, or a time such as 2027-01-31T10:00:00Z.',
   );
 }
 

@@ -28,6 +28,9 @@ type Resolution = {
   readonly otherwise: string;
 };
 
+const SEQUENCES_NOTE =
+  "sequences stay closed until their next range: wait for the cluster's SequencesReady condition";
+
 const BEFORE_RESET: readonly RecoveryState[] = [
   'Detected',
   'Inventory',
@@ -84,7 +87,7 @@ export async function resolveRecovery(
 ): Promise<void> {
   const { deps, terminal } = context;
   const { resolution, until: states, tooLate }: Resolution = RESOLUTIONS[which];
-  await findActive(name, deps);
+  const { spec } = await findActive(name, deps);
   const validate = (recovery: RecoveryObject) => checkResolution(which, recovery, raise, deps);
   const recovery = await requireRecoveryInProgress(name, deps);
   // Aborting before the reset loses no data, so it needs only the patch permission.
@@ -93,6 +96,7 @@ export async function resolveRecovery(
   const updated = await updateRecovery(name, validate, deps);
   terminal.print(`resolution of ${updated.metadata.name} set to ${resolution}`);
   if (wait) printOutcome(await follow(updated, { states, tooLate, timeoutMs }, context), context);
+  if (which === 'reopen' && (spec?.sequences ?? []).length > 0) terminal.print(SEQUENCES_NOTE);
 }
 
 /**

@@ -1,5 +1,7 @@
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
 import { verifiedBackupSchema, type VerifiedBackup } from '../../api/atomic-cluster-recovery.ts';
+import type { BackupLocation } from '../../api/backup-spec.ts';
+import { isRestored, originalBackupOf } from '../../backup/restored-object.ts';
 import { locationRejection, reportedLocation } from '../../resources/backup-location.ts';
 import type { RecoveryTask } from '../../resources/recovery-job.ts';
 import type { RecoveryObject } from '../recovery-object.ts';
@@ -53,22 +55,32 @@ async function taskFor(
   { api, observation }: BackupContext,
 ): Promise<RecoveryTask | string> {
   const { namespace, spec } = observation;
-  const command = 'find_backup';
   const mayBeObject = name !== LATEST && OBJECT_NAME.test(name);
   const object = mayBeObject
     ? await api.get<AtomicBackupObject>(ATOMIC_BACKUP, { namespace, name })
     : undefined;
-  if (object !== undefined) return taskOfObject(object, observation.name);
-  if (spec.backup === undefined) return 'the cluster has no spec.backup.destination: set it';
-  return { command, from: spec.backup.destination, flags: [`--select=${name}`] };
+  const { destination } = spec.backup ?? {};
+  if (object === undefined) return searchTask(name, destination);
+  if (object.spec?.clusterName !== observation.name)
+    return 'that AtomicBackup belongs to another cluster';
+  return taskOfObject(object, object.spec.destination ?? destination);
 }
 
 function taskOfObject(
-  { spec, status }: AtomicBackupObject,
-  cluster: string,
+  object: AtomicBackupObject,
+  destination: BackupLocation | undefined,
 ): RecoveryTask | string {
-  const { phase = 'Pending', location } = status ?? {};
-  if (spec?.clusterName !== cluster) return 'that AtomicBackup belongs to another cluster';
-  if (phase !== 'Complete' || location === undefined) return `that AtomicBackup is ${phase}`;
-  return { command: 'find_backup', from: location, flags: [] };
+  const { phase = 'Pending', location } = object.status ?? {};
+  if (phase === 'Complete' && location !== undefined)
+    return { command: 'find_backup', from: location, flags: [] };
+  if (!isRestored(object)) return `that AtomicBackup is ${phase}`;
+  const original = originalBackupOf(object);
+  return original === undefined
+    ? 'that AtomicBackup was restored from a copy that was not complete: select by time'
+    : searchTask(original, destination);
+}
+
+function searchTask(selector: string, from: BackupLocation | undefined): RecoveryTask | string {
+  if (from === undefined) return 'the cluster has no spec.backup.destination: set it';
+  return { command: 'find_backup', from, flags: [`--select=${selector}`] };
 }

@@ -38,9 +38,11 @@ export function rolledBackStep(observation: Execution): Decision {
   const lost = inPhase(survivors, 'gone', 'unusable');
   const but = lost.length === 0 ? '' : `; ${namesOf(lost)} can no longer be used`;
   const where = back.length === 0 ? '' : ` on ${namesOf(back)}`;
+  const advice =
+    plan.backup === undefined ? '; if the majority is still missing, create a new recovery' : '';
   const message =
     `lineage ${plan.lineage} is active again${where}, as it was before plan ` +
-    `${plan.hash}${but}; if the majority is still missing, create a new recovery`;
+    `${plan.hash}${but}${advice}`;
   return { state: 'RolledBack', message, plan };
 }
 

@@ -7,6 +7,11 @@ export function protectionText({ spec, status }: Pick<Observed, 'spec' | 'status
   const names = (status.sequences?.rules ?? [])
     .filter((rule) => rule.protected && desired.has(ruleName(rule)))
     .map(ruleName);
+  // After a namespace restore, the status knows nothing about the destination.
+  const areClosed = (status.sequences?.rules ?? []).every(({ state }) => state === 'Closed');
+  if (names.length === 0 && desired.size > 0 && (status.lineage === undefined || areClosed)) {
+    return `protected if the destination has their ranges: ${[...desired].join(', ')}; the numbers of other counters may repeat`;
+  }
   return names.length === 0
     ? 'no sequence is protected, so numbers that lost writes have issued may repeat'
     : `protected: ${names.join(', ')}; the numbers of other counters may repeat`;

@@ -226,7 +226,7 @@ function setProblem({ outcome, value }: SetResult, requested: bigint): string | 
     case 'noRule':
       return 'no rule of the keyspace covers the key; see list_sequences';
     case 'notOpen':
-      return 'the rule of the key is waiting for a range; try again once list_sequences shows it as open';
+      return 'the rule of the key is waiting for a range; without Kubernetes, run take_ranges; try again once list_sequences shows it as open';
     case 'notASequence':
       return 'the key holds a text, a bucket or a value above 2^62; delete it first';
     case 'memoryFull':

@@ -98,7 +98,7 @@ describe.each<[string, (command: string) => string]>([
     const session = sessionAfter('SET k 5000000000');
     const hash = session.state.hash();
     expect(call(session, 'DEL k')).toMatch(REJECTED);
-    expect(call(session, 'INCR k')).toContain('no numbers left');
+    expect(call(session, 'INCR k')).toMatch(/no numbers left.*take_ranges/);
     expect(session.state.sequences.demands).toMatchObject([{ highest: 5_000_000_000n }]);
     expect(session.state.hash()).toBe(hash);
   });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { dataIntact } from '../../../../../operator/cluster/status/problem-conditions.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { diskCorruptFact, diskLostFact } from '../../../../../operator/observation/evidence.ts';
@@ -134,7 +135,8 @@ describe('during a history conflict', () => {
   it('the message gives the command with the recorded ID', () => {
     const next = then(inConflict, { now: '2030-01-01T01:00:00.000Z' });
     const id = next.status.historyConflict?.id ?? 'missing';
-    expect(plan(next).stalled?.message).toContain(`atomicraft.dev/accept-history=${id}`);
+    expect(plan(next).stalled?.message).toContain('see the DataIntact condition');
+    expect(dataIntact(next).message).toContain(`atomicraft.dev/accept-history=${id}`);
     expect(next.status.members?.[2]?.state).toBe('HistoryConflict');
   });
 });
