@@ -1,11 +1,11 @@
 // Decides what a backup records about the cluster's history. Only the status of a recovery can
 // request a choice: creating an AtomicBackup needs no approval, and a namespace restore repeats it.
-import { posix } from 'node:path';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { raisesOf } from '../api/atomic-cluster-recovery.ts';
 import { ANNOTATIONS } from '../api/names.ts';
 import type { BackupTask } from '../resources/backup-job.ts';
 import { abandonedBackupOf, isProvisional, originOf, type ClusterBackups } from './backup-view.ts';
+import { storedNameOf } from './stored-name.ts';
 
 type History = NonNullable<BackupTask['history']>;
 
@@ -33,8 +33,7 @@ function reopeningOf(
       state === 'ReadOnly' && choiceRequested === true && plan?.newLineage === lineage,
   );
   if (lineage === undefined || recovery === undefined) return undefined;
-  const { s3, volume } = recovery.status?.backup?.location ?? {};
-  const source = posix.basename(s3?.url ?? volume?.path ?? '');
+  const source = storedNameOf(recovery.status?.backup?.location);
   return { lineage, source, raises: raisesOf(recovery, cluster.spec.bootstrap) };
 }
 

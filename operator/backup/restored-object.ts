@@ -1,8 +1,8 @@
 // Tools such as Velero recreate an AtomicBackup with its annotations, but with a new UID and no
 // status. If it ran again, its name would select newer data than before.
-import { posix } from 'node:path';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { ANNOTATIONS } from '../api/names.ts';
+import { storedNameOf } from './stored-name.ts';
 
 /** Returns whether the object was recreated. A copy under another name is a new request. */
 export function isRestored({ metadata }: AtomicBackupObject): boolean {
@@ -24,15 +24,10 @@ export function annotationsPatch(
   const { name, uid = '', annotations = {} } = backup.metadata;
   const desired = {
     [ANNOTATIONS.request]: `${name}/${uid}`,
-    [ANNOTATIONS.storedAs]: storedNameOf(backup),
+    [ANNOTATIONS.storedAs]: storedNameOf(backup.status?.location) || null,
   };
   const isCurrent = Object.entries(desired).every(
     ([key, value]) => (annotations[key] ?? null) === value,
   );
   return isCurrent ? undefined : desired;
-}
-
-function storedNameOf({ status }: AtomicBackupObject): string | null {
-  const { s3, volume } = status?.location ?? {};
-  return posix.basename(s3?.url ?? volume?.path ?? '') || null;
 }
