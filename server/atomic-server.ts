@@ -215,7 +215,7 @@ export class AtomicServer {
   }
 
   async #start(): Promise<void> {
-    const { listenAddress, port, peer, respPort } = this.#options;
+    const { listenAddress, port, peer, respPort, httpPort, temporaryPath } = this.#options;
     this.#loopDelay.enable();
     this.#healthPort = await HealthPort.open(this.#options, this.#memory);
     // Quarantine before opening any storage, because the data to discard may be corrupt.
@@ -263,6 +263,8 @@ export class AtomicServer {
       address: listenAddress,
       port,
       ...(respPort !== 0 && { respPort }),
+      ...(httpPort !== 0 && { httpPort }),
+      ...(temporaryPath !== undefined && { temporaryPath }),
     });
   }
 

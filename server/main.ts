@@ -46,6 +46,7 @@ async function run(options: ServerOptions): Promise<void> {
       logOutput.write(line);
     },
   });
+  if (options.temporaryPath !== undefined) deleteOnExit(options.temporaryPath);
   const server = await start(options, logger, logOutput);
   if (options.pidFile !== '') writePidFile(options.pidFile, logger);
   const stop = stopper(server, options, logger);
@@ -71,6 +72,12 @@ async function run(options: ServerOptions): Promise<void> {
     process.exit(EXIT.failed);
   });
   if (options.stopWithParent !== 0) watchParent(options.stopWithParent, stop);
+}
+
+function deleteOnExit(folder: string): void {
+  process.once('exit', () => {
+    rmSync(folder, { recursive: true, force: true });
+  });
 }
 
 function writePidFile(path: string, logger: Logger): void {

@@ -10,12 +10,14 @@ const DAY_MS = 86_400_000;
 
 const ADDRESSING_FLAGS = section('Addresses and members', {
   port: integer(
-    { min: 1, max: 65_535, fallback: 8100 },
-    'Port of the gRPC services: counters, peers, administration.',
+    { min: 0, max: 65_535, fallback: 8100 },
+    'Port of the gRPC services: counters, peers, administration. 0 starts a group of one server on ' +
+      'free ports, for tests; without --data_path, its data is deleted on exit.',
   ),
-  respPort: integer(
-    { min: 0, max: 65_535, fallback: 0 },
-    'Port for Redis clients (RESP), which serves the first group. 0 disables it.',
+  respPort: text(
+    { fallback: '0', placeholder: 'number', check: checkPortOrAuto },
+    'Port for Redis clients (RESP), which serves the first group. 0 disables it, and auto selects ' +
+      'a free port.',
   ),
   listenAddress: text(
     {
@@ -276,7 +278,7 @@ const OBSERVING_FLAGS = section('Logs and monitoring', {
       fallback: 'auto',
       placeholder: 'number',
       shownDefault: '<port> + 100',
-      check: checkHttpPort,
+      check: checkPortOrAuto,
     },
     'Port of the status page, /healthz, /readyz, /metrics and /raft_stat. 0 disables it.',
   ),
@@ -371,7 +373,7 @@ function checkClusterId(value: string): string | undefined {
   return value.length <= 200 ? undefined : 'must not be longer than 200 characters';
 }
 
-function checkHttpPort(value: string): string | undefined {
+function checkPortOrAuto(value: string): string | undefined {
   if (value === 'auto') return undefined;
   if (/^\d{1,5}$/.test(value) && Number(value) <= 65_535) return undefined;
   return `expected a whole number from 0 to 65535, got "${value.slice(0, 80)}"`;

@@ -1,4 +1,6 @@
+import { randomUUID } from 'node:crypto';
 import { isIPv4 } from 'node:net';
+import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { withoutBrackets } from '../../common/model/host-port.ts';
 import {
@@ -12,6 +14,7 @@ import { readConfigFile } from './config-file.ts';
 import { isLoopback } from './loopback.ts';
 import { serverFlagsSchema, type RawServerFlags } from './server-flags.ts';
 import { parsePeerId, parsePeers, peerFields, type PeerId } from '../raft/index.ts';
+import { reservePort } from '../ports/resources/listen.ts';
 import { tlsOptionsOf, type TlsOptions } from './tls.ts';
 import { sequenceRulesSchema } from '../../common/backup/sequence-rules.ts';
 import type { SequenceRule } from '../../common/counters/sequences.ts';
@@ -21,7 +24,15 @@ import { parseJson } from '../../common/files/parse-json.ts';
 /** The server's options, parsed and validated both individually and against each other. */
 export type ServerOptions = Omit<
   RawServerFlags,
-  'peer' | 'conf' | 'group' | 'httpPort' | 'config' | 'listenAddress' | 'dataPath' | 'sequences'
+  | 'peer'
+  | 'conf'
+  | 'group'
+  | 'httpPort'
+  | 'respPort'
+  | 'config'
+  | 'listenAddress'
+  | 'dataPath'
+  | 'sequences'
 > & {
   readonly sequences: readonly SequenceRule[];
   readonly listenAddress: string;
@@ -32,6 +43,10 @@ export type ServerOptions = Omit<
   readonly groups: readonly [ServerGroup, ...ServerGroup[]];
   /** 0 disables the HTTP port. */
   readonly httpPort: number;
+  /** 0 disables the Redis port. */
+  readonly respPort: number;
+  /** The data directory, if the server has chosen it and must delete it on exit. */
+  readonly temporaryPath?: string;
   /** Undefined if TLS is off. */
   readonly tls: TlsOptions | undefined;
 };
@@ -54,9 +69,9 @@ corrupt (with --inspect_on_corruption only when it is full);
 78 the data directory is in use, or belongs to another group, peer or cluster.`;
 
 /**
- * Reads the server's command line and config file.
+ * Reads the server's command line and config file, and reserves the free ports that they ask for.
  *
- * @throws UsageError with one line for each problem.
+ * @throws UsageError with one line for each problem, or ListenError.
  */
 export async function parseServerFlags(
   argv: readonly string[],
@@ -80,14 +95,44 @@ export async function parseServerFlags(
       ? `${String(path)}: ${snakeCase(name)}`
       : `--${snakeCase(name)}`;
   const flags = validateFlags(serverFlagsSchema, { ...fromFile, ...given }, where);
-  return { type: 'run', options: combined(flags) };
+  if (flags.port !== 0) return { type: 'run', options: await combined(flags) };
+  const hasDataPath = (given['dataPath'] ?? fromFile['dataPath']) !== undefined;
+  return { type: 'run', options: await disposable(flags, hasDataPath) };
 }
 
-function combined(flags: RawServerFlags): ServerOptions {
+/** Returns the options for --port=0. No other member can know that port, so the server is alone. */
+async function disposable(flags: RawServerFlags, hasDataPath: boolean): Promise<ServerOptions> {
+  if (flags.peer !== '' || flags.conf !== '') {
+    throw new UsageError(
+      '--port: 0 starts a new group of one server; omit --peer and --conf, or give a port',
+    );
+  }
+  const host = withoutBrackets(flags.listenAddress) || '127.0.0.1';
+  const port = await freePort(host);
+  const httpHost = withoutBrackets(flags.httpAddress) || host;
+  const dataPath = hasDataPath ? flags.dataPath : resolve(tmpdir(), `atomicraft-${randomUUID()}`);
+  const options = await combined({
+    ...flags,
+    port,
+    httpPort: flags.httpPort === 'auto' ? String(await freePort(httpHost)) : flags.httpPort,
+    conf: `127.0.0.1:${port}`,
+    initialState: 'new',
+    dataPath,
+  });
+  return hasDataPath ? options : { ...options, temporaryPath: dataPath };
+}
+
+function freePort(host: string): Promise<number> {
+  return reservePort(host, { host: '--listen_address or --http_address', port: '--port' });
+}
+
+async function combined(flags: RawServerFlags): Promise<ServerOptions> {
   const peer = peerOf(flags);
   const httpPort = httpPortOf(flags);
   const listenAddress = listenAddressOf(flags.listenAddress, peer);
-  checkDistinctPorts(flags, httpPort);
+  const respPort =
+    flags.respPort === 'auto' ? await freePort(listenAddress) : Number(flags.respPort);
+  checkDistinctPorts(flags, httpPort, respPort);
   const tls = tlsOptionsOf(flags, [peerFields(peer).host, listenAddress]);
   if (flags.usersFile !== '' && flags.authSecretFile === '' && tls?.mode !== 'require') {
     throw new UsageError(
@@ -102,6 +147,7 @@ function combined(flags: RawServerFlags): ServerOptions {
     groups: groupsOf(flags.group, flags.dataPath),
     sequences: sequencesOf(flags.sequences),
     httpPort,
+    respPort,
     listenAddress,
     httpAddress: withoutBrackets(flags.httpAddress) || listenAddress,
     tls,
@@ -175,8 +221,9 @@ function httpPortOf(flags: RawServerFlags): number {
 }
 
 function checkDistinctPorts(
-  { port, healthPort, respPort }: RawServerFlags,
+  { port, healthPort }: RawServerFlags,
   httpPort: number,
+  respPort: number,
 ): void {
   const ports = { port, http_port: httpPort, health_port: healthPort, resp_port: respPort };
   const flagOfPort = new Map<number, string>();

@@ -23,6 +23,7 @@ const DOCUMENTS = [
   'docs/guides/reservations.md',
   'docs/guides/allowances.md',
   'docs/guides/locks.md',
+  'docs/guides/testing.md',
   'ARCHITECTURE.md',
 ];
 /** Other tests check the packages' declarations. */

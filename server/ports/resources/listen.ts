@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import type { Server } from 'node:net';
+import { createServer, type Server } from 'node:net';
 import { messageOf, RaftError, systemErrorCode } from '../../../common/model/error.ts';
 import { joinHostPort } from '../../../common/model/host-port.ts';
 
@@ -18,6 +18,22 @@ export class ListenError extends RaftError {
   }
 }
 
+/** The listeners that keep other processes from taking the ports of `reservePort`. */
+const placeholders = new Map<number, Server>();
+
+/**
+ * Resolves with a free port, and holds it until `listen` opens it. A server needs its port for its
+ * peer ID, long before it can accept calls.
+ *
+ * @throws ListenError
+ */
+export async function reservePort(host: string, settings: ListenSettings): Promise<number> {
+  const placeholder = createServer((socket) => socket.destroy()).unref();
+  const port = await listen(placeholder, { host, port: 0, settings, onError: () => undefined });
+  placeholders.set(port, placeholder);
+  return port;
+}
+
 /**
  * Opens a port and resolves with its number. `onError` receives the later errors of the listener.
  *
@@ -28,6 +44,8 @@ export async function listen(
   options: Endpoint & { readonly backlog?: number; readonly onError: (error: Error) => void },
 ): Promise<number> {
   const { host, port, backlog, onError } = options;
+  placeholders.get(port)?.close();
+  placeholders.delete(port);
   try {
     // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
     server.listen({ port, backlog, host: host === '::' ? undefined : host });

@@ -179,9 +179,9 @@ describe('parseServerFlags', () => {
   });
 
   it.each([
-    [['--port=abc'], '--port: expected a whole number from 1 to 65535, got "abc"; see --help'],
-    [['--port=70000'], '--port: expected a whole number from 1 to 65535, got "70000"; see --help'],
-    [['--port=1e3'], '--port: expected a whole number from 1 to 65535, got "1e3"; see --help'],
+    [['--port=abc'], '--port: expected a whole number from 0 to 65535, got "abc"; see --help'],
+    [['--port=70000'], '--port: expected a whole number from 0 to 65535, got "70000"; see --help'],
+    [['--port=1e3'], '--port: expected a whole number from 0 to 65535, got "1e3"; see --help'],
     [['--check_term=maybe'], '--check_term: expected true or false, got "maybe"; see --help'],
     [['--prot=1'], "unknown flag '--prot=1' (Did you mean --port?); see --help"],
     [['--port'], '--port: needs a value, as in --flag=value; see --help'],
@@ -191,6 +191,8 @@ describe('parseServerFlags', () => {
     [['--peer=a:1:0:1'], 'witnesses (role 1) are not supported'],
     [['--conf=a:1:0:1'], 'witnesses are not supported'],
     [['--peer=0.0.0.0:1'], 'other members cannot connect to 0.0.0.0'],
+    [['--port=0', '--conf=a:1'], 'omit --peer and --conf'],
+    [['--port=0', '--peer=a:1'], 'omit --peer and --conf'],
     [['--initial_state=new'], 'a new group needs its voters'],
     [['--initial_state=new', '--conf=a:1'], "does not contain this server's peer id"],
     [['--group=../x'], 'must be 1 to 100 letters'],
@@ -228,4 +230,14 @@ describe('parseServerFlags', () => {
     expect(message).toContain(path);
     expect(message).toContain(expected);
   });
+});
+
+it('makes --port=0 a new group on free ports, and deletes only a folder of its own choice', async () => {
+  const parsed = await parseServerFlags(['--port=0', '--resp_port=auto'], '9.9.9');
+  if (parsed.type !== 'run') throw new Error('expected options');
+  const { port, respPort, httpPort, peer, conf, groups, temporaryPath } = parsed.options;
+  expect(new Set([0, port, respPort, httpPort]).size).toBe(4);
+  expect([[...conf], temporaryPath]).toEqual([[peer], groups[0].dataPath]);
+  const kept = await parseServerFlags(['--port=0', '--data_path=./data'], '9.9.9');
+  expect(kept).not.toHaveProperty('options.temporaryPath');
 });
