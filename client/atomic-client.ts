@@ -24,6 +24,7 @@ import { Allowances } from './allowances/allowances.ts';
 import {
   checkCallOptions,
   checkedKey,
+  checkThrottle,
   checkType,
   consistencyOf,
   DIALECT,
@@ -63,6 +64,7 @@ import type {
   OperationResults,
   ReservationsOptions,
   ReserveOptions,
+  ThrottleOptions,
   ThrottleRate,
   ThrottleResult,
   TransactionOperation,
@@ -73,14 +75,17 @@ import { accessOf, type Access, type AccessOptions } from './connection/access.t
 import type { ConnectionPool } from './connection/connection-pool.ts';
 import { AtomicError } from './errors/atomic-error.ts';
 import { errorOf } from './errors/failure.ts';
-import { errorOfResults, type ClientRequest } from './pipeline/call.ts';
+import { errorOfResults, operationNameOf, type ClientRequest } from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
 import { Reservation, type Amounts } from './reservation.ts';
 import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
 import { SeenPositions } from './routing/seen-positions.ts';
 import { ServerFinder } from './routing/server-finder.ts';
-import { Sequence, type SequenceOptions } from './sequence.ts';
+import { SequenceCache } from './sequence-cache.ts';
+import type { Sequence, SequenceOptions } from './sequence.ts';
+import { canWait, Throttles } from './throttles/throttles.ts';
+import { isTracing, traced, untraced } from './tracing/spans.ts';
 
 /**
  * Creates a client for the replicated counters. The client connects on the first call. Close it
@@ -125,6 +130,8 @@ export class AtomicClient implements AsyncDisposable {
   /** Notifies the reservations that have timers. */
   readonly #onClose = new Set<() => void>();
   readonly #allowances: Allowances;
+  readonly #sequences: SequenceCache;
+  readonly #throttles: Throttles;
   /** Whether the group has accepted a refund or debt, which it rejects during an upgrade from 0.2.0. */
   #hasRefundsAndDebt = false;
   #closing: Promise<void> | undefined;
@@ -156,13 +163,25 @@ export class AtomicClient implements AsyncDisposable {
     this.#finder = finder;
     this.#dispatcher = new Dispatcher({ ...rest, ...shared, finder, preference: 'leader' });
     this.#members = new Dispatcher({ ...rest, ...shared, finder, preference: 'member' });
+    this.#sequences = new SequenceCache({
+      waitingMax: rest.operationsWaitingMax,
+      add: (key, delta, bounds) => untraced(() => this.add(key, delta, bounds)),
+    });
+    this.#throttles = new Throttles(rest.operationsWaitingMax, (operation, timeoutMsMin) => {
+      const timeoutMs = Math.max(timeoutMsMin, this.#timeoutMs);
+      return this.#send(
+        () => ({ operations: [operation], path: 'write' }),
+        { timeoutMs },
+        resultAt,
+      );
+    });
     this.#allowances = new Allowances({
       waitingMax: rest.operationsWaitingMax,
       reserve: (id, ttlMs, hold) => {
         const operations = reservationOperations({ id, ttlMs, keepOnExpiry: true, holds: [hold] });
         const resultOfHold = (results: ResultColumns, at: number): Result =>
           resultAt(results, at + 1);
-        return this.#submit(() => ({ operations, path: 'write' }), NO_OPTIONS, resultOfHold);
+        return this.#send(() => ({ operations, path: 'write' }), NO_OPTIONS, resultOfHold);
       },
       // A full queue must not waste the rest of a slice. The slices bound the number of these calls.
       settle: (id, amount, timeoutMs) =>
@@ -301,15 +320,23 @@ export class AtomicClient implements AsyncDisposable {
    * `retryAfterMs`. A negative cost refunds tokens, and `allowDebt` takes a cost that does not fit.
    * The used tokens stay used if the rate changes. Use the key for nothing else.
    *
+   * With `waitMs`, this client's calls on the key wait for their tokens in order. The result has
+   * `applied: false` if they do not arrive in time. If a call gives up in flight, it is refunded.
+   *
    * @throws AtomicError `invalidArgument` if the key holds another counter, which stays unchanged.
    */
   async throttle(
     key: Key,
     rate: ThrottleRate,
-    options: WriteOptions = NO_OPTIONS,
+    options: ThrottleOptions = NO_OPTIONS,
   ): Promise<ThrottleResult> {
-    checkNames('rate', rate, OPTION_NAMES.rate);
-    return this.execute({ ...rate, type: 'throttle', key }, options);
+    checkThrottle(rate, options);
+    const operation = objectOperation({ ...rate, type: 'throttle', key });
+    const { waitMs, timeoutMs = this.#timeoutMs, signal } = options;
+    if (waitMs === undefined || !canWait(operation)) {
+      return this.#run(operation, options, CLIENT_OPERATIONS.throttle.api.result, () => operation);
+    }
+    return traced('throttle', () => this.#throttles.wait(operation, { waitMs, timeoutMs, signal }));
   }
 
   /**
@@ -341,11 +368,16 @@ export class AtomicClient implements AsyncDisposable {
       // The client may have been closed since the result arrived.
       if (this.#closing !== undefined) queueMicrotask(this.#notifyReservations);
       const terms = { ...result, id, amounts, ttlMs, renew, sentAt };
-      return new Reservation({ client: this, onClose: this.#onClose }, terms);
+      const client: Pick<AtomicClient, 'settle' | 'extend'> = {
+        settle: (...args) => this.settle(...args),
+        // Renewals must not appear in the trace of the call that has reserved.
+        extend: (...args) => untraced(() => this.extend(...args)),
+      };
+      return new Reservation({ client, onClose: this.#onClose }, terms);
     } catch (error) {
       const mayHold = error instanceof AtomicError && error.outcome === 'unknown';
       // The caller has no handle. If this call fails too, the reservation expires.
-      if (mayHold && !mayExist) this.settle(id, 0n).catch(() => undefined);
+      if (mayHold && !mayExist) untraced(() => this.settle(id, 0n)).catch(() => undefined);
       throw error;
     }
   }
@@ -434,7 +466,7 @@ export class AtomicClient implements AsyncDisposable {
   /** Returns one page of `list`. Its token is valid for any client of the group. */
   async listPage(options: ListOptions = {}): Promise<CounterPage> {
     checkNames('options', options, OPTION_NAMES.list);
-    return counterPage(await this.#page(listQuery(options), options));
+    return counterPage(await traced('list', () => this.#page(listQuery(options), options)));
   }
 
   /**
@@ -451,7 +483,8 @@ export class AtomicClient implements AsyncDisposable {
       reservations: { key },
     };
     for (let position: number | undefined = 0; position !== undefined;) {
-      const page: ServicePage = await this.#page({ ...query, position }, options);
+      const next: ListQuery = { ...query, position };
+      const page = await traced('reservations', () => this.#page(next, options));
       yield* page.reservations ?? [];
       position = page.nextPosition;
     }
@@ -474,14 +507,15 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   /**
-   * Creates a source of unique, increasing numbers that reserves them from a counter in blocks.
-   * Keep it for the life of the process, because each sequence has a block of its own.
+   * Returns a source of unique, increasing numbers that reserves them from a counter in blocks.
+   * Equal arguments return the same sequence, so it is cheap to call this for each request. The
+   * client remembers at least the 10,000 latest ones; one that it has forgotten leaves a gap.
    *
    * @throws AtomicError `invalidArgument` if the key or an option is invalid.
    */
   sequence(key: Key, options: SequenceOptions = {}): Sequence {
     checkNames('options', options, OPTION_NAMES.sequence);
-    return new Sequence(this, checkedKey(key), options);
+    return this.#sequences.get(checkedKey(key), options);
   }
 
   /**
@@ -515,7 +549,9 @@ export class AtomicClient implements AsyncDisposable {
 
   async #close(): Promise<void> {
     const returned = this.#allowances.close();
+    const refunded = this.#throttles.close();
     if (returned !== undefined) await returned;
+    if (refunded !== undefined) await refunded;
     this.#finder[Symbol.dispose]();
     const closed = Promise.all([this.#dispatcher.close(), this.#members.close()]);
     // A listener of a signal may call `close` again, which must find `#closing` set.
@@ -554,7 +590,20 @@ export class AtomicClient implements AsyncDisposable {
     );
   }
 
+  /** Sends a call of the application, in a span if there is a tracer. */
   #submit<Value, Row extends RowOperation>(
+    build: () => ClientRequest<Row>,
+    options: CallOptions,
+    convert: (results: ResultColumns, at: number, request: ClientRequest<Row>) => Value,
+  ): Promise<Value> {
+    if (!isTracing()) return this.#send(build, options, convert);
+    return new Promise((resolve) => {
+      const request = build();
+      resolve(traced(operationNameOf(request), () => this.#send(() => request, options, convert)));
+    });
+  }
+
+  #send<Value, Row extends RowOperation>(
     build: () => ClientRequest<Row>,
     options: CallOptions,
     convert: (results: ResultColumns, at: number, request: ClientRequest<Row>) => Value,

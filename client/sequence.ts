@@ -1,6 +1,10 @@
 import { INT64_MAX, type Key } from '../common/counters/operation.ts';
+import { NO_OPTIONS } from './api/arguments.ts';
+import type { CallOptions } from './api/call-types.ts';
 import { BlockSize } from './block-size.ts';
 import { AtomicError } from './errors/atomic-error.ts';
+import { traced } from './tracing/spans.ts';
+import { busyError, rejectionOf, Waiters } from './waiting/waiters.ts';
 
 export type SequenceOptions = {
   /**
@@ -11,17 +15,14 @@ export type SequenceOptions = {
 };
 
 /** The part of `AtomicClient` that a sequence uses. */
-type Adder = {
+export type Adder = {
+  /** How many callers may wait for a block. */
+  readonly waitingMax: number;
   add(
     key: Key,
     delta: bigint,
     options: { readonly min: bigint },
   ): Promise<{ readonly value: bigint; readonly applied: boolean }>;
-};
-
-type Caller = {
-  readonly resolve: (value: bigint) => void;
-  readonly reject: (error: unknown) => void;
 };
 
 /** The reserved numbers above `last`, up to and including `end`. */
@@ -47,7 +48,7 @@ export class Sequence {
   /** The next block is reserved once this number is returned. */
   #refillAt: bigint | undefined;
   /** Empty while numbers are available. */
-  readonly #waiting: Caller[] = [];
+  readonly #waiting: Waiters<bigint>;
   #isReserving = false;
 
   /** @throws AtomicError `invalidArgument` if `blockSize` is not a positive integer. */
@@ -60,23 +61,34 @@ export class Sequence {
     this.#client = client;
     this.#key = key;
     this.#fixedSize = blockSize;
+    this.#waiting = new Waiters(`a block of ${key}`);
   }
 
   /**
    * Returns the next number. Rejects with an `AtomicError` if the reservation fails, and with the
    * code `rejected` if the counter is below a number that this sequence has reserved. It is safe to
    * call again after any error.
+   *
+   * @param options - end this call's wait for a block, without affecting other calls.
    */
-  next(): Promise<bigint> {
+  next(options: CallOptions = NO_OPTIONS): Promise<bigint> {
+    const rejection = rejectionOf(options);
+    if (rejection !== undefined) return Promise.reject(rejection);
     const number = this.#take();
     if (number !== undefined) {
       if (number === this.#refillAt) void this.#refill();
       return Promise.resolve(number);
     }
-    return new Promise((resolve, reject) => {
-      this.#waiting.push({ resolve, reject });
-      void this.#refill();
-    });
+    return this.#wait(options);
+  }
+
+  #wait(options: CallOptions): Promise<bigint> {
+    if (this.#waiting.size >= this.#client.waitingMax) {
+      return Promise.reject(busyError(this.#waiting.size, `a block of ${this.#key}`));
+    }
+    const number = traced('next', () => this.#waiting.add(undefined, options));
+    void this.#refill();
+    return number;
   }
 
   #take(): bigint | undefined {
@@ -94,22 +106,34 @@ export class Sequence {
     this.#isReserving = true;
     do {
       // One write serves all callers that wait, unless their number exceeds the largest block.
-      const callers = this.#waiting.length;
+      const { size: callers, arrivals } = this.#waiting;
       try {
         this.#nextBlock = await this.#reserve(callers);
-        this.#serveWaiting(this.#nextBlock);
+        this.#serveWaiting(this.#nextBlock, arrivals);
       } catch (error) {
         // The failure of a reservation in advance shows in the next one.
-        for (const caller of this.#waiting.splice(0, callers)) caller.reject(error);
+        this.#waiting.fail(error, arrivals);
       }
-    } while (this.#waiting.length > 0);
+    } while (this.#waiting.size > 0);
     this.#isReserving = false;
   }
 
-  #serveWaiting({ last, end }: Block): void {
-    const served = this.#waiting.splice(0, Number(end - last));
-    for (const caller of served) caller.resolve(this.#take() ?? 0n);
-    const taken = last + BigInt(served.length);
+  #serveWaiting({ last, end }: Block, arrivals: number): void {
+    // Numbers increase across clients only if each was reserved after its call began. The number of a
+    // caller that has given up is therefore skipped.
+    const isOrdered = this.#fixedSize === 1;
+    let taken = last;
+    for (const { rank, resolve } of this.#waiting) {
+      if (isOrdered && rank >= arrivals) break;
+      const number = this.#take();
+      if (number === undefined) break;
+      resolve(number);
+      taken = number;
+    }
+    if (isOrdered) {
+      this.#block = { last: end, end };
+      this.#nextBlock = undefined;
+    }
     if (this.#fixedSize === undefined) this.#refillAt = (taken + end) / 2n + 1n;
   }
 

@@ -1,6 +1,8 @@
-import type { Int64 } from '../api/call-types.ts';
+import { NO_OPTIONS } from '../api/arguments.ts';
+import type { CallOptions, Int64 } from '../api/call-types.ts';
 import { invalidArgument } from '../api/option-names.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
+import { rejectionOf } from '../waiting/waiters.ts';
 import type { Allowances } from './allowances.ts';
 import type { Stock, Terms } from './stock.ts';
 
@@ -29,19 +31,18 @@ export class Allowance implements AsyncDisposable {
    * left. Other processes may then still hold slices, whose rest becomes available again.
    *
    * @param amount - a positive integer.
+   * @param options - end this call's wait for a slice, without affecting other calls.
    * @throws AtomicError if the held slices are used up and the group gives no other; nothing is taken then.
    */
-  take(amount: Int64 = 1): Promise<boolean> {
+  take(amount: Int64 = 1, options: CallOptions = NO_OPTIONS): Promise<boolean> {
+    const rejection = rejectionOf(options);
+    if (rejection !== undefined) return Promise.reject(rejection);
     const count = typeof amount === 'bigint' ? Number(amount) : amount;
-    if (!Number.isSafeInteger(count) || count < 1) {
-      return Promise.reject(
-        invalidArgument('amount', `expected a positive safe integer, got ${String(amount)}`),
-      );
-    }
+    if (!Number.isSafeInteger(count) || count < 1) return Promise.reject(amountError(amount));
     if (this.#stock?.isOpen !== true)
       this.#stock = this.#isClosed ? undefined : this.#allowances.stockOf(this.#terms);
     return (
-      this.#stock?.take(count) ??
+      this.#stock?.take(count, options) ??
       Promise.reject(new AtomicError('closed', 'the allowance or its client was closed'))
     );
   }
@@ -59,4 +60,9 @@ export class Allowance implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+function amountError(amount: Int64): AtomicError {
+  const given = typeof amount === 'object' ? 'an object; use take(1, options)' : String(amount);
+  return invalidArgument('amount', `expected a positive safe integer, got ${given}`);
 }

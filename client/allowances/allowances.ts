@@ -1,12 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { briefly } from '../waiting/briefly.ts';
 import { Stock, type Group, type Terms } from './stock.ts';
 
 /** A further key closes the stock that was opened first. Its next call opens another. */
 const STOCKS_MAX = 10_000;
 /** A stock is closed after one to two such intervals without a call. */
 const CHECK_MS = 2_000;
-/** Limits how long closing waits for a group that does not respond. */
-const CLOSE_TIMEOUT_MS = 1_000;
 
 /** The stocks of one client's allowances, with the one timer that they share. */
 export class Allowances {
@@ -64,12 +62,6 @@ export class Allowances {
   readonly #check = (): void => {
     for (const [name, stock] of this.#stocks) if (!stock.check()) this.#close(name);
   };
-}
-
-async function briefly(returned: Promise<unknown> | undefined): Promise<void> {
-  const done = new AbortController();
-  await Promise.race([returned, sleep(CLOSE_TIMEOUT_MS, undefined, { signal: done.signal })]);
-  done.abort();
 }
 
 function nameOf({ key, max, ttlMs = 0 }: Terms): string {

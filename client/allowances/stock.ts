@@ -1,10 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import type { Hold } from '../../common/counters/reservations.ts';
 import { DONE, type Result } from '../../common/counters/results.ts';
-import type { Key } from '../api/call-types.ts';
+import type { CallOptions, Key } from '../api/call-types.ts';
 import { BlockSize } from '../block-size.ts';
+import { ElapsedClock } from '../elapsed-clock.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { trustedEnd } from '../reservation.ts';
+import { traced } from '../tracing/spans.ts';
+import { busyError, Waiters, type Waiter } from '../waiting/waiters.ts';
 
 /** The arguments of an allowance, after validation. */
 export type Terms = {
@@ -28,16 +31,10 @@ type Slice = {
   readonly id: string;
   readonly amount: number;
   left: number;
-  /** The monotonic time at which its window may have ended. */
+  /** The time on the stock's clock at which its window may have ended. */
   readonly endsAt: number;
   /** The number of checks that have found it. */
   age: number;
-};
-
-type Caller = {
-  readonly amount: number;
-  readonly resolve: (isAdmitted: boolean) => void;
-  readonly reject: (error: unknown) => void;
 };
 
 /** The time in which the rest of a slice can be returned. It outlasts a failover and a short outage. */
@@ -59,6 +56,7 @@ export class Stock {
   readonly #group: Group;
   readonly #terms: Terms;
   readonly #size = new BlockSize(1);
+  readonly #clock = new ElapsedClock();
   /** Oldest first. */
   #slices: Slice[] = [];
   /** What all slices have left. */
@@ -69,9 +67,10 @@ export class Stock {
   #refillBelow = 0;
   /** What the counter had left at the last response, and what was returned to it since. */
   #free = 0;
-  #waiting: Caller[] = [];
+  /** Each requests an amount. */
+  readonly #waiting: Waiters<boolean, number>;
   /** Later callers overtake one that waits, but only until a response has left it short. */
-  #isSaving = false;
+  #savingFor: Waiter<boolean, number> | undefined;
   #refilling: Promise<void> | undefined;
   #lateSlices = 0;
   readonly #settling = new Set<Promise<unknown>>();
@@ -80,27 +79,23 @@ export class Stock {
   constructor(group: Group, terms: Terms) {
     this.#group = group;
     this.#terms = terms;
+    this.#waiting = new Waiters(`a slice of ${terms.key}`, (waiter) => {
+      if (waiter === this.#savingFor) this.#serveWaiting(0);
+    });
   }
 
-  take(amount: number): Promise<boolean> {
+  take(amount: number, options: CallOptions): Promise<boolean> {
     this.#wasUsed = true;
     if (this.#handOut(amount)) {
       if (this.#left < this.#refillBelow) this.#refill();
       return ADMITTED;
     }
-    return new Promise((resolve, reject) => {
-      if (this.#waiting.length >= this.#group.waitingMax) {
-        const cause = `${this.#waiting.length} calls are waiting for a slice of ${this.#terms.key}`;
-        throw new AtomicError('busy', `${cause}; make fewer at once or raise operationsWaitingMax`);
-      }
-      this.#waiting.push({ amount, resolve, reject });
-      this.#refill();
-    });
+    return this.#wait(amount, options);
   }
 
   /** Call it periodically. Returns false if the stock has had no call since the last time. */
   check(): boolean {
-    const isUsed = this.#wasUsed || this.#waiting.length > 0;
+    const isUsed = this.#wasUsed || this.#waiting.size > 0;
     this.#wasUsed = false;
     for (const slice of this.#slices) slice.age++;
     // The rate has fallen. The slice is returned only after a response, so it outlasts an outage.
@@ -116,11 +111,19 @@ export class Stock {
     await Promise.all(this.#settling);
   }
 
-  #handOut(amount: number): boolean {
-    if (this.#endsAt !== Infinity && performance.now() >= this.#endsAt) {
-      this.#giveBack(({ endsAt }) => endsAt <= performance.now());
+  #wait(amount: number, options: CallOptions): Promise<boolean> {
+    if (this.#waiting.size >= this.#group.waitingMax) {
+      return Promise.reject(busyError(this.#waiting.size, `a slice of ${this.#terms.key}`));
     }
-    if (this.#left < amount || this.#isSaving) return false;
+    this.#refill();
+    return traced('take', () => this.#waiting.add(amount, options));
+  }
+
+  #handOut(amount: number): boolean {
+    if (this.#endsAt !== Infinity && this.#clock.now() >= this.#endsAt) {
+      this.#giveBack(({ endsAt }) => endsAt <= this.#clock.now());
+    }
+    if (this.#left < amount || this.#savingFor !== undefined) return false;
     this.#left -= amount;
     this.#size.used += amount;
     let owed = amount;
@@ -146,18 +149,18 @@ export class Stock {
         await this.#reserve();
       } catch (error) {
         this.#serveWaiting(0);
-        for (const { reject } of this.#waiting.splice(0)) reject(error);
+        this.#waiting.fail(error);
       }
-    } while (this.#waiting.length > 0);
+    } while (this.#waiting.size > 0);
     this.#refilling = undefined;
   }
 
   async #reserve(): Promise<void> {
     const { key, max, ttlMs } = this.#terms;
-    const asked = this.#waiting.length;
+    const asked = this.#waiting.arrivals;
     const amount = this.#nextAmount();
     const id = randomUUID();
-    const sentAt = performance.now();
+    const sentAt = this.#clock.now();
     const result = await this.#group
       .reserve(id, RESERVATION_MS, { key, amount, max, ttlMs })
       .catch((error: unknown) => {
@@ -180,7 +183,7 @@ export class Stock {
   #nextAmount(): number {
     const free = Math.min(FREE_MAX, this.#free);
     let needed = -this.#left;
-    for (const [at, { amount }] of this.#waiting.entries()) {
+    for (const [at, { request: amount }] of [...this.#waiting].entries()) {
       if (at === 0 || needed + amount <= free) needed += amount;
     }
     return Math.max(needed, this.#size.next(Math.max(1, Math.floor(free / FREE_PER_SLICE))));
@@ -190,28 +193,25 @@ export class Stock {
     this.#slices.push(slice);
     this.#left += slice.left;
     this.#endsAt = Math.min(this.#endsAt, slice.endsAt);
-    this.#lateSlices = slice.endsAt <= performance.now() ? this.#lateSlices + 1 : 0;
+    this.#lateSlices = slice.endsAt <= this.#clock.now() ? this.#lateSlices + 1 : 0;
     if (this.#lateSlices <= LATE_SLICES_MAX) return;
     const cause = `each window of ${String(this.#terms.key)} has ended before its slice arrived`;
-    throw new AtomicError('timeout', `${cause}; use a longer ttlMs, or add`);
+    const error = new AtomicError('timeout', `${cause}; use a longer ttlMs, or add`);
+    for (const { reject } of this.#waiting) reject(error);
   }
 
   /**
-   * Serves the callers in order. Only the first `asked`, which came before the request, can find the
+   * Serves the callers in order. Only ranks below `asked`, which came before the request, can find the
    * counter too full: a later one may know that another process has returned something since.
    */
   #serveWaiting(asked: number): void {
-    const waiting: Caller[] = [];
-    this.#isSaving = false;
-    for (const [at, caller] of this.#waiting.entries()) {
-      if (this.#handOut(caller.amount)) caller.resolve(true);
-      else if (at < asked && caller.amount - this.#left > this.#free) caller.resolve(false);
-      else {
-        waiting.push(caller);
-        this.#isSaving ||= at < asked;
-      }
+    this.#savingFor = undefined;
+    for (const waiter of this.#waiting) {
+      const { request: amount, rank, resolve } = waiter;
+      if (this.#handOut(amount)) resolve(true);
+      else if (rank < asked && amount - this.#left > this.#free) resolve(false);
+      else if (rank < asked) this.#savingFor ??= waiter;
     }
-    this.#waiting = waiting;
   }
 
   /** Stops using some slices, and replaces their amounts in the counter with what was handed out. */

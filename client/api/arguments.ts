@@ -29,6 +29,8 @@ import type {
   Key,
   ListOptions,
   ReadConsistency,
+  ThrottleOptions,
+  ThrottleRate,
   TransactionOperation,
   WriteOptions,
 } from './call-types.ts';
@@ -39,10 +41,12 @@ const WRITE = ['requestId', ...CALL];
 
 /** The options of the methods that do not run one operation with the options of its definition. */
 export const OPTION_NAMES = {
+  call: new Set(CALL),
   read: new Set(READ),
   write: new Set(WRITE),
   create: new Set(['ttlMs', ...WRITE]),
   rate: new Set(layoutOf('throttle').clientFields.map(({ name }) => name)),
+  throttle: new Set(['waitMs', ...WRITE]),
   reserve: new Set(['ttlMs', 'id', 'keepOnExpiry', 'renew', ...CALL]),
   sequence: new Set(['blockSize']),
   allowance: new Set(['max', 'ttlMs']),
@@ -79,7 +83,7 @@ export const DIALECT = {
 const CONSISTENCIES: ReadonlySet<string> = new Set(['linearizable', 'lease', 'member']);
 
 /** Largest delay that `setTimeout` supports. */
-const TIMEOUT_MAX_MS = 2 ** 31 - 1;
+export const TIMEOUT_MAX_MS = 2 ** 31 - 1;
 export const PAGE_SIZE_MAX = 1_000;
 
 /** The default of every method's `options`. */
@@ -191,6 +195,19 @@ export function checkCallOptions({ timeoutMs, signal }: CallOptions): void {
   if (typeName(signal) !== 'object' || typeof signal.addEventListener !== 'function') {
     throw invalidArgument('signal', 'expected an AbortSignal, such as controller.signal');
   }
+}
+
+/** Checks the names in the arguments of `throttle`, and its `waitMs`. */
+export function checkThrottle(rate: ThrottleRate, options: ThrottleOptions): void {
+  if (typeName(rate) === 'object' && 'waitMs' in rate) {
+    throw invalidArgument('waitMs', 'unknown in rate; use throttle(key, rate, { waitMs })');
+  }
+  checkNames('rate', rate, OPTION_NAMES.rate);
+  checkNames('options', options, OPTION_NAMES.throttle);
+  if (options.waitMs === undefined) return;
+  if (options.waitMs !== 0) checkLimit('waitMs', options.waitMs);
+  if (options.requestId === undefined) return;
+  throw invalidArgument('requestId', 'identifies one write, but waitMs may need several; omit one');
 }
 
 export function listQuery(options: ListOptions): ListQuery {

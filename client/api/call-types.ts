@@ -57,6 +57,15 @@ export type CompareExchangeValues = OperationArguments<'compareExchange'>;
 /** A rate, and the cost of one call. */
 export type ThrottleRate = OperationArguments<'throttle'>;
 
+export type ThrottleOptions = WriteOptions & {
+  /**
+   * How long to wait for the tokens, in whole milliseconds, behind this client's earlier calls that
+   * wait for the key. If the group does not respond, the call takes up to `timeoutMs` longer. It
+   * cannot be combined with `requestId`. Default: the call neither waits nor queues.
+   */
+  readonly waitMs?: number | undefined;
+};
+
 export type ReserveOptions = CallOptions & {
   /** The time until the reservation expires, in whole milliseconds from 1 ms to 100 years. */
   readonly ttlMs: number;

@@ -1,5 +1,6 @@
 import { REJECTIONS } from '../../common/counters/failure.ts';
 import type { Operation, RowOperation } from '../../common/counters/operation.ts';
+import { CLIENT_OPERATIONS } from '../../common/counters/operations/table.ts';
 import { mismatchOf, rejectedHoldOf } from '../../common/counters/reservations.ts';
 import {
   MEMORY_FULL,
@@ -21,6 +22,13 @@ export type ClientRequest<Row extends RowOperation = Operation> = Pick<
 > & {
   readonly operations: readonly Row[];
 };
+
+/** Returns the name of a call in a trace. */
+export function operationNameOf({ operations, transaction }: ClientRequest<RowOperation>): string {
+  const type = operations[0]?.type ?? '';
+  // Other operations, such as `reserve`, may use a transaction that their caller does not know of.
+  return transaction === true && type in CLIENT_OPERATIONS ? 'transaction' : type;
+}
 
 /** Returns the error of a call whose results start at `at`, if one of them is an error. */
 export function errorOfResults(

@@ -7,6 +7,7 @@ import { addressOf } from '../routing/address-book.ts';
 import type { SeenPositions } from '../routing/seen-positions.ts';
 import type { Preference, ServerFinder } from '../routing/server-finder.ts';
 import type { GroupAccess, Server } from '../routing/server-query.ts';
+import { uninstrumented } from '../tracing/spans.ts';
 import type { TurnClock } from './turn-clock.ts';
 
 export type LinkOptions = GroupAccess & {
@@ -140,7 +141,7 @@ export class ServerLink implements Disposable {
     const { pool, group, guard, positions, clock, sender, stallMs } = this.#options;
     const checkOrigin = guard.beginCall(address);
     const metadata = this.#options.credentials.addTo(callMetadata(group, guard.seen));
-    const call = pool.to(address).atomic.session(metadata);
+    const call = uninstrumented(() => pool.to(address).atomic.session(metadata));
     let mismatch: string | undefined;
     const stream: SenderStream = new SenderStream(call, {
       clock,

@@ -7,6 +7,7 @@ import { acceptsConnections } from '../connection/tcp-probe.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import type { Credentials } from '../connection/credentials.ts';
 import { noConnectionText } from '../errors/failure.ts';
+import { uninstrumented } from '../tracing/spans.ts';
 import { addressOf, type AddressBook } from './address-book.ts';
 import type { LineageGuard, LineageMismatch } from './lineage-guard.ts';
 
@@ -85,7 +86,9 @@ export class ServerQueries implements Disposable {
   query(address: string): Promise<QueryResult> {
     let query = this.#inProgress.get(address);
     if (query === undefined) {
-      query = this.#query(address).finally(() => this.#inProgress.delete(address));
+      query = uninstrumented(() => this.#query(address)).finally(() =>
+        this.#inProgress.delete(address),
+      );
       this.#inProgress.set(address, query);
     }
     return query;

@@ -273,6 +273,28 @@ describe('a window', () => {
     await expect(finish(quota.take())).rejects.toMatchObject({ code: 'timeout' });
   });
 
+  it('ends its slices while the machine is suspended', async () => {
+    const network = new Network();
+    const quota = await holding(network, window);
+    jest.setSystemTime(Date.now() + window.ttlMs);
+    expect(await finish(takeUpTo(quota, Infinity))).toBe(10_000);
+  });
+
+  it.each(['runs', 'is suspended'])(
+    'ends if the clock is set back and the machine %s',
+    async (how) => {
+      const network = new Network();
+      const quota = await holding(network, window);
+      jest.spyOn(network, 'apply').mockReturnValue(network.apply([{ type: 'get', key }]));
+      network.fault = 'notProposed';
+      jest.setSystemTime(Date.now() - 3_600_000);
+      expect(await atOnce(quota.take())).toBe(true);
+      if (how === 'runs') await pass(window.ttlMs);
+      else jest.setSystemTime(Date.now() + window.ttlMs);
+      await expect(finish(quota.take())).rejects.toMatchObject({ code: 'timeout' });
+    },
+  );
+
   it('is not changed by the rest of an earlier one', async () => {
     const network = new Network();
     const quota = await holding(network, window);
@@ -351,6 +373,22 @@ describe('an outage', () => {
     await expect(finish(network.allowance().take(5))).rejects.toMatchObject({ code: 'timeout' });
     await pass(10);
     expect(network.value()).toBe(0);
+  });
+
+  it('ends each call at its own timeout or signal, and takes nothing for it', async () => {
+    const network = new Network();
+    const quota = network.allowance();
+    const controller = new AbortController();
+    network.fault = 'notProposed';
+    const patient = quota.take(1, { timeoutMs: 1_000 });
+    const cancelled = quota.take(10, { signal: controller.signal });
+    await expect(finish(quota.take(100, { timeoutMs: 5 }))).rejects.toThrow('a slice of quota');
+    controller.abort();
+    await expect(cancelled).rejects.toMatchObject({ code: 'cancelled' });
+    network.fault = undefined;
+    expect(await finish(patient)).toBe(true);
+    await finish(quota.close());
+    expect([network.value(), jest.getTimerCount()]).toEqual([1, 0]);
   });
 
   it('lets only so many calls wait', async () => {

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
+import { SequenceCache } from '../../../client/sequence-cache.ts';
 import { Sequence } from '../../../client/sequence.ts';
 import { INT64_MAX, type Key } from '../../../common/counters/operation.ts';
 
@@ -9,6 +10,7 @@ type Fault = 'none' | 'notProposed' | 'unknown';
 
 /** One counter whose writes fail as listed in `faults`. A write of unknown outcome is applied. */
 class FaultyCounter {
+  waitingMax = 1_000;
   value = 0n;
   faults: Fault[] = [];
   /** The limits of a sequence's rule. */
@@ -200,4 +202,44 @@ describe('the blocks of a default sequence', () => {
     expect(await sequence.next()).toBe(1_235n);
     expect(counter.deltas.at(-1)).toBe(100n);
   });
+});
+
+describe('a caller that waits for a block', () => {
+  it.each([
+    [10, 1n],
+    [1, 2n],
+  ])('gives up alone: with blockSize %d, the next gets %d', async (blockSize, number) => {
+    const sequence = new Sequence(new FaultyCounter(), 'orders', { blockSize });
+    const controller = new AbortController();
+    const { signal } = controller;
+    const [first, second] = [sequence.next({ signal }), sequence.next()];
+    controller.abort();
+    await expect(first).rejects.toMatchObject({ code: 'cancelled' });
+    expect(await second).toBe(number);
+    await expect(sequence.next({ signal })).rejects.toMatchObject({ code: 'cancelled' });
+    expect(await sequence.next()).toBe(number + 1n);
+  });
+
+  it('outlasts the timeout of a write if it has its own', async () => {
+    const counter = new FaultyCounter();
+    counter.faults = ['notProposed'];
+    expect(await new Sequence(counter, 'orders').next({ timeoutMs: 600_000 })).toBe(1n);
+  });
+
+  it('is rejected if too many wait', async () => {
+    const sequence = new Sequence(new FaultyCounter(), 'orders');
+    await expect(take(sequence, 1_001)).rejects.toMatchObject({ code: 'busy' });
+  });
+});
+
+it('evicts only the sequences that are not in use, and repeats no number', async () => {
+  const cache = new SequenceCache(new FaultyCounter());
+  const [busy, idle] = [cache.get('busy', {}), cache.get('idle', {})];
+  await idle.next();
+  for (let other = 0n; other < 20_000n; other++) {
+    cache.get(other, {});
+    if (other % 9_000n === 0n) cache.get('busy', {});
+  }
+  expect(cache.get('busy', {})).toBe(busy);
+  expect([await cache.get('idle', {}).next(), await idle.next()]).toEqual([101n, 2n]);
 });
