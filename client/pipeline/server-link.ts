@@ -161,7 +161,7 @@ export class ServerLink implements Disposable {
       onEnd: (failure) => {
         this.#streams.delete(open);
         this.#options.finder.recordStreamEnd(address, failure);
-        if (stream.operations > 0 || !stream.isRetired) this.leave(stream);
+        if (!stream.isIdle || !stream.isRetired) this.leave(stream);
         sender.wake();
         return failure;
       },
@@ -195,7 +195,7 @@ export class ServerLink implements Disposable {
 
   #isIdle(now: number): boolean {
     if (now - this.#usedAt < IDLE_MS || !this.#options.sender.isIdle) return false;
-    return [...this.#streams].every(({ stream }) => stream.operations === 0);
+    return [...this.#streams].every(({ stream }) => stream.isIdle);
   }
 
   #rest(): void {

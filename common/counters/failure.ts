@@ -6,6 +6,7 @@ import {
   NOT_A_COUNTER,
   NOT_FOR_SEQUENCE,
   RANGE_EXHAUSTED,
+  USED_BY_LOCKS,
 } from './results.ts';
 
 /** The kind of a failure. Each port translates it to the errors of its protocol. */
@@ -30,6 +31,8 @@ export const SERVICE_REASONS = [
   'RANGE_EXHAUSTED',
   'NOT_FOR_SEQUENCE',
   'NOT_A_COUNTER',
+  'USED_BY_LOCKS',
+  'TOO_MANY_WAITERS',
   'HISTORY_LOST',
   'UNAUTHENTICATED',
   'INTERNAL',
@@ -124,5 +127,15 @@ export const REJECTIONS: ReadonlyMap<number | undefined, Failure> = new Map([
       'the key is a sequence, and the amount is larger than half of its step; add less, or have ' +
         'the step raised',
     ),
+  ],
+  [
+    USED_BY_LOCKS,
+    notProposed({
+      code: 'invalid',
+      reason: 'USED_BY_LOCKS',
+      message:
+        'the key is a held lock, or the counter of fencing numbers, which can only be incremented; ' +
+        'use another key for data, and to break a lock, list its holders and unlock their tokens',
+    }),
   ],
 ]);

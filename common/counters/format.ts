@@ -35,6 +35,8 @@ export const FORMAT_OF = {
   formerRanges: 7,
   /** Members confirm a new leader's log, and closing a rule invalidates its request IDs. */
   continuity: 7,
+  /** Reservations with a fencing number, and the protection of the counter of those numbers. */
+  locks: 7,
 } as const;
 
 export type Feature = keyof typeof FORMAT_OF;

@@ -33,6 +33,8 @@ export type ReservationInfo = {
   /** The remaining time in milliseconds. It may be up to about a second too long. */
   readonly ttlMs: number;
   readonly keepOnExpiry: boolean;
+  /** The fencing number, if the reservation is a grant of a lock. */
+  readonly fence?: bigint;
   /** An ID appears in its decimal form. */
   readonly holds: readonly { readonly name: string; readonly amount: bigint }[];
 };

@@ -1,3 +1,4 @@
+import { supports } from './format.ts';
 import { FIELD_BYTES } from './rows.ts';
 import { readInt64, readSigned } from './words.ts';
 
@@ -25,15 +26,26 @@ export const ADD_TOO_LARGE = 16;
 export const HOLDS_TEXT = 17;
 /** Another operation has found a text, and needs a counter. */
 export const NOT_A_COUNTER = 18;
+/** The key is a held lock or the counter of fencing numbers, which does not accept this write. */
+export const USED_BY_LOCKS = 19;
+/** A call has waited for a lock as long as one call may, and keeps its rank. The log never has it. */
+export const STILL_WAITING = 20;
 
 /** Whether version 0.2.0 knows a status. */
 export function isInOldestFormat(status: number): boolean {
   return status < RANGE_EXHAUSTED;
 }
 
+/** Returns the nearest error that a caller of an older format knows. It would take any other status for a result. */
+export function statusInFormat(status: number, format: number): number {
+  if (!supports(format, 'sequences')) return isInOldestFormat(status) ? status : MEMORY_FULL;
+  return status === USED_BY_LOCKS && !supports(format, 'locks') ? NOT_FOR_SEQUENCE : status;
+}
+
 /** Whether a limit or a rule has rejected an operation. That also undoes the operations linked to it. */
 export function isRejection(status: number): boolean {
-  return status === MEMORY_FULL || (status >= RANGE_EXHAUSTED && status <= ADD_TOO_LARGE);
+  if (status < RANGE_EXHAUSTED) return status === MEMORY_FULL;
+  return status <= ADD_TOO_LARGE || status === USED_BY_LOCKS;
 }
 
 // These statuses apply to all operations of a batch. The service reports them as a failure of the

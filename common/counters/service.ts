@@ -4,6 +4,7 @@ import type { ResultColumns } from './results.ts';
 import type { Rows } from './rows.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
 import type { Failure } from './failure.ts';
+import type { LockRequest, LockResult } from './locks.ts';
 import type { Key } from './operation.ts';
 import type { WriteBatch } from './write-batch.ts';
 import type { WriteId } from './write-id.ts';
@@ -64,6 +65,15 @@ export type ReadCall = Call<ResultColumns> & {
   readonly leaderOnly?: boolean;
 };
 
+/** It is safe to repeat, so it has no sequence number, and a wait does not block a session's window. */
+export type LockCall = Call<LockResult> & {
+  readonly request: LockRequest;
+  /** The end of the whole wait, on the service's clock. The call ends earlier with STILL_WAITING. */
+  readonly waitsUntil: number;
+  /** Aborts when the caller no longer waits. The call then fails, and its token is absent. */
+  readonly signal: AbortSignal;
+};
+
 export type CloseCall = Call<void> & { readonly sessionId: number };
 
 export type ListCall = Call<CounterPage> & ListQuery;
@@ -112,6 +122,8 @@ export type CounterService = {
   write(call: WriteCall): void;
   read(call: ReadCall): void;
   list(call: ListCall): void;
+  /** Use `acquireLock`, which repeats this call. */
+  lock(call: LockCall): void;
   /** Opens a session for exactly-once writes and returns its ID. */
   registerSession(call: RegisterCall): void;
   closeSession(call: CloseCall): void;

@@ -11,4 +11,6 @@ export type WriteBatch = {
   readonly writeId?: WriteId | undefined;
   /** The caller's ID for the whole batch: 1 to 64 bytes of UTF-8. */
   readonly requestId?: string | undefined;
+  /** The fingerprint of the batch that was sent, if the leader has changed its rows. */
+  readonly fingerprint?: number | undefined;
 };

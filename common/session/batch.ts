@@ -6,6 +6,7 @@ import type {
   Call,
   LinkService,
   ListQuery,
+  LockCall,
   ReadConsistency,
   WriteCall,
 } from '../counters/service.ts';
@@ -20,6 +21,7 @@ export type BatchRequest =
   | { readonly type: 'evaluate' }
   | { readonly type: 'read'; readonly consistency: ReadConsistency }
   | { readonly type: 'list'; readonly query: ListQuery }
+  | ({ readonly type: 'lock' } & Pick<LockCall, 'request' | 'waitsUntil' | 'signal'>)
   | { readonly type: 'registerSession'; readonly isMember: boolean | undefined }
   | { readonly type: 'closeSession'; readonly sessionId: number };
 
@@ -165,8 +167,7 @@ export class Batch {
     const isAwaited = (): boolean => this.state !== 'done';
     const isOnlyCopy = this.#isOnlyCopy();
     const requests = this.calls.length;
-    let deadline = 0;
-    for (const { caller } of this.calls) deadline = Math.max(deadline, caller.deadline);
+    const deadline = this.#latestDeadline();
     switch (request.type) {
       case 'write': {
         const { transaction, requestId } = request;
@@ -199,12 +200,21 @@ export class Batch {
       case 'list':
         link.list({ ...request.query, deadline, seen, isAwaited, succeeded, failed });
         return;
+      case 'lock':
+        link.lock({ ...request, deadline, seen, isAwaited, succeeded, failed });
+        return;
       case 'registerSession':
         link.registerSession({ ...request, deadline, seen, isAwaited, succeeded, failed });
         return;
       case 'closeSession':
         link.closeSession({ ...request, deadline, seen, isAwaited, succeeded, failed });
     }
+  }
+
+  #latestDeadline(): number {
+    let deadline = 0;
+    for (const { caller } of this.calls) deadline = Math.max(deadline, caller.deadline);
+    return deadline;
   }
 
   #isOnlyCopy(): boolean {

@@ -49,7 +49,8 @@ export function backoffMs(failures: number, random: number): number {
 /** Whether a later attempt, possibly at another server, can succeed without the caller's help. */
 function isTransient({ isPatient, hasRequestId }: FailedAttempt, failure: Failure): boolean {
   const { code, reason } = failure;
-  // The request table frees space only as IDs expire, and a backoff would delay other calls.
+  // The queues of locks and the request table free space slowly, and a backoff would delay other calls.
+  if (reason === 'TOO_MANY_WAITERS') return false;
   if (code === 'exhausted') return reason !== 'ENOSPC' || (isPatient && !hasRequestId);
   // A member's service also reports a call that its caller has cancelled as timed out.
   if (code === 'timeout') return isPatient;

@@ -1,4 +1,5 @@
 import type { Failure } from '../counters/failure.ts';
+import { WAIT_CANCELLED } from '../counters/locks.ts';
 import type { ResultColumns } from '../counters/results.ts';
 import { DEFERRED, PART_OVERHEAD_BYTES, type Payload } from '../counters/procedures.ts';
 import { sizeOf, type RowWriter } from '../counters/row-writer.ts';
@@ -9,6 +10,7 @@ import type {
   CounterService,
   LinkService,
   ListCall,
+  LockCall,
   ReadCall,
   ReadConsistency,
   RegisterCall,
@@ -200,6 +202,26 @@ export class Sender implements CounterService {
     const { database, reservations, prefix, position, pageSize, signal } = call;
     const query = { database, reservations, prefix, position, pageSize, signal };
     return this.#submit(call, { type: 'list', query });
+  }
+
+  lock(call: LockCall): void {
+    const { request, waitsUntil, signal } = call;
+    if (signal.aborted) {
+      call.failed({ ...WAIT_CANCELLED, outcome: 'notProposed' });
+      return;
+    }
+    if (!this.#admit(call, 1, CALL_BYTES)) return;
+    const batch = new Batch({ type: 'lock', request, waitsUntil, signal });
+    const pending = this.#join(batch, call, 1, CALL_BYTES);
+    // This listener precedes the link's, whose failure would otherwise start a backoff for all calls.
+    const cancel = (): void => {
+      this.cancel(pending, WAIT_CANCELLED);
+    };
+    signal.addEventListener('abort', cancel);
+    batch.onDone = () => {
+      signal.removeEventListener('abort', cancel);
+    };
+    this.#start(batch);
   }
 
   registerSession(call: RegisterCall): void {

@@ -26,11 +26,13 @@ export function reservationOf({
   ttl,
   keepOnExpiry,
   holds,
+  fence,
 }: Reservation): ReservationInfo {
   return {
     id: reservationId,
     ttlMs: ttl === undefined ? 0 : millisecondsOf(ttl),
     keepOnExpiry,
+    ...(fence !== undefined && { fence }),
     holds: holds.map(({ name, amount = 0n }) => ({ name, amount })),
   };
 }

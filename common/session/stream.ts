@@ -1,6 +1,9 @@
 import type { Failure } from '../counters/failure.ts';
+import { NEWEST_FORMAT } from '../counters/format.ts';
+import { LOCKS_PENDING, WAIT_KEEPALIVE_MS } from '../counters/locks.ts';
 import { BYTES_PER_CODE_UNIT_MAX } from '../counters/operation.ts';
 import { encodingOf, packParts, unpackParts } from '../counters/procedures.ts';
+import { resultAt } from '../counters/results.ts';
 import { FIELD_BYTES } from '../counters/rows.ts';
 import type {
   Call,
@@ -8,6 +11,7 @@ import type {
   EvaluateCall,
   LinkService,
   ListCall,
+  LockCall,
   ReadCall,
   RegisterCall,
   WriteCall,
@@ -69,6 +73,10 @@ const BATCH_OVERHEAD_BYTES = 80;
 /** The sender resends a call whose deadline is later than this. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const NO_BYTES = new Uint8Array(0);
+/** How a server of an earlier release rejects a kind of batch. */
+const UNKNOWN_KIND = /^kind: \d+ is not supported/;
+
+const ignore = (): void => undefined;
 
 const CONSISTENCY = {
   linearizable: Consistency.CONSISTENCY_UNSPECIFIED,
@@ -139,9 +147,14 @@ export class SenderStream implements LinkService {
     return this.#isBlocked;
   }
 
-  /** The operations that have no result yet. Any other call counts as one. */
+  /** The operations that have no result yet. A wait for a lock counts as none, and any other call as one. */
   get operations(): number {
     return this.#operations;
+  }
+
+  /** Whether every call has its result. */
+  get isIdle(): boolean {
+    return this.#sent.size + this.#queued.length === 0;
   }
 
   /** Whether a caller waits for a result. */
@@ -162,9 +175,12 @@ export class SenderStream implements LinkService {
 
   /** Returns for how many milliseconds a result has been outstanding without any arriving. */
   silentMs(): number {
-    const [oldest = this.#queued[0]] = this.#sent.values();
-    if (oldest === undefined) return 0;
-    return this.#options.clock.now() - Math.max(oldest.queuedAt, this.#receivedAt);
+    let dueAt = this.#queued[0]?.queuedAt ?? Infinity;
+    for (const { batch, queuedAt } of this.#sent.values()) {
+      dueAt = Math.min(dueAt, queuedAt + Math.min(batch.lock?.waitMs ?? 0, WAIT_KEEPALIVE_MS));
+      if (batch.lock === undefined) break;
+    }
+    return Math.max(0, this.#options.clock.now() - Math.max(dueAt, this.#receivedAt));
   }
 
   write(call: WriteCall): void {
@@ -207,6 +223,29 @@ export class SenderStream implements LinkService {
     });
   }
 
+  lock(call: LockCall): void {
+    const { request, waitsUntil, signal, deadline } = call;
+    const batch = batchOf(Kind.KIND_LOCK);
+    const leftMs = Math.ceil(waitsUntil - this.#options.clock.now());
+    batch.lock = { ...request, waitMs: Math.min(Math.max(leftMs, 0), TIMEOUT_MS_MAX) };
+    batch.database = request.database;
+    const cancel = (): void => {
+      const cancellation = batchOf(Kind.KIND_CANCEL_LOCK);
+      cancellation.cancelledNumber = batch.number;
+      const unawaited = { deadline, isAwaited: () => false, succeeded: ignore, failed: ignore };
+      if (!this.#hasEnded) this.#enqueue(unawaited, cancellation, 0, ignore);
+    };
+    const failed = (failure: Failure): void => {
+      signal.removeEventListener('abort', cancel);
+      call.failed(UNKNOWN_KIND.test(failure.message) ? LOCKS_PENDING : failure);
+    };
+    signal.addEventListener('abort', cancel);
+    this.#enqueue({ ...call, failed }, batch, 0, (result, position) => {
+      signal.removeEventListener('abort', cancel);
+      call.succeeded(resultAt(result, 0), position);
+    });
+  }
+
   registerSession(call: RegisterCall): void {
     const kind = call.isMember === true ? Kind.KIND_REGISTER_MEMBER : Kind.KIND_REGISTER_SESSION;
     this.#enqueue(call, batchOf(kind), 1, ({ sessionId }, position) => {
@@ -233,7 +272,7 @@ export class SenderStream implements LinkService {
   retire(): void {
     if (!this.isOpen) return;
     this.#isRetired = true;
-    if (this.#operations === 0) this.#call.end();
+    if (this.isIdle) this.#call.end();
   }
 
   /** Aborts the stream and fails its calls. */
@@ -254,6 +293,7 @@ export class SenderStream implements LinkService {
     succeeded: OpenCall['succeeded'],
   ): void {
     const { clock, bytesMax } = this.#options;
+    batch.number = this.#nextNumber = (this.#nextNumber + 1) >>> 0;
     const queued = this.#queued.push({ call, batch, operations, succeeded, queuedAt: clock.now() });
     if (queued === 1) clock.afterPendingInput(this.#flush);
     this.#operations += operations;
@@ -271,7 +311,6 @@ export class SenderStream implements LinkService {
     let bytes = 0;
     for (const [index, open] of queued.entries()) {
       const { call, batch } = open;
-      batch.number = this.#nextNumber = (this.#nextNumber + 1) >>> 0;
       batch.timeoutMs = Math.min(Math.max(Math.ceil(call.deadline - now), 1), TIMEOUT_MS_MAX);
       // Until the response headers have arrived, a proxy may replay the stream to another server.
       batch.onlyCopy &&= this.#hasHeaders;
@@ -290,7 +329,7 @@ export class SenderStream implements LinkService {
   #writeMessage(batches: OperationBatch[], seen: CommitPosition | undefined): void {
     const position = this.#options.positionOf(seen);
     this.#bytes += position?.length ?? 0;
-    if (!this.#call.write({ batches, position })) this.#isBlocked = true;
+    if (!this.#call.write({ batches, position, format: NEWEST_FORMAT })) this.#isBlocked = true;
   }
 
   #receive({ results, position }: SessionResponse): void {
@@ -309,7 +348,7 @@ export class SenderStream implements LinkService {
       else if (isComplete(result, open)) open.succeeded(result, reached);
       else open.call.failed(MALFORMED);
     }
-    if (this.#isRetired && this.#operations === 0) this.#call.end();
+    if (this.#isRetired && this.isIdle) this.#call.end();
   }
 
   #end(cause: Failure): void {
@@ -342,12 +381,15 @@ function batchOf(kind: Kind, operations: Uint8Array = NO_BYTES): OperationBatch 
     reservations: undefined,
     onlyCopy: false,
     database: 0,
+    lock: undefined,
+    cancelledNumber: undefined,
   };
 }
 
-function bytesOf({ operations, requestId, list, reservations }: OperationBatch): number {
+function bytesOf({ operations, requestId, list, reservations, lock }: OperationBatch): number {
   const prefix = (list ?? reservations)?.prefix ?? '';
-  const codeUnits = requestId.length + prefix.length + (reservations?.name.length ?? 0);
+  const names = lock === undefined ? (reservations?.name ?? '') : lock.name + lock.token;
+  const codeUnits = requestId.length + prefix.length + names.length;
   return BATCH_OVERHEAD_BYTES + operations.length + codeUnits * BYTES_PER_CODE_UNIT_MAX;
 }
 
@@ -356,7 +398,9 @@ function isAwaited({ call }: OpenCall): boolean {
 }
 
 function isComplete({ statuses, values, ttls }: BatchResult, open: OpenCall): boolean {
-  if (open.batch.kind !== Kind.KIND_UNSPECIFIED) return true;
-  const bytes = open.operations * FIELD_BYTES;
-  return statuses.length === open.operations && values.length === bytes && ttls.length === bytes;
+  const { kind } = open.batch;
+  if (kind !== Kind.KIND_UNSPECIFIED && kind !== Kind.KIND_LOCK) return true;
+  const count = kind === Kind.KIND_LOCK ? 1 : open.operations;
+  const bytes = count * FIELD_BYTES;
+  return statuses.length === count && values.length === bytes && ttls.length === bytes;
 }

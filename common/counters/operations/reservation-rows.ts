@@ -1,7 +1,7 @@
-// The rows of the calls on reservations; see ../reservations.ts. The key of `reserve`, `settle` and
+// The rows of the calls on reservations; see ../reservations.ts. The key of `reserve`, `lock`, `settle` and
 // `extend` is the reservation's ID. A row with `parts` and the rows that follow it are one operation.
 import { FORMAT_OF } from '../format.ts';
-import { defineRow } from './define.ts';
+import { defineMemberOperation, defineRow } from './define.ts';
 
 /** The most keys of one reservation. */
 export const HOLDS_MAX = 16;
@@ -19,6 +19,22 @@ export const reserve = defineRow({
     keepOnExpiry: { kind: 'boolean' },
   },
   parts: { type: 'hold', countMax: HOLDS_MAX },
+});
+
+/**
+ * Makes or renews a reservation that has a fencing number, which is its result; see ../locks.ts. The
+ * status is MISMATCH if the ID holds something else, and NOT_A_COUNTER if the key holds other data.
+ */
+export const lock = defineMemberOperation({
+  type: 'lock',
+  code: 16,
+  access: 'write',
+  since: FORMAT_OF.locks,
+  fields: {
+    parts: { kind: 'int64', required: true, min: 1n },
+    ttlMs: { kind: 'duration', required: true },
+  },
+  parts: { type: 'hold', countMax: 1 },
 });
 
 /** One key of a reservation. Its result describes the key after the whole operation. */

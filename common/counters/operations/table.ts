@@ -7,7 +7,7 @@ import { expire } from './expire.ts';
 import { get } from './get.ts';
 import type { Layout } from './layout.ts';
 import { memoryUsage } from './memory-usage.ts';
-import { extend, hold, reserve, settle, settlement } from './reservation-rows.ts';
+import { extend, hold, lock, reserve, settle, settlement } from './reservation-rows.ts';
 import { setRate } from './set-rate.ts';
 import { throttle } from './throttle.ts';
 
@@ -44,6 +44,7 @@ export const OPERATIONS = {
   extend,
   setRate,
   memoryUsage,
+  lock,
 };
 
 export type OperationType = keyof typeof CLIENT_OPERATIONS;

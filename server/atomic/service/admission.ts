@@ -42,6 +42,8 @@ export type ServiceLimits = {
   readonly clientSessionsMax: number;
   /** Sessions of members in one keyspace, including those that stopped processes have left. */
   readonly memberSessionsMax: number;
+  /** Tokens that have a rank in the queue of a lock. Keyspaces within their share may exceed it. */
+  readonly lockWaitersMax: number;
 };
 
 export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
@@ -53,6 +55,8 @@ export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
   inFlightBytesMax: 64 * (1 << 20),
   clientSessionsMax: 4_096,
   memberSessionsMax: 256,
+  // Their calls take at most half of the memory that the smallest member has for incomplete calls.
+  lockWaitersMax: 4_096,
 };
 
 /**

@@ -3,6 +3,7 @@ import type {
   EvaluateCall,
   LinkService,
   ListCall,
+  LockCall,
   ReadCall,
   RegisterCall,
   WriteCall,
@@ -40,6 +41,10 @@ export class BoundService implements LinkService {
 
   list(call: ListCall): void {
     this.#group.list(this.#keyspace, call);
+  }
+
+  lock(call: LockCall): void {
+    this.#group.lock(this.#keyspace, call);
   }
 
   registerSession(call: RegisterCall): void {

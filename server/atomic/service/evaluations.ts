@@ -25,6 +25,8 @@ import {
   failureOfWrite,
   notLeader,
 } from './failures.ts';
+import type { LockQueues } from './locks/lock-queues.ts';
+import type { WriteReview } from './locks/write-review.ts';
 import { PendingWrite } from './pending-write.ts';
 import type { SequenceSync } from './sequence-sync.ts';
 import { ProcedureQueue } from './procedure-queue.ts';
@@ -54,6 +56,7 @@ export type Evaluator = (
 
 export type EvaluationDependencies = BatcherDependencies & {
   readonly evaluator: Evaluator;
+  readonly locks: Pick<LockQueues, 'review'>;
   readonly sequences: Pick<SequenceSync, 'opening' | 'isUndecided'>;
   /** The largest log entry that the node accepts. */
   readonly entryBytesMax: number;
@@ -82,6 +85,7 @@ type EvaluatedBatch = {
 /** One keyspace's part of a round. `bytes` is at least what it adds to the entry. */
 type Part = {
   readonly draft: Draft;
+  readonly review?: WriteReview | undefined;
   readonly batches: readonly EvaluatedBatch[];
   readonly bytes: number;
 };
@@ -141,6 +145,11 @@ export class Evaluations {
       isWriting && (this.#awaitOpening(writing) ?? this.#commit(batchesOf(writing), time, term)),
       reading.length > 0 && this.#confirm(reading, time, term),
     ]);
+    for (const { review } of writing) {
+      if (review === undefined) continue;
+      review.submitted();
+      void done.then(review.applied);
+    }
     // The stamp is later than the drafts, so it must follow the round's entry. Without it, each round
     // would be blocked by the same reservations, or end them again.
     if (parts.some(({ draft }) => draft.wasBlocked || (draft.hasEndedReservations && !isWriting))) {
@@ -160,9 +169,10 @@ export class Evaluations {
       const candidates = this.#takeCandidates(keyspace, procedureBytes);
       if (candidates.length === 0) continue;
       const startedAt = clock.now();
-      const draft = new Draft(stateMachine.state, keyspace, time);
+      const review = this.#deps.locks.review(keyspace);
+      const draft = new Draft(stateMachine.state, keyspace, time, review?.adjust);
       const part = this.#evaluate(candidates, draft, keyspace, { endsAt, bytes });
-      parts.push(part);
+      parts.push(review === undefined ? part : { ...part, review });
       this.#waiting.record(keyspace, startedAt, draft.wasBlocked);
       if (draft.wasFull) expiry.hurry(keyspace);
       bytes -= part.bytes;

@@ -17,6 +17,7 @@ import {
   REQUEST_TABLE_FULL,
   SEQUENCE_REUSED,
   SESSION_UNKNOWN,
+  USED_BY_LOCKS,
   WINDOW_EXCEEDED,
 } from '../../../common/counters/results.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
@@ -36,6 +37,7 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [ADD_TOO_LARGE, 'add_too_large'],
   [HOLDS_TEXT, 'holds_text'],
   [NOT_A_COUNTER, 'not_a_counter'],
+  [USED_BY_LOCKS, 'used_by_locks'],
   [RELEASE_PENDING, 'release_pending'],
   [SESSION_UNKNOWN, 'session_expired'],
   [SEQUENCE_REUSED, 'sequence_reused'],

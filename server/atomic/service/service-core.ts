@@ -36,6 +36,7 @@ import type {
   EvaluateCall,
   LinkService,
   ListCall,
+  LockCall,
   ReadCall,
   RegisterCall,
   WriteCall,
@@ -43,6 +44,7 @@ import type {
 import { DeadlineSweep } from './deadlines.ts';
 import { DEFAULT_SETTINGS } from './desired-settings.ts';
 import type { Evaluator } from './evaluations.ts';
+import { supports } from '../../../common/counters/format.ts';
 import { packedBytes } from '../../../common/counters/procedures.ts';
 import { Expiry } from './expiry.ts';
 import {
@@ -61,6 +63,9 @@ import {
 } from './failures.ts';
 import { FormatCheck, type Formats } from './format-check.ts';
 import { GroupClock } from './group-clock.ts';
+import { LockQueues } from './locks/lock-queues.ts';
+import { LOCKS_PENDING, WAIT_CANCELLED, lockOperations } from '../../../common/counters/locks.ts';
+import { encodeRows } from '../../../common/counters/row-writer.ts';
 import { OperationCounts } from './operation-counts.ts';
 import { PositionCheck } from './position-check.ts';
 import type { ServiceNode } from './service-node.ts';
@@ -136,6 +141,7 @@ export class AtomicServiceCore implements GroupService {
   readonly #backpressure: Backpressure;
   readonly #writes: WriteBatcher;
   readonly #reads: ReadBatcher;
+  readonly #locks: LockQueues;
   readonly #closeListeners = new Set<() => void>();
   #cancelPoll: () => void;
   #stopped = false;
@@ -168,8 +174,14 @@ export class AtomicServiceCore implements GroupService {
       positions: new PositionCheck({ node, clock, logger, problems }),
       leader: () => this.leader(),
     };
+    this.#locks = new LockQueues({
+      ...shared,
+      waitersMax: limits.lockWaitersMax,
+      submit: this.#write.bind(this),
+    });
     this.#writes = new WriteBatcher({
       ...shared,
+      locks: this.#locks,
       apply: this.#apply,
       sequences: this.sequences,
       entryOperationsMax: limits.entryOperationsMax,
@@ -259,9 +271,9 @@ export class AtomicServiceCore implements GroupService {
   write(keyspace: string, call: WriteCall): void {
     if (this.#lacksSeen(call))
       this.#confirmSeen(keyspace, call, () => {
-        this.#write(keyspace, call);
+        this.#locks.write(keyspace, call);
       });
-    else this.#write(keyspace, call);
+    else this.#locks.write(keyspace, call);
   }
 
   #write(keyspace: string, call: WriteCall): void {
@@ -280,6 +292,29 @@ export class AtomicServiceCore implements GroupService {
       this.#admission.admit(keyspace, load.cost, load.bytes);
     if (rejection !== undefined) this.#reject(keyspace, call, rejection);
     else this.#writes.add(keyspace, call, load);
+  }
+
+  /** Grants a lock, or holds the call in the lock's queue. */
+  lock(keyspace: string, call: LockCall): void {
+    if (this.#lacksSeen(call))
+      this.#confirmSeen(keyspace, call, () => {
+        this.#lock(keyspace, call);
+      });
+    else this.#lock(keyspace, call);
+  }
+
+  #lock(keyspace: string, call: LockCall): void {
+    const rejection = this.#checkLeader(call.deadline) ?? this.#checkLocksEnabled(call);
+    if (rejection !== undefined) this.#reject(keyspace, call, rejection);
+    else if (call.signal.aborted) call.failed(WAIT_CANCELLED);
+    else this.#locks.lock(keyspace, call);
+  }
+
+  #checkLocksEnabled({ request }: LockCall): Failure | undefined {
+    const { state, leaderTerm } = this.#options.stateMachine;
+    if (supports(state.format, 'locks')) return undefined;
+    const cause = this.#formats.check(encodeRows(lockOperations(request)), leaderTerm);
+    return cause && { ...cause, message: `${LOCKS_PENDING.message} (${cause.message})` };
   }
 
   /** Evaluates a member's procedures once the earlier writes are applied, and logs their writes. */
@@ -363,12 +398,14 @@ export class AtomicServiceCore implements GroupService {
     this.#cancelPoll();
     this.#backpressure.release(Infinity);
     for (const listener of [...this.#closeListeners]) listener();
+    this.#locks.clear(STOPPING);
     this.#deadlines.closeWhenIdle();
   }
 
   readonly #poll = (): void => {
     this.#settings.poll();
     this.sequences.poll();
+    this.#locks.poll();
     this.#cancelPoll = this.clock.after(Math.min(POLL_MS, this.#expiry.poll()), this.#poll);
   };
 

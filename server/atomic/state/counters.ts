@@ -8,8 +8,10 @@ import {
   isRejection,
   NOT_A_COUNTER,
   resultAt,
+  USED_BY_LOCKS,
   type ResultColumns,
 } from '../../../common/counters/results.ts';
+import type { ReservationInfo } from '../../../common/counters/reservations.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import { DATABASE_SHIFT, LINKED, type Rows } from '../../../common/counters/rows.ts';
@@ -20,6 +22,7 @@ import { CounterCursor, type Tables } from './values/cursor.ts';
 import type { KeyTable, RecordTable } from './table/key-table.ts';
 import type { KeyVersions } from './table/key-versions.ts';
 import { NEVER, isExpired, setRowKey } from './table/record.ts';
+import { harmsLocks } from './reservations/lock-keys.ts';
 import { Reservations, reportPlain } from './reservations/reservations.ts';
 import { Results } from './results.ts';
 import { sequenceOf, type Sequence } from './sequences/sequence.ts';
@@ -56,6 +59,7 @@ export type KeyDescription = {
 const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
   'count',
   'reserve',
+  'lock',
   'settle',
   'settlement',
   'extend',
@@ -63,6 +67,9 @@ const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
 
 /** This many of the costliest rows take about 10 ms. */
 const ROWS_BETWEEN_PAUSES = 128;
+
+/** The rows that are a whole operation on one key. */
+type KeyRowType = OperationType | 'count' | 'setRate' | 'memoryUsage';
 
 /** When a unit of rows is undone. */
 type Atomicity = 'atAnyFailure' | 'atRejection' | 'atRejectionOrText';
@@ -178,7 +185,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
    */
   touchesHolds({ bytes }: Rows): boolean {
     for (const row = new RowReader(bytes); row.next();) {
-      if (row.layout.type === 'reserve') return true;
+      if (row.layout.type === 'reserve' || row.layout.type === 'lock') return true;
       if (WITHOUT_COUNTER.has(row.layout.type)) continue;
       this.#current.find(row);
       if (this.#current.holds > 0) return true;
@@ -222,7 +229,8 @@ export class Counters<Table extends RecordTable = KeyTable> {
   /** Deletes a key if it is a sequence, for an administrator. Returns whether it has. */
   deleteSequence(key: Key, database: number): boolean {
     const current = this.#find(key, database);
-    if (sequenceOf(this.#environment.sequences, current.record) === undefined) return false;
+    if (sequenceOf(this.#environment.sequences, current.record) === undefined || current.isLock)
+      return false;
     current.remove();
     return current.exists;
   }
@@ -264,11 +272,13 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return { kind: current.kind, bytes: current.bytes, ticks: current.ticks };
   }
 
+  /** Returns undefined unless a live reservation has this ID. */
+  describeReservation(id: Key, database: number): ReservationInfo | undefined {
+    return this.#reservations.describe(rowWithKey(id, database));
+  }
+
   #find(key: Key, database: number): CounterCursor {
-    const modifiers = database << DATABASE_SHIFT;
-    const row = new RowReader(encodeRows([{ type: 'get', key, modifiers }]).bytes);
-    row.next();
-    this.#current.find(row);
+    this.#current.find(rowWithKey(key, database));
     return this.#current;
   }
 
@@ -288,7 +298,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
   /** Executes a row with its parts, writes their results, and returns the status. */
   #run(row: RowReader, results: Results, at: number): number {
     const { type } = row.layout;
-    if (type === 'reserve' || type === 'settle' || type === 'extend') {
+    if (type === 'reserve' || type === 'lock' || type === 'settle' || type === 'extend') {
       const { changes } = this;
       const status = this.#reservations[type](row, results, at);
       if (status !== DONE) this.#current.changes = changes;
@@ -296,17 +306,25 @@ export class Counters<Table extends RecordTable = KeyTable> {
     }
     if (type === 'hold' || type === 'settlement') fail(`a ${type} row is not part of an operation`);
     this.#current.find(row);
-    const { sequences } = this.#environment;
-    const sequence = row.layout.isRead ? undefined : sequenceOf(sequences, this.#current.record);
-    let status = type === 'get' ? HOLDS_TEXT : NOT_A_COUNTER;
-    if (sequence !== undefined && !isExempt(this.#current, sequence, row, this.#environment.format))
-      status = writeSequence(this.#current, sequence, row, this.#environment.format);
-    else if (accepts(this.#current.kind, row)) status = this.#apply(type, row);
+    const status = this.#runOnKey(type, row);
     this.#current.report(results, at, status);
     return status;
   }
 
-  #apply(type: OperationType | 'count' | 'setRate' | 'memoryUsage', row: RowReader): number {
+  #runOnKey(type: KeyRowType, row: RowReader): number {
+    const current = this.#current;
+    const environment = this.#environment;
+    if (!row.layout.isRead) {
+      if (harmsLocks(current, row, environment)) return USED_BY_LOCKS;
+      const sequence = sequenceOf(environment.sequences, current.record);
+      if (sequence !== undefined && !isExempt(current, sequence, row, environment.format))
+        return writeSequence(current, sequence, row, environment.format);
+    }
+    if (accepts(current.kind, row)) return this.#apply(type, row);
+    return type === 'get' ? HOLDS_TEXT : NOT_A_COUNTER;
+  }
+
+  #apply(type: KeyRowType, row: RowReader): number {
     const current = this.#current;
     switch (type) {
       case 'get':
@@ -357,6 +375,13 @@ export class Counters<Table extends RecordTable = KeyTable> {
       this.#current.report(results, at + index, CANCELLED);
     }
   }
+}
+
+function rowWithKey(key: Key, database: number): RowReader {
+  const modifiers = database << DATABASE_SHIFT;
+  const row = new RowReader(encodeRows([{ type: 'get', key, modifiers }]).bytes);
+  row.next();
+  return row;
 }
 
 /** Whether a row may be executed on a key of this kind. */

@@ -2,11 +2,7 @@ import { readWord } from '../../../common/counters/words.ts';
 import type { WriteBatch } from '../../../common/counters/write-batch.ts';
 
 /** A batch as a log entry holds it. */
-export type LoggedBatch = WriteBatch & {
-  readonly keyspace: string;
-  /** The fingerprint of the batch that was sent, if the leader has changed its rows. */
-  readonly fingerprint?: number | undefined;
-};
+export type LoggedBatch = WriteBatch & { readonly keyspace: string };
 
 /**
  * Returns a 53-bit hash of a batch's rows, transaction flag and request ID, by which a session tells

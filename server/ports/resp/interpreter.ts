@@ -1,7 +1,14 @@
 import { supports } from '../../../common/counters/format.ts';
 import { RowWriter } from '../../../common/counters/row-writer.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
-import type { Client, LoginChange, LoginState, Scan, ServerFacts } from './commands/command.ts';
+import type {
+  Client,
+  LoginChange,
+  LoginState,
+  PendingLock,
+  Scan,
+  ServerFacts,
+} from './commands/command.ts';
 import { selectedBy } from './commands/server.ts';
 import { checkPermission, findCommand, labelOf } from './commands/table.ts';
 import { ownStep, type PendingStep } from './procedures/pending-step.ts';
@@ -13,7 +20,7 @@ import { Transaction, discarded } from './transaction.ts';
 import { WatchedKeys } from './watched-keys.ts';
 
 /** A decoded request: its reply, or what the connection must do to get one. */
-export type Pending = Reply | PendingRows | PendingStep | Scan | LoginChange;
+export type Pending = Reply | PendingRows | PendingStep | PendingLock | Scan | LoginChange;
 
 /** What an interpreter needs of its connection. */
 export type InterpreterOwner = {
@@ -146,7 +153,7 @@ export class Interpreter implements Client {
     if (this.#transaction !== undefined) return this.#transaction.queue(command, request);
     if (name === 'unwatch') this.#watched = undefined;
     if (name === 'select') return this.#select(request);
-    const pending = decodeCommand(command, request, this);
+    const pending = command.decodeWait?.(request, this) ?? decodeCommand(command, request, this);
     return typeof pending !== 'string' && pending.type === 'login' ? this.#logIn(pending) : pending;
   }
 

@@ -104,6 +104,8 @@ class SimulatedConnection implements LeaderConnection {
         ),
       list: (call) =>
         this.#send(call, ({ localOf }, reply) => localOf(keyspace).list({ ...call, ...reply })),
+      lock: (call) =>
+        this.#send(call, ({ localOf }, reply) => localOf(keyspace).lock({ ...call, ...reply })),
       registerSession: (call) =>
         this.#send(call, ({ localOf }, reply) =>
           localOf(keyspace).registerSession({ ...call, ...reply }),

@@ -37,6 +37,7 @@ export function leaderRouter(
       evaluate: ignore,
       read: ignore,
       list: ignore,
+      lock: ignore,
       closeSession: ignore,
       registerSession: ({ succeeded }) => {
         succeeded(1);

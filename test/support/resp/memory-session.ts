@@ -1,3 +1,4 @@
+import { NOT_APPLIED } from '../../../common/counters/results.ts';
 import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import { encodingOf, type Payload } from '../../../common/counters/procedures.ts';
 import { parseRows, RowReader } from '../../../common/counters/row-reader.ts';
@@ -87,6 +88,8 @@ export class MemorySession {
     if (typeof next === 'string') return next;
     if (next.type === 'login') return next.reply();
     if (next.type === 'scan') return next.reply(this.#keyspace.list(next));
+    // There is no queue here, so a wait ends without a grant.
+    if (next.type === 'lock') return next.reply({ status: NOT_APPLIED, value: 0n });
     const procedure = new Procedure(0, this.#server.scripts, LOGIN.identity);
     if (next.type === 'step') {
       procedure.add(next);

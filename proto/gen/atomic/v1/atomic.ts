@@ -368,6 +368,48 @@ export interface ExtendResponse {
   applied?: boolean | undefined;
 }
 
+export interface LockRequest {
+  /** 1 to 512 bytes. While the lock is held, the key with this name rejects other writes. */
+  name: string;
+  /** Identifies the holder, in 1 to 512 bytes. Use a new random token, such as a UUID, for each lock. */
+  token: string;
+  /** Required. It counts from the grant. A repeated call never shortens the remaining time. */
+  ttl?:
+    | Duration
+    | undefined;
+  /**
+   * How long to wait. Default: not at all. The wait also ends at the call's deadline. The token then
+   * keeps its rank for 30 s, but gets no grant and blocks no other until it calls again.
+   */
+  wait?:
+    | Duration
+    | undefined;
+  /** The most holders at a time, from 1 to 1,000,000. Default: 1, which is an exclusive lock. */
+  permits?:
+    | number
+    | undefined;
+  /** In place of permits: any number of shared holders, but no exclusive one. */
+  shared: boolean;
+}
+
+export interface LockResponse {
+  /** False if the lock was not granted within the wait. */
+  acquired?:
+    | boolean
+    | undefined;
+  /** Higher than that of every earlier grant. Only set if the lock was acquired. */
+  fence?: bigint | undefined;
+}
+
+export interface UnlockRequest {
+  token: string;
+}
+
+export interface UnlockResponse {
+  /** False if the token's lock had expired, or was never granted. */
+  applied?: boolean | undefined;
+}
+
 export interface ListReservationsRequest {
   /** Selects the reservations whose ID starts with this text. */
   prefix: string;
@@ -395,6 +437,8 @@ export interface Reservation {
   ttl?: Duration | undefined;
   keepOnExpiry: boolean;
   holds: Reservation_HeldAmount[];
+  /** The fencing number, if the reservation is a grant of a lock. */
+  fence?: bigint | undefined;
 }
 
 export interface Reservation_HeldAmount {
@@ -497,7 +541,11 @@ export interface SessionRequest {
   /** At most 2,048. */
   batches: OperationBatch[];
   /** The highest commit position that the client has seen. It applies to these batches. */
-  position?: string | undefined;
+  position?:
+    | string
+    | undefined;
+  /** The newest data format whose statuses the sender knows. Default: 6. */
+  format?: number | undefined;
 }
 
 /**
@@ -537,10 +585,18 @@ export interface OperationBatch {
    * A proxy can replay a stream until the response headers have arrived, so do not set it earlier.
    */
   onlyCopy: boolean;
-  /** For both kinds of lists: the database of the Redis protocol port. Only members may set it. */
+  /** For lists and locks: the database of the Redis protocol port. Only members may set it. */
   database: number;
   /** For KIND_LIST_RESERVATIONS. */
-  reservations?: ListReservationsRequest | undefined;
+  reservations?:
+    | ListReservationsRequest
+    | undefined;
+  /** For KIND_LOCK. */
+  lock?:
+    | OperationBatch_Lock
+    | undefined;
+  /** For KIND_CANCEL_LOCK: the number of the batch. */
+  cancelledNumber?: number | undefined;
 }
 
 /** In place of operations, a batch can hold one of the other calls of the service. */
@@ -560,6 +616,10 @@ export const OperationBatch_Kind = {
    */
   KIND_EVALUATE: 6,
   KIND_LIST_RESERVATIONS: 7,
+  /** KIND_LOCK - Waits for a lock for at most a second. Its columns have one result; see docs/design/locks.md. */
+  KIND_LOCK: 8,
+  /** KIND_CANCEL_LOCK - Fails a pending KIND_LOCK of this stream, and always succeeds. */
+  KIND_CANCEL_LOCK: 9,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -574,7 +634,19 @@ export namespace OperationBatch_Kind {
   export type KIND_REGISTER_MEMBER = typeof OperationBatch_Kind.KIND_REGISTER_MEMBER;
   export type KIND_EVALUATE = typeof OperationBatch_Kind.KIND_EVALUATE;
   export type KIND_LIST_RESERVATIONS = typeof OperationBatch_Kind.KIND_LIST_RESERVATIONS;
+  export type KIND_LOCK = typeof OperationBatch_Kind.KIND_LOCK;
+  export type KIND_CANCEL_LOCK = typeof OperationBatch_Kind.KIND_CANCEL_LOCK;
   export type UNRECOGNIZED = typeof OperationBatch_Kind.UNRECOGNIZED;
+}
+
+/** As `LockRequest`. A shared lock has the most permits. */
+export interface OperationBatch_Lock {
+  name: string;
+  token: string;
+  ttlMs: number;
+  /** What is left of the whole wait. */
+  waitMs: number;
+  permits: number;
 }
 
 export interface SessionResponse {
@@ -3088,6 +3160,301 @@ export const ExtendResponse: MessageFns<ExtendResponse> = {
   },
 };
 
+function createBaseLockRequest(): LockRequest {
+  return { name: "", token: "", ttl: undefined, wait: undefined, permits: undefined, shared: false };
+}
+
+export const LockRequest: MessageFns<LockRequest> = {
+  encode(message: LockRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.token !== "") {
+      writer.uint32(18).string(message.token);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(26).fork()).join();
+    }
+    if (message.wait !== undefined) {
+      Duration.encode(message.wait, writer.uint32(34).fork()).join();
+    }
+    if (message.permits !== undefined) {
+      writer.uint32(40).uint32(message.permits);
+    }
+    if (message.shared !== false) {
+      writer.uint32(48).bool(message.shared);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LockRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLockRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.wait = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.permits = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.shared = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LockRequest>): LockRequest {
+    return LockRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LockRequest>): LockRequest {
+    const message = createBaseLockRequest();
+    message.name = object.name ?? "";
+    message.token = object.token ?? "";
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.wait = (object.wait !== undefined && object.wait !== null) ? Duration.fromPartial(object.wait) : undefined;
+    message.permits = object.permits ?? undefined;
+    message.shared = object.shared ?? false;
+    return message;
+  },
+};
+
+function createBaseLockResponse(): LockResponse {
+  return { acquired: undefined, fence: undefined };
+}
+
+export const LockResponse: MessageFns<LockResponse> = {
+  encode(message: LockResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.acquired !== undefined) {
+      writer.uint32(8).bool(message.acquired);
+    }
+    if (message.fence !== undefined) {
+      if (BigInt.asIntN(64, message.fence) !== message.fence) {
+        throw new globalThis.Error("value provided for field message.fence of type int64 too large");
+      }
+      writer.uint32(16).int64(message.fence);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LockResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLockResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.acquired = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fence = reader.int64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LockResponse>): LockResponse {
+    return LockResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LockResponse>): LockResponse {
+    const message = createBaseLockResponse();
+    message.acquired = object.acquired ?? undefined;
+    message.fence = (object.fence !== undefined && object.fence !== null) ? BigInt(object.fence) : undefined;
+    return message;
+  },
+};
+
+function createBaseUnlockRequest(): UnlockRequest {
+  return { token: "" };
+}
+
+export const UnlockRequest: MessageFns<UnlockRequest> = {
+  encode(message: UnlockRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.token !== "") {
+      writer.uint32(10).string(message.token);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UnlockRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUnlockRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<UnlockRequest>): UnlockRequest {
+    return UnlockRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UnlockRequest>): UnlockRequest {
+    const message = createBaseUnlockRequest();
+    message.token = object.token ?? "";
+    return message;
+  },
+};
+
+function createBaseUnlockResponse(): UnlockResponse {
+  return { applied: undefined };
+}
+
+export const UnlockResponse: MessageFns<UnlockResponse> = {
+  encode(message: UnlockResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.applied !== undefined) {
+      writer.uint32(8).bool(message.applied);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UnlockResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUnlockResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<UnlockResponse>): UnlockResponse {
+    return UnlockResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UnlockResponse>): UnlockResponse {
+    const message = createBaseUnlockResponse();
+    message.applied = object.applied ?? undefined;
+    return message;
+  },
+};
+
 function createBaseListReservationsRequest(): ListReservationsRequest {
   return { prefix: "", pageToken: "", pageSize: 0, name: "" };
 }
@@ -3247,7 +3614,7 @@ export const ListReservationsResponse: MessageFns<ListReservationsResponse> = {
 };
 
 function createBaseReservation(): Reservation {
-  return { reservationId: "", ttl: undefined, keepOnExpiry: false, holds: [] };
+  return { reservationId: "", ttl: undefined, keepOnExpiry: false, holds: [], fence: undefined };
 }
 
 export const Reservation: MessageFns<Reservation> = {
@@ -3263,6 +3630,12 @@ export const Reservation: MessageFns<Reservation> = {
     }
     for (const v of message.holds) {
       Reservation_HeldAmount.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.fence !== undefined) {
+      if (BigInt.asIntN(64, message.fence) !== message.fence) {
+        throw new globalThis.Error("value provided for field message.fence of type int64 too large");
+      }
+      writer.uint32(40).int64(message.fence);
     }
     return writer;
   },
@@ -3312,6 +3685,14 @@ export const Reservation: MessageFns<Reservation> = {
             message.holds.push(Reservation_HeldAmount.decode(reader, reader.uint32()));
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.fence = reader.int64() as bigint;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3333,6 +3714,7 @@ export const Reservation: MessageFns<Reservation> = {
     message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
     message.keepOnExpiry = object.keepOnExpiry ?? false;
     message.holds = object.holds?.map((e) => Reservation_HeldAmount.fromPartial(e)) || [];
+    message.fence = (object.fence !== undefined && object.fence !== null) ? BigInt(object.fence) : undefined;
     return message;
   },
 };
@@ -4328,7 +4710,7 @@ export const CloseSessionResponse: MessageFns<CloseSessionResponse> = {
 };
 
 function createBaseSessionRequest(): SessionRequest {
-  return { batches: [], position: undefined };
+  return { batches: [], position: undefined, format: undefined };
 }
 
 export const SessionRequest: MessageFns<SessionRequest> = {
@@ -4338,6 +4720,9 @@ export const SessionRequest: MessageFns<SessionRequest> = {
     }
     if (message.position !== undefined) {
       writer.uint32(18).string(message.position);
+    }
+    if (message.format !== undefined) {
+      writer.uint32(24).uint32(message.format);
     }
     return writer;
   },
@@ -4371,6 +4756,14 @@ export const SessionRequest: MessageFns<SessionRequest> = {
             message.position = reader.string();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.format = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4390,6 +4783,7 @@ export const SessionRequest: MessageFns<SessionRequest> = {
     const message = createBaseSessionRequest();
     message.batches = object.batches?.map((e) => OperationBatch.fromPartial(e)) || [];
     message.position = object.position ?? undefined;
+    message.format = object.format ?? undefined;
     return message;
   },
 };
@@ -4409,6 +4803,8 @@ function createBaseOperationBatch(): OperationBatch {
     onlyCopy: false,
     database: 0,
     reservations: undefined,
+    lock: undefined,
+    cancelledNumber: undefined,
   };
 }
 
@@ -4455,6 +4851,12 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     }
     if (message.reservations !== undefined) {
       ListReservationsRequest.encode(message.reservations, writer.uint32(138).fork()).join();
+    }
+    if (message.lock !== undefined) {
+      OperationBatch_Lock.encode(message.lock, writer.uint32(146).fork()).join();
+    }
+    if (message.cancelledNumber !== undefined) {
+      writer.uint32(152).uint32(message.cancelledNumber);
     }
     return writer;
   },
@@ -4576,6 +4978,22 @@ export const OperationBatch: MessageFns<OperationBatch> = {
             message.reservations = ListReservationsRequest.decode(reader, reader.uint32());
             continue;
           }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.lock = OperationBatch_Lock.decode(reader, reader.uint32());
+            continue;
+          }
+          case 19: {
+            if (tag !== 152) {
+              break;
+            }
+
+            message.cancelledNumber = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4612,6 +5030,113 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     message.reservations = (object.reservations !== undefined && object.reservations !== null)
       ? ListReservationsRequest.fromPartial(object.reservations)
       : undefined;
+    message.lock = (object.lock !== undefined && object.lock !== null)
+      ? OperationBatch_Lock.fromPartial(object.lock)
+      : undefined;
+    message.cancelledNumber = object.cancelledNumber ?? undefined;
+    return message;
+  },
+};
+
+function createBaseOperationBatch_Lock(): OperationBatch_Lock {
+  return { name: "", token: "", ttlMs: 0, waitMs: 0, permits: 0 };
+}
+
+export const OperationBatch_Lock: MessageFns<OperationBatch_Lock> = {
+  encode(message: OperationBatch_Lock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.token !== "") {
+      writer.uint32(18).string(message.token);
+    }
+    if (message.ttlMs !== 0) {
+      writer.uint32(25).double(message.ttlMs);
+    }
+    if (message.waitMs !== 0) {
+      writer.uint32(32).uint32(message.waitMs);
+    }
+    if (message.permits !== 0) {
+      writer.uint32(40).uint32(message.permits);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OperationBatch_Lock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOperationBatch_Lock();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.ttlMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.waitMs = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.permits = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<OperationBatch_Lock>): OperationBatch_Lock {
+    return OperationBatch_Lock.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OperationBatch_Lock>): OperationBatch_Lock {
+    const message = createBaseOperationBatch_Lock();
+    message.name = object.name ?? "";
+    message.token = object.token ?? "";
+    message.ttlMs = object.ttlMs ?? 0;
+    message.waitMs = object.waitMs ?? 0;
+    message.permits = object.permits ?? 0;
     return message;
   },
 };
@@ -7717,6 +8242,30 @@ export const AtomicServiceService = {
     responseSerialize: (value: ExtendResponse): Buffer => Buffer.from(ExtendResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ExtendResponse => ExtendResponse.decode(value),
   },
+  /**
+   * Acquires a lock, and waits for it in order of arrival. A grant is a reservation whose ID is the
+   * token: Extend renews it, and ListReservations lists the holders. The call is safe to repeat: while
+   * the token holds the lock, it returns the same fencing number and restarts the TTL.
+   */
+  lock: {
+    path: "/atomic.v1.AtomicService/Lock" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: LockRequest): Buffer => Buffer.from(LockRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): LockRequest => LockRequest.decode(value),
+    responseSerialize: (value: LockResponse): Buffer => Buffer.from(LockResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): LockResponse => LockResponse.decode(value),
+  },
+  /** Releases the lock that a token holds, or ends its wait. It is safe to repeat. */
+  unlock: {
+    path: "/atomic.v1.AtomicService/Unlock" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: UnlockRequest): Buffer => Buffer.from(UnlockRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): UnlockRequest => UnlockRequest.decode(value),
+    responseSerialize: (value: UnlockResponse): Buffer => Buffer.from(UnlockResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): UnlockResponse => UnlockResponse.decode(value),
+  },
   /** Returns one page of the live reservations, whose IDs start with the prefix. */
   listReservations: {
     path: "/atomic.v1.AtomicService/ListReservations" as const,
@@ -7823,6 +8372,14 @@ export interface AtomicServiceServer extends UntypedServiceImplementation {
   settle: handleUnaryCall<SettleRequest, SettleResponse>;
   /** Sets a new TTL for a reservation. */
   extend: handleUnaryCall<ExtendRequest, ExtendResponse>;
+  /**
+   * Acquires a lock, and waits for it in order of arrival. A grant is a reservation whose ID is the
+   * token: Extend renews it, and ListReservations lists the holders. The call is safe to repeat: while
+   * the token holds the lock, it returns the same fencing number and restarts the TTL.
+   */
+  lock: handleUnaryCall<LockRequest, LockResponse>;
+  /** Releases the lock that a token holds, or ends its wait. It is safe to repeat. */
+  unlock: handleUnaryCall<UnlockRequest, UnlockResponse>;
   /** Returns one page of the live reservations, whose IDs start with the prefix. */
   listReservations: handleUnaryCall<ListReservationsRequest, ListReservationsResponse>;
   /** Runs up to 128 operations in order, all or nothing. */
@@ -8009,6 +8566,39 @@ export interface AtomicServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ExtendResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Acquires a lock, and waits for it in order of arrival. A grant is a reservation whose ID is the
+   * token: Extend renews it, and ListReservations lists the holders. The call is safe to repeat: while
+   * the token holds the lock, it returns the same fencing number and restarts the TTL.
+   */
+  lock(request: LockRequest, callback: (error: ServiceError | null, response: LockResponse) => void): ClientUnaryCall;
+  lock(
+    request: LockRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: LockResponse) => void,
+  ): ClientUnaryCall;
+  lock(
+    request: LockRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: LockResponse) => void,
+  ): ClientUnaryCall;
+  /** Releases the lock that a token holds, or ends its wait. It is safe to repeat. */
+  unlock(
+    request: UnlockRequest,
+    callback: (error: ServiceError | null, response: UnlockResponse) => void,
+  ): ClientUnaryCall;
+  unlock(
+    request: UnlockRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: UnlockResponse) => void,
+  ): ClientUnaryCall;
+  unlock(
+    request: UnlockRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: UnlockResponse) => void,
   ): ClientUnaryCall;
   /** Returns one page of the live reservations, whose IDs start with the prefix. */
   listReservations(

@@ -1,5 +1,5 @@
 // The record of a reservation has its ID as the key and its deadline as the expiry time. Its value is
-// the fingerprint of its arguments (2 words), 1 if it keeps its amounts (1), and its holds. A hold is
+// the fingerprint of its arguments or a lock's fencing number (2 words), its mode (1), and its holds. A hold is
 // the generation of its counter (2), the amount (2), the key's bits of its header (1), and the key.
 import type { ReservationInfo } from '../../../../common/counters/reservations.ts';
 import {
@@ -18,8 +18,12 @@ import {
 
 /** Offsets within the value. */
 export const FINGERPRINT_AT = 0;
-export const KEEPS_AT = 2;
+export const FENCE_AT = FINGERPRINT_AT;
+export const MODE_AT = 2;
 export const HOLDS_AT = 3;
+
+/** Whether a reservation returns or keeps its amounts when it expires. A lock always returns them. */
+export const MODES = { release: 0, keep: 1, lock: 2 } as const;
 
 /** Offsets within a hold. */
 export const GENERATION_AT = 0;
@@ -39,7 +43,13 @@ export function holdsOf(words: Int32Array, at = 0): number[] {
 }
 
 export function keepsAmounts(words: Int32Array, at = 0): boolean {
-  return words[valueAt(words, at) + KEEPS_AT] === 1;
+  return words[valueAt(words, at) + MODE_AT] === MODES.keep;
+}
+
+/** Returns undefined unless the reservation is a grant of a lock. */
+export function fenceOf(words: Int32Array, at = 0): bigint | undefined {
+  const value = valueAt(words, at);
+  return words[value + MODE_AT] === MODES.lock ? int64At(words, value + FENCE_AT) : undefined;
 }
 
 /** Writes the header and the key of a hold's counter to the start of `record`. */
@@ -55,10 +65,12 @@ export function describeReservation(
   at: number,
   timeMs: number,
 ): ReservationInfo {
+  const fence = fenceOf(words, at);
   return {
     id: keyText(words, at),
     ttlMs: expiryOf(words, at) - timeMs,
     keepOnExpiry: keepsAmounts(words, at),
+    ...(fence !== undefined && { fence }),
     holds: holdsOf(words, at).map((hold) => {
       const record = new Int32Array(KEY_AT + keyWordsOf(words, hold));
       copyHeldKey(words, hold, record);

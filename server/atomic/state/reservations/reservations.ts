@@ -11,7 +11,9 @@ import {
   NOT_A_COUNTER,
   NOT_APPLIED,
   NOT_FOR_SEQUENCE,
+  USED_BY_LOCKS,
 } from '../../../../common/counters/results.ts';
+import type { ReservationInfo } from '../../../../common/counters/reservations.ts';
 import { RowReader } from '../../../../common/counters/row-reader.ts';
 import { FLAGS_AT, LINKED, NAME, type Rows } from '../../../../common/counters/rows.ts';
 import { readInt64, readWord, writeUint16 } from '../../../../common/counters/words.ts';
@@ -35,6 +37,7 @@ import {
   recordEnd,
   setExpiry,
   setHeader,
+  setInt64,
   setNumber,
   setRowKey,
   valueAt,
@@ -43,15 +46,20 @@ import {
 import {
   AMOUNT_AT,
   copyHeldKey,
+  describeReservation,
+  FENCE_AT,
+  fenceOf,
   FINGERPRINT_AT,
   GENERATION_AT,
   HOLD_KEY_AT,
   HOLDS_AT,
   holdsOf,
-  KEEPS_AT,
   keepsAmounts,
   KEY_BITS_AT,
+  MODE_AT,
+  MODES,
 } from './reservation-record.ts';
+import { checkLockKey, drawFence, isFenceKey } from './lock-keys.ts';
 import type { Results } from '../results.ts';
 import type { UndoLog } from '../table/undo-log.ts';
 import { sequenceOf } from '../sequences/sequence.ts';
@@ -147,6 +155,20 @@ export class Reservations {
     return status;
   }
 
+  lock(row: RowReader, results: Results, at: number): number {
+    const foundAt = this.#find(row);
+    const status = this.#isLive(foundAt)
+      ? this.#renewLock(row, this.#copyOf(foundAt))
+      : (this.#replace(foundAt, () => this.#grant(row))?.status ?? DONE);
+    reportPlain(results, at, status);
+    if (status === DONE) {
+      const fenceAt = valueAt(this.#record, 0) + FENCE_AT;
+      results.set(at, DONE, this.#record[fenceAt] ?? 0, this.#record[fenceAt + 1] ?? 0);
+    }
+    this.#reportKey(row, results, at + 1, status);
+    return status;
+  }
+
   settle(row: RowReader, results: Results, at: number): number {
     const foundAt = this.#find(row);
     const record = this.#isLive(foundAt) ? this.#copyOf(foundAt) : undefined;
@@ -159,7 +181,7 @@ export class Reservations {
     if (record === undefined) {
       status = this.#settlements.has(this.#record, amounts) ? DONE : NOT_APPLIED;
     } else if (amounts.length === 1 || amounts.length === holds) {
-      this.#end(record, amounts);
+      this.#end(record, fenceOf(record) === undefined ? amounts : [0n]);
       this.#settlements.add(record, amounts);
       status = DONE;
     }
@@ -184,6 +206,13 @@ export class Reservations {
     return status;
   }
 
+  /** Describes the live reservation whose ID is the row's key. */
+  describe(row: RowReader): ReservationInfo | undefined {
+    const foundAt = this.#find(row);
+    if (!this.#isLive(foundAt)) return undefined;
+    return describeReservation(this.#table.found, foundAt, this.#environment.timeMs);
+  }
+
   /** Ends an expired reservation, given a copy of its record. */
   expire(record: Int32Array): void {
     this.#end(record, keepsAmounts(record) ? undefined : [0n]);
@@ -195,25 +224,60 @@ export class Reservations {
     if (this.#isLive(foundAt)) {
       const { found } = this.#table;
       const isRepeated = numberAt(found, valueAt(found, foundAt) + FINGERPRINT_AT) === fingerprint;
-      return isRepeated ? undefined : { status: MISMATCH };
+      return isRepeated && fenceOf(found, foundAt) === undefined ? undefined : { status: MISMATCH };
     }
+    const mode = head.hasField(RESERVE.keepOnExpiry) ? MODES.keep : MODES.release;
+    return this.#replace(foundAt, () => this.#create(head, mode, fingerprint));
+  }
+
+  /** Runs `create` after ending an expired reservation with the same ID, and undoes both if it fails. */
+  #replace(foundAt: number, create: () => Rejection | undefined): Rejection | undefined {
     const start = this.#undo.begin();
     if (foundAt !== NO_RECORD) this.expire(this.#copyOf(foundAt));
-    const failure = this.#create(head, fingerprint);
+    const failure = create();
     this.#undo.end(start, failure === undefined ? 'keep' : 'undo');
     return failure;
   }
 
+  /** The number is drawn last, because the undo log does not cover a sequence's rule. */
+  #grant(row: RowReader): Rejection | undefined {
+    const failure = this.#create(row, MODES.lock, 0);
+    if (failure !== undefined) return failure;
+    const status = drawFence(this.#counter, this.#environment);
+    if (status !== DONE) return { status };
+    setInt64(this.#record, valueAt(this.#record, 0) + FENCE_AT, this.#counter.value);
+    this.#put(this.#record);
+    return undefined;
+  }
+
+  /** Makes `record` the current one. A delayed copy of an earlier call must not shorten its TTL. */
+  #renewLock(row: RowReader, record: Int32Array): number {
+    setExpiry(record, 0, Math.max(expiryOf(record, 0), this.#deadlineOf(row)));
+    row.next();
+    const counter = this.#counter;
+    counter.find(row);
+    const hold = valueAt(record, 0) + HOLDS_AT;
+    const isSameLock =
+      fenceOf(record) !== undefined &&
+      counter.isLock &&
+      counter.generation === numberAt(record, hold + GENERATION_AT) &&
+      row.int64(HOLD.amount) === int64At(record, hold + AMOUNT_AT);
+    if (!isSameLock) return MISMATCH;
+    this.#record.set(record);
+    this.#put(record);
+    return DONE;
+  }
+
   /** Adds the amounts and the record. The caller undoes that if this returns a failure. */
-  #create(row: RowReader, fingerprint: number): Rejection | undefined {
+  #create(row: RowReader, mode: number, fingerprint: number): Rejection | undefined {
     const record = this.#record;
     const value = valueAt(record, 0);
     setExpiry(record, 0, this.#deadlineOf(row));
     setNumber(record, value + FINGERPRINT_AT, fingerprint);
-    record[value + KEEPS_AT] = Number(row.hasField(RESERVE.keepOnExpiry));
+    record[value + MODE_AT] = mode;
     let end = value + HOLDS_AT;
-    for (let index = 1; row.next(); index++) {
-      const status = this.#addHold(row);
+    for (let index = 1, { parts } = row; index <= parts && row.next(); index++) {
+      const status = this.#addHold(row, mode === MODES.lock);
       if (status !== DONE) return { status, index };
       end = this.#writeHold(row, end);
     }
@@ -223,21 +287,32 @@ export class Reservations {
     return this.#counter.freeBytes < 0 ? { status: MEMORY_FULL } : undefined;
   }
 
-  #addHold(row: RowReader): number {
+  #addHold(row: RowReader, isLock: boolean): number {
     const counter = this.#counter;
     counter.find(row);
-    if (sequenceOf(this.#environment.sequences, counter.record) !== undefined)
-      return NOT_FOR_SEQUENCE;
-    if (!HAS_NUMBER[counter.kind]) return NOT_A_COUNTER;
+    const status = this.#checkKey(isLock);
+    if (status !== DONE) return status;
     const sum = counter.value + readInt64(row.bytes, row.offsetOf(HOLD.amount));
     if (sum > readInt64(row.bytes, row.offsetOf(HOLD.max))) return NOT_APPLIED;
     if (counter.holds++ === 0) {
       counter.generation = this.#nextGeneration();
       counter.isCreatedByReserve = !counter.exists;
+      counter.isLock = isLock;
     }
     counter.value = sum;
-    const expiresAt = counter.expiresAt === NEVER ? counter.expiryFrom(row) : counter.expiresAt;
+    const takesTtl = counter.expiresAt === NEVER && !counter.isLock;
+    const expiresAt = takesTtl ? counter.expiryFrom(row) : counter.expiresAt;
     return counter.store(counter.low, counter.high, expiresAt) ? DONE : MEMORY_FULL;
+  }
+
+  /** Returns DONE if the current key can have a hold. */
+  #checkKey(isLock: boolean): number {
+    const counter = this.#counter;
+    if (sequenceOf(this.#environment.sequences, counter.record) !== undefined)
+      return NOT_FOR_SEQUENCE;
+    if (isFenceKey(counter, this.#environment)) return USED_BY_LOCKS;
+    if (isLock) return checkLockKey(counter);
+    return HAS_NUMBER[counter.kind] ? DONE : NOT_A_COUNTER;
   }
 
   /** Describes the hold on the current counter in the current record, and returns its end. */

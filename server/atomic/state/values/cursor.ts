@@ -29,7 +29,14 @@ import {
 import type { Environment } from '../environment.ts';
 import type { Results } from '../results.ts';
 import type { UndoLog } from '../table/undo-log.ts';
-import { HELD_VALUE_WORDS, kindOf, RATED_VALUE_WORDS, storedRateOf, type Kind } from './kind.ts';
+import {
+  HELD_VALUE_WORDS,
+  kindOf,
+  LOCK_BIT,
+  RATED_VALUE_WORDS,
+  storedRateOf,
+  type Kind,
+} from './kind.ts';
 
 /** The tables that operations change. `keyBytesMax` limits the first two together. */
 export type Tables<Table extends RecordTable = RecordTable> = {
@@ -64,6 +71,8 @@ export class CounterCursor {
   /** Tells the counter from earlier ones with its key. Only valid while it has holds. */
   generation = 0;
   isCreatedByReserve = false;
+  /** Whether the counter is a lock that is held. */
+  isLock = false;
   /** A record with the current key. */
   readonly record = RECORD;
   readonly #tables: Tables;
@@ -134,6 +143,7 @@ export class CounterCursor {
     this.low = 0;
     this.high = 0;
     this.holds = 0;
+    this.isLock = false;
     if (this.exists) this.#readValue(words, valueAt(words, at));
   }
 
@@ -149,7 +159,8 @@ export class CounterCursor {
     if (this.holds > 0) {
       setHeader(record, keyBitsOf(record, 0), HELD_VALUE_WORDS);
       setNumber(record, value + INT64_WORDS, this.generation);
-      record[value + 2 * INT64_WORDS] = (this.holds << 1) | Number(this.isCreatedByReserve);
+      record[value + 2 * INT64_WORDS] =
+        (this.holds << 1) | Number(this.isCreatedByReserve) | (this.isLock ? LOCK_BIT : 0);
     }
     const isNew = this.#storedAt === NO_RECORD;
     return this.#put(expiresAt, isNew ? logicalBytes(1, value + INT64_WORDS) : 0);
@@ -231,7 +242,8 @@ export class CounterCursor {
       case 'heldBucket': {
         const holdsWord = words[value + 2 * INT64_WORDS] ?? 0;
         this.generation = numberAt(words, value + INT64_WORDS);
-        this.holds = holdsWord >>> 1;
+        this.holds = (holdsWord & ~LOCK_BIT) >>> 1;
+        this.isLock = (holdsWord & LOCK_BIT) !== 0;
         this.isCreatedByReserve = (holdsWord & 1) !== 0;
         break;
       }

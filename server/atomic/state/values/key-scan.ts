@@ -15,7 +15,7 @@ import {
   valueAt,
 } from '../table/record.ts';
 import type { Pausable } from '../pausable.ts';
-import { kindOf, type Kind } from './kind.ts';
+import { isLock, kindOf, type Kind } from './kind.ts';
 
 /** `throttle` would reject a bucket once it has changed. */
 const IS_UPDATED: Readonly<Record<Kind, boolean>> = {
@@ -58,7 +58,7 @@ export class PrefixTest {
 
 /**
  * Passes a copy of each live counter that a test matches to `update`, and stores the record that it
- * returns, in all databases.
+ * returns, in all databases. It skips locks, which would never become free after a change.
  */
 export function* updateCounters(
   { counters: { table, versions }, timeMs }: Scanned,
@@ -73,7 +73,7 @@ export function* updateCounters(
       if (at === NO_RECORD || isExpired(expiryOf(words, at), timeMs)) continue;
       if (!tests.some((test) => test.matches(words, at)) || !IS_UPDATED[kindOf(words, at)])
         continue;
-      records.push(words.slice(at, recordEnd(words, at)));
+      if (!isLock(words, at)) records.push(words.slice(at, recordEnd(words, at)));
     }
     for (const record of records) {
       const updated = update(record);

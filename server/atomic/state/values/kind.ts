@@ -1,7 +1,8 @@
 // The only place that tells what the record of a key holds. A text has a mark in its header; see
 // record.ts. Every other value starts with an int64 (2 words), which may be followed by:
 //
-//   holds  its generation (2), and twice the number of holds, plus 1 if `reserve` has created it (1)
+//   holds  its generation (2), and twice the number of holds, plus 1 if `reserve` has created it, plus
+//          `LOCK_BIT` (1)
 //   rate   the `Ticks` with which `throttle` has last changed it (4), since the feature `storedRates`
 import { NANOS_PER_MS, Rate, type Ticks } from '../../../../common/counters/rate.ts';
 import {
@@ -30,6 +31,8 @@ export type Kind =
   | 'text';
 
 export const HELD_VALUE_WORDS = 2 * INT64_WORDS + 1;
+/** Marks a counter that a lock has created, until its last hold ends. */
+export const LOCK_BIT = 1 << 31;
 export const RATED_VALUE_WORDS = 3 * INT64_WORDS;
 
 /** Whether a kind has an int64 that commands can read, compare and add to. */
@@ -49,6 +52,12 @@ export function kindOf(words: Int32Array, at: number): Kind {
   const isHeld = valueWordsOf(words, at) === HELD_VALUE_WORDS;
   if (expiresAtItsValue(words, at)) return isHeld ? 'heldBucket' : 'bucket';
   return isHeld ? 'held' : 'counter';
+}
+
+/** Whether the record is the key of a lock that is held. */
+export function isLock(words: Int32Array, at: number): boolean {
+  const holdsWord = words[valueAt(words, at) + 2 * INT64_WORDS] ?? 0;
+  return kindOf(words, at) === 'held' && (holdsWord & LOCK_BIT) !== 0;
 }
 
 /**

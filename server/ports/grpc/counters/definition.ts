@@ -36,6 +36,8 @@ export const ATOMIC_SERVICE = {
   reserve: strict(AtomicServiceService.reserve),
   settle: strict(AtomicServiceService.settle),
   extend: strict(AtomicServiceService.extend),
+  lock: strict(AtomicServiceService.lock),
+  unlock: strict(AtomicServiceService.unlock),
   listReservations: strict(AtomicServiceService.listReservations),
   transaction: { ...AtomicServiceService.transaction, requestDeserialize: transactionRequestFrom },
   session: { ...AtomicServiceService.session, requestDeserialize: sessionRequestFrom },

@@ -69,7 +69,7 @@ export function connectToLeader(
   const sweep = (): void => {
     sweptAt = clock.now();
     for (const [keyspace, stream] of streams) {
-      if (used.has(keyspace) || stream.operations > 0) continue;
+      if (used.has(keyspace) || !stream.isIdle) continue;
       streams.delete(keyspace);
       stream.retire();
     }

@@ -4,6 +4,7 @@ import type {
   CloseCall,
   CounterService,
   ListCall,
+  LockCall,
   ReadCall,
   RegisterCall,
   WriteCall,
@@ -38,6 +39,10 @@ export class PermittedService implements CounterService {
 
   list(call: ListCall): void {
     if (this.#admits('read', call)) this.#service.list(call);
+  }
+
+  lock(call: LockCall): void {
+    if (this.#admits('write', call)) this.#service.lock(call);
   }
 
   registerSession(call: RegisterCall): void {

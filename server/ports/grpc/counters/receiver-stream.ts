@@ -9,11 +9,13 @@ import {
   type SessionRequest,
   type SessionResponse,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import { FORMAT_OF, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
+import { lockRequestOf, type LockResult } from '../../../../common/counters/locks.ts';
 import { packParts } from '../../../../common/counters/procedures.ts';
 import { RowError } from '../../../../common/counters/row-reader.ts';
 import {
   isInOldestFormat,
-  MEMORY_FULL,
+  statusInFormat,
   type ResultColumns,
 } from '../../../../common/counters/results.ts';
 import {
@@ -22,7 +24,7 @@ import {
   positionText,
   type CommitPosition,
 } from '../../../../common/model/commit-position.ts';
-import { DATABASES, type RowSource } from '../../../../common/counters/rows.ts';
+import { DATABASES, FIELD_BYTES, type RowSource } from '../../../../common/counters/rows.ts';
 import type {
   Call,
   CounterPage,
@@ -32,7 +34,7 @@ import type {
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { ArgumentError, consistencyOf, listQueryOf, reservationsQueryOf } from './arguments.ts';
 import { parseBatch, parseProcedures } from './batch.ts';
-import { listResponseOf } from './messages.ts';
+import { DIALECT, listResponseOf } from './messages.ts';
 import type { ServedGroup } from './groups.ts';
 import { LINEAGE_CHANGED, checkPosition } from './origin.ts';
 import { STOPPING, exhausted, invalid, type Failure } from '../../../../common/counters/failure.ts';
@@ -54,9 +56,6 @@ export type SessionCall = {
   resume(): unknown;
   end(): unknown;
 };
-
-const inOldestFormat = (status: number): number =>
-  isInOldestFormat(status) ? status : MEMORY_FULL;
 
 const countersResultOf = (page: CounterPage) => ({ page: listResponseOf(page) });
 const reservationsResultOf = (page: CounterPage) => ({
@@ -90,6 +89,10 @@ export class ReceiverStream {
   readonly #keyspace: string;
   readonly #source: RowSource;
   readonly #cancelled = new AbortController();
+  /** Cancels the pending calls for locks, by the numbers of their batches. */
+  readonly #lockCalls = new Map<number, AbortController>();
+  /** The newest format whose statuses the caller knows. */
+  #format: number = FORMAT_OF.sequences;
   #results: BatchResult[] = [];
   /** The highest position of `#results`. */
   #position: CommitPosition | undefined;
@@ -117,8 +120,9 @@ export class ReceiverStream {
     this.#keyspace = keyspace;
     this.#source = source;
     const opened = origin.current();
-    call.on('data', ({ batches, position = '' }: SessionRequest) => {
+    call.on('data', ({ batches, position = '', format }: SessionRequest) => {
       if (this.#closed) return;
+      this.#format = format ?? this.#format;
       if (source === 'member') group.heardMember?.();
       if (batches.length > MESSAGE_BATCHES_MAX) {
         this.#rejectOversized();
@@ -138,10 +142,12 @@ export class ReceiverStream {
     });
     const unsubscribe = core.onClose(() => {
       this.#closeReason = STOPPING;
+      this.#cancelLockCalls();
       this.#endWhenDone();
     });
     const stopWatching = identity.onRevoked(() => {
       this.#closeReason ??= IDENTITY_REVOKED;
+      this.#cancelLockCalls();
       this.#endWhenDone();
     });
     if (identity.isRevoked) this.#closeReason = IDENTITY_REVOKED;
@@ -152,6 +158,7 @@ export class ReceiverStream {
       call.on(event, () => {
         this.#closed = true;
         this.#cancelled.abort();
+        this.#cancelLockCalls();
         unsubscribe();
         stopWatching();
       });
@@ -188,6 +195,8 @@ export class ReceiverStream {
     try {
       if (batch.kind === Kind.KIND_UNSPECIFIED) this.#runOperations(batch, seen);
       else if (batch.kind === Kind.KIND_EVALUATE) this.#runProcedures(batch);
+      else if (batch.kind === Kind.KIND_LOCK) this.#runLock(batch, seen);
+      else if (batch.kind === Kind.KIND_CANCEL_LOCK) this.#cancelLock(batch);
       else if (this.#source === 'member' || this.#others < OTHER_BATCHES_MAX)
         this.#runOther(batch, seen);
       else this.#fail(batch.number, TOO_MANY_OTHERS);
@@ -204,8 +213,11 @@ export class ReceiverStream {
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
     const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
       const { values, ttls } = results;
-      const exactStatuses = results.statuses.every(isInOldestFormat) ? undefined : results.statuses;
-      const statuses = exactStatuses?.map(inOldestFormat) ?? results.statuses;
+      const exactStatuses = results.statuses.every(isInOldestFormat)
+        ? undefined
+        : inFormat(results.statuses, this.#format);
+      const statuses =
+        exactStatuses === undefined ? results.statuses : inFormat(exactStatuses, OLDEST_FORMAT);
       this.#finish({ number, statuses, exactStatuses, values, ttls, sessionId: 0 }, position);
     };
     const failed = (failure: Failure): void => {
@@ -238,6 +250,42 @@ export class ReceiverStream {
         this.#fail(number, failure);
       },
     });
+  }
+
+  #runLock(
+    { number, lock, database, timeoutMs }: OperationBatch,
+    seen: CommitPosition | undefined,
+  ): void {
+    if (lock === undefined) throw new ArgumentError('lock: is required for this kind; set it');
+    if (this.#lockCalls.has(number)) throw new ArgumentError('number: is in use; choose another');
+    this.#checkDatabase(database);
+    const request = lockRequestOf({ ...lock, database }, DIALECT);
+    const cancellation = new AbortController();
+    this.#lockCalls.set(number, cancellation);
+    this.#service.lock({
+      request,
+      waitsUntil: this.#core.clock.now() + lock.waitMs,
+      signal: cancellation.signal,
+      deadline: this.#core.deadlineAfter(timeoutMs),
+      seen,
+      succeeded: (result, position) => {
+        this.#lockCalls.delete(number);
+        this.#finish({ ...columnsOf(result), number, sessionId: 0 }, position);
+      },
+      failed: (failure) => {
+        this.#lockCalls.delete(number);
+        this.#fail(number, failure);
+      },
+    });
+  }
+
+  #cancelLock({ number, cancelledNumber = 0 }: OperationBatch): void {
+    this.#lockCalls.get(cancelledNumber)?.abort();
+    this.#finish({ ...NO_COLUMNS, number, sessionId: 0 }, undefined);
+  }
+
+  #cancelLockCalls(): void {
+    for (const cancellation of this.#lockCalls.values()) cancellation.abort();
   }
 
   #runOther(batch: OperationBatch, seen: CommitPosition | undefined): void {
@@ -288,13 +336,18 @@ export class ReceiverStream {
 
   /** @throws ArgumentError */
   #queryOf({ kind, database, list, reservations }: OperationBatch): ListQuery {
-    if (database >= (this.#source === 'member' ? DATABASES : 1))
-      throw new ArgumentError('database: is only for members');
+    this.#checkDatabase(database);
     const query =
       kind === Kind.KIND_LIST
         ? listQueryOf(list ?? ListRequest.create())
         : reservationsQueryOf(reservations ?? ListReservationsRequest.create());
     return { ...query, database };
+  }
+
+  /** @throws ArgumentError */
+  #checkDatabase(database: number): void {
+    if (database >= (this.#source === 'member' ? DATABASES : 1))
+      throw new ArgumentError('database: is only for members');
   }
 
   #countBusyRejection(operations: number): void {
@@ -354,4 +407,14 @@ export class ReceiverStream {
     if (this.#closeReason === undefined) this.#call.end();
     else this.#call.emit('error', grpcErrorOf(this.#closeReason));
   }
+}
+
+function inFormat(statuses: Uint8Array, format: number): Uint8Array {
+  return statuses.map((status) => statusInFormat(status, format));
+}
+
+function columnsOf({ status, value }: LockResult): ResultColumns {
+  const values = Buffer.alloc(FIELD_BYTES);
+  values.writeBigInt64LE(value);
+  return { statuses: Uint8Array.of(status), values, ttls: new Uint8Array(FIELD_BYTES) };
 }

@@ -43,17 +43,18 @@ export function extendOperationsOf(request: api.ExtendRequest): RowOperation[] {
 
 export function reservationsResponseOf(page: CounterPage): api.ListReservationsResponse {
   return {
-    reservations: (page.reservations ?? []).map(({ id, ttlMs, keepOnExpiry, holds }) => ({
+    reservations: (page.reservations ?? []).map(({ id, ttlMs, keepOnExpiry, holds, fence }) => ({
       reservationId: id,
       ttl: durationOf(ttlMs),
       keepOnExpiry,
       holds: [...holds],
+      fence,
     })),
     nextPageToken: page.nextPosition?.toString() ?? '',
   };
 }
 
-function ttlOf({ ttl }: { readonly ttl?: Duration | undefined }): number {
+export function ttlOf({ ttl }: { readonly ttl?: Duration | undefined }): number {
   return millisecondsOf(required(ttl, 'ttl'), 'ttl');
 }
 

@@ -30,7 +30,7 @@ import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { REJECTIONS, invalid, type Failure } from '../../../../common/counters/failure.ts';
 import { OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { formatOfRows } from '../../../../common/counters/row-reader.ts';
-import type { Reply, ServedGroups, ServedStream } from './groups.ts';
+import type { Reply, ServedGroup, ServedGroups, ServedStream } from './groups.ts';
 import {
   DIALECT,
   listResponseOf,
@@ -38,6 +38,7 @@ import {
   responseOf,
   type OperationRequest,
 } from './messages.ts';
+import { lock, unlockOperationsOf } from './locks.ts';
 import { failureOfResult } from './operation-failure.ts';
 import { PermittedService } from './permitted-service.ts';
 import { ReceiverStream, type SessionCall } from './receiver-stream.ts';
@@ -50,6 +51,7 @@ import {
 import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
 
 type Call<Response> = Reply<Response> & {
+  readonly core: ServedGroup['core'];
   readonly deadline: number;
   readonly ended: () => AbortSignal;
 };
@@ -80,6 +82,8 @@ export function createAtomicCalls(groups: ServedGroups) {
     reserve: handlerOf(groups, onReservation(reserveOperationsOf, reserveResult)),
     settle: handlerOf(groups, onReservation(settleOperationsOf, appliedOf)),
     extend: handlerOf(groups, onReservation(extendOperationsOf, appliedOf)),
+    lock: handlerOf(groups, lock),
+    unlock: handlerOf(groups, onReservation(unlockOperationsOf, appliedOf)),
     listReservations: handlerOf(groups, listReservations),
     transaction: handlerOf(groups, transaction),
     list: handlerOf(groups, list),
@@ -97,6 +101,7 @@ function handlerOf<Request extends object, Response extends object>(
       const { keyspace } = identity;
       try {
         method(call.request, new PermittedService(senderOf(keyspace), identity), {
+          core,
           deadline: deadlineOf(call, core),
           ended: () => call.ended(),
           seen,
@@ -136,14 +141,14 @@ function single(type: OperationType): Method<OperationRequest, object> {
 }
 
 /** Returns the method of a call on a reservation. */
-function onReservation<Request extends { readonly requestId: string }>(
+function onReservation<Request extends object>(
   toOperations: (request: Request) => RowOperation[],
   toResponse: (results: readonly Result[]) => object,
-): Method<Request, object> {
+): Method<Request & { readonly requestId?: string }, object> {
   return (request, service, call) => {
     const { deadline, seen, failed } = call;
     const operations = toOperations(request);
-    const batch = { rows: encodeRows(operations), requestId: requestIdOf(request.requestId) };
+    const batch = { rows: encodeRows(operations), requestId: requestIdOf(request.requestId ?? '') };
     const succeeded = call.succeededWith((columns: ResultColumns) => {
       const first = resultAt(columns, 0);
       const mismatch = operations[0] && mismatchOf(operations[0], first, DIALECT);

@@ -1,6 +1,7 @@
 import type { ResultReader } from '../../../../common/counters/result-reader.ts';
 import { REJECTIONS } from '../../../../common/counters/failure.ts';
 import { NEWEST_FORMAT, supports } from '../../../../common/counters/format.ts';
+import type { LockRequest, LockResult } from '../../../../common/counters/locks.ts';
 import { joinRows, type RowWriter } from '../../../../common/counters/row-writer.ts';
 import type { CounterPage, ListQuery } from '../../../../common/counters/service.ts';
 import type { KeyDescription } from '../../../atomic/service/draft.ts';
@@ -84,6 +85,14 @@ export type Scan = Omit<ListQuery, 'signal'> & {
   readonly reply: (page: CounterPage) => Reply;
 };
 
+/** Waits for a lock. The later commands of its connection wait too. */
+export type PendingLock = {
+  readonly type: 'lock';
+  readonly lock: LockRequest;
+  readonly waitMs: number;
+  readonly reply: (result: LockResult) => Reply;
+};
+
 /** Changes the identity of a connection, after its earlier commands have completed. */
 export type LoginChange = {
   readonly type: 'login';
@@ -163,6 +172,8 @@ export type Command<Context = Client, Result = Decoded | LoginChange> = {
    * @throws CommandError if the request is invalid. The caller then removes its rows.
    */
   readonly decode: (request: Request, context: Context) => Result;
+  /** Replaces `decode` outside of transactions and scripts, unless it returns undefined. */
+  readonly decodeWait?: (request: Request, context: Context) => PendingLock | undefined;
 };
 
 /** Commands by their lowercase names. A subcommand is named `command|subcommand`, as in Redis. */

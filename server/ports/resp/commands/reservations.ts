@@ -89,8 +89,8 @@ function appliedReply(results: ResultReader): Reply | number {
 }
 
 /** An empty ID is a mistake, such as an unset variable, and would be shared by all its callers. */
-function idOf(request: Request): string {
-  const id = request.text(1);
+export function idOf(request: Request, at = 1): string {
+  const id = request.text(at);
   return id === '' ? id : keyOf(id);
 }
 

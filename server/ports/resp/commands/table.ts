@@ -9,6 +9,7 @@ import { HANDSHAKE_COMMANDS } from './handshake.ts';
 import { INCREMENT_COMMANDS } from './increment.ts';
 import { INCREX_COMMANDS } from './increx.ts';
 import { KEY_COMMANDS } from './keys.ts';
+import { LOCK_COMMANDS } from './locks.ts';
 import { RENAME_COMMANDS } from './rename.ts';
 import { RESERVATION_COMMANDS } from './reservations.ts';
 import { THROTTLE_COMMANDS } from './throttle.ts';
@@ -27,6 +28,7 @@ export const DATA_COMMANDS: ReadonlyMap<string, DataCommand> = new Map(
     ...INCREX_COMMANDS,
     ...THROTTLE_COMMANDS,
     ...RESERVATION_COMMANDS,
+    ...LOCK_COMMANDS,
     ...SET_COMMANDS,
     ...KEY_COMMANDS,
     ...RENAME_COMMANDS,

@@ -180,6 +180,7 @@ class Member {
         });
       };
     return {
+      lock: record('lock', () => ({ status: 1, value: 1n })),
       ping: record('ping', () => undefined),
       write: record('write', () => RESULTS),
       evaluate: record('evaluate', () => []),

@@ -2,6 +2,7 @@
 // it, and a new command with a key fails the first test until it has a row.
 import { describe, expect, it } from '@jest/globals';
 import { FORMAT_OF, NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
+import { FENCE_KEY, PERMITS_MAX } from '../../../../common/counters/locks.ts';
 import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 import { raiseCounters } from '../../../../server/atomic/state/raise.ts';
@@ -141,6 +142,8 @@ const TABLE: Readonly<Record<string, Cells>> = {
   },
   'ATOMIC.SETTLE r 2': { ...all('0'), held: ['1', 'counter'], heldBucket: ['1', 'bucket'] },
   'ATOMIC.EXTEND r 99': { ...all('0'), held: ['1', 'held'], heldBucket: ['1', 'heldBucket'] },
+  'ATOMIC.LOCK k t 9000': all('nil'),
+  'ATOMIC.UNLOCK r': { ...all('0'), held: ['1', 'counter'], heldBucket: ['1', 'bucket'] },
   'ATOMIC.HOLDERS k': { ...all('0'), held: ['0 r 2 9000'], heldBucket: ['0 r 2 9000'] },
 };
 
@@ -220,6 +223,62 @@ describe.each(KINDS)('the kind %s', (kind) => {
     const session = sessionWith(kind);
     raiseCounters(session.state, [{ keyspace: DEFAULT_KEYSPACE, prefix: 'k', amount: '10' }]);
     expect([call(session, 'GET k'), ...kindsIn(session)]).toEqual([withValue(value), kind]);
+  });
+});
+
+describe('the keys of locks', () => {
+  const commands = [...Object.keys(TABLE), 'RENAME j k'].filter((each) => !ONLY_ALONE.test(each));
+
+  it.each(commands)('%s neither frees a lock nor keeps it taken', (command) => {
+    for (const commandsOf of Object.values(WAYS)) {
+      const session = new MemorySession();
+      expect(call(session, 'SET j 0', 'ATOMIC.LOCK k ada 60000')).toBe('1');
+      call(session, ...commandsOf(command.replace(/\bV\b/, String(PERMITS_MAX))));
+      expect(call(session, 'ATOMIC.SETTLE s 0', 'TTL k')).toBe('-1');
+      expect(call(session, 'ATOMIC.LOCK k bob 60000 SHARED')).toBe('nil');
+      expect(call(session, 'ATOMIC.UNLOCK ada', 'EXISTS k')).toBe('0');
+    }
+  });
+
+  it.each(commands)('%s does not repeat a fencing number', (command) => {
+    for (const commandsOf of Object.values(WAYS)) {
+      const session = new MemorySession();
+      expect(call(session, 'SET j 0', `INCRBY ${FENCE_KEY} 6`, 'ATOMIC.LOCK a ada 9')).toBe('7');
+      call(session, ...commandsOf(command.replaceAll(/\bk\b/g, FENCE_KEY).replace(/\bV\b/, '7')));
+      expect(call(session, `TTL ${FENCE_KEY}`)).toBe('-1');
+      expect(Number(call(session, 'SELECT 2', 'ATOMIC.LOCK b bob 9'))).toBeGreaterThan(7);
+    }
+  });
+
+  it('raises the fencing numbers at a restore, but not a held lock', () => {
+    const session = new MemorySession();
+    call(session, 'ATOMIC.LOCK f ada 9000');
+    raiseCounters(session.state, [{ keyspace: DEFAULT_KEYSPACE, prefix: 'f', amount: '10' }]);
+    expect(call(session, 'ATOMIC.SETTLE ada 5', 'ATOMIC.LOCK f bob 9000')).toBe('12');
+  });
+
+  it.each([
+    ['SET k 0', 'ATOMIC.LOCK k t 9'],
+    ['SET k a', 'ATOMIC.LOCK k t 9'],
+    ['ATOMIC.LOCK j t 9', 'ATOMIC.LOCK k t 9'],
+    ['ATOMIC.LOCK k t 9 SHARED', 'ATOMIC.LOCK k t 9'],
+    ['ATOMIC.RESERVE t 9 RELEASE k 1 4', 'ATOMIC.LOCK k t 9 PERMITS 4'],
+    ['ATOMIC.LOCK k t 9 PERMITS 4', 'ATOMIC.RESERVE t 9 RELEASE k 1 4'],
+    [`INCRBY ${FENCE_KEY} ${2 ** 52}`, `INCR ${FENCE_KEY}`],
+  ])('rejects after %s: %s', (first, second) => {
+    const session = new MemorySession();
+    expect(call(session, first)).not.toBe('-ERR');
+    const hash = session.state.hash();
+    expect([call(session, second), session.state.hash()]).toEqual(['-ERR', hash]);
+  });
+
+  it('treats the name of the counter as any other before the feature', () => {
+    const session = new MemorySession();
+    session.state.sequences.format = FORMAT_OF.texts;
+    expect(call(session, `SET ${FENCE_KEY} -5 EX 9`)).toBe('OK');
+    session.state.sequences.format = FORMAT_OF.locks;
+    expect(call(session, 'ATOMIC.LOCK k t 9')).toBe('1');
+    expect(call(session, `TTL ${FENCE_KEY}`)).toBe('-1');
   });
 });
 

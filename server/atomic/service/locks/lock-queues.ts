@@ -1,0 +1,316 @@
+import { notProposed, type Failure } from '../../../../common/counters/failure.ts';
+import { lockOperations, type LockRequest } from '../../../../common/counters/locks.ts';
+import {
+  MISMATCH,
+  NOT_APPLIED,
+  RANGE_EXHAUSTED,
+  resultAt,
+  STILL_WAITING,
+  type ResultColumns,
+} from '../../../../common/counters/results.ts';
+import { encodeRows, joinRows } from '../../../../common/counters/row-writer.ts';
+import type { Rows } from '../../../../common/counters/rows.ts';
+import type { LockCall, WriteCall } from '../../../../common/counters/service.ts';
+import { SharedCapacity } from '../../../../common/scheduling/fair-share.ts';
+import type { CommitPosition, Term } from '../../../raft/index.ts';
+import type { BatcherDependencies } from '../batching.ts';
+import { Draft } from '../draft.ts';
+import { notLeader } from '../failures.ts';
+import { HeldCall, idOf, LockQueue, type KeyspaceWaiters, type Waiter } from './waiters.ts';
+import { WriteReview } from './write-review.ts';
+
+type Dependencies = Pick<
+  BatcherDependencies,
+  'stateMachine' | 'clock' | 'groupClock' | 'expiry' | 'counts' | 'leader'
+> & {
+  readonly waitersMax: number;
+  /** Proposes rows as they are, after all earlier writes. */
+  readonly submit: (keyspace: string, call: WriteCall) => void;
+};
+
+/** How long a waiter stays present for its next call. It covers a round trip and a sender's backoff. */
+const NEXT_CALL_MS = 500;
+/** How long an absent token keeps its rank. It covers the backoff of stock Redis clients. */
+const RANK_MS = 30_000;
+/** While waiters are present, each tick ends their calls on time, and checks some of their locks. */
+const TICK_MS = 10;
+const QUEUES_PER_TICK = 64;
+const BATCH_GRANTS_MAX = 128;
+const GRANT_TIMEOUT_MS = 15_000;
+const TOKEN_CALLS_MAX = 16;
+
+const tooManyWaiters = (message: string): Failure =>
+  notProposed({ code: 'exhausted', reason: 'TOO_MANY_WAITERS', message });
+
+/**
+ * The callers that wait for locks, in the leader's memory. It only decides whose rows are proposed
+ * next, and the state machine decides whether they succeed, so no fault here can break exclusion.
+ * See docs/design/locks.md.
+ */
+export class LockQueues {
+  readonly #deps: Dependencies;
+  readonly #keyspaces = new Map<string, KeyspaceWaiters>();
+  /** The queues of all keyspaces, in the order in which the ticks check them. */
+  readonly #rotation = new Set<LockQueue>();
+  readonly #capacity = new SharedCapacity();
+  #term: Term | undefined;
+  #cancelTick: (() => void) | undefined;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /** Serves a call at the leader. Its signal must not have aborted. */
+  lock(keyspace: string, call: LockCall): void {
+    const { token, database } = call.request;
+    const now = this.#deps.clock.now();
+    this.#observeTerm();
+    const isHolder = this.#countersOf(keyspace).describeReservation(token, database) !== undefined;
+    if (isHolder || call.waitsUntil <= now) {
+      this.#tryOnce(keyspace, call);
+      return;
+    }
+    const waiter = this.#admit(keyspace, call);
+    if (waiter === undefined) return;
+    waiter.queue.setPresent(waiter, true);
+    waiter.seenAt = now;
+    waiter.calls.add(
+      new HeldCall(waiter, call, now, () => {
+        leave(waiter);
+      }),
+    );
+    this.#cancelTick ??= this.#deps.clock.after(TICK_MS, this.poll);
+    this.#serve(waiter.queue);
+  }
+
+  /** Submits any caller's write, without letting its locks overtake the waiters. */
+  write(keyspace: string, call: WriteCall): void {
+    const review = this.review(keyspace);
+    this.#deps.submit(keyspace, review?.adjustCall(call) ?? call);
+    review?.submitted();
+  }
+
+  /** Returns undefined if the keyspace has no waiters. */
+  review(keyspace: string): WriteReview | undefined {
+    const waiters = this.#keyspaces.get(keyspace);
+    if (waiters === undefined) return undefined;
+    const counters = this.#countersOf(keyspace);
+    return new WriteReview({ waiters, counters, serve: this.#serve, remove: this.#remove });
+  }
+
+  /** Ends calls and ranks whose time is up, and notices locks that have become free without a release. */
+  readonly poll = (): void => {
+    const now = this.#deps.clock.now();
+    this.#observeTerm();
+    const awaited: LockQueue[] = [];
+    for (const queue of this.#rotation) {
+      let isAwaited = false;
+      for (const waiter of queue.waiters) {
+        this.#checkTimes(waiter, now);
+        isAwaited ||= waiter.isPresent;
+      }
+      if (isAwaited && awaited.length < QUEUES_PER_TICK) awaited.push(queue);
+    }
+    for (const queue of awaited) {
+      if (this.#rotation.delete(queue)) this.#rotation.add(queue);
+      this.#serve(queue);
+    }
+    this.#cancelTick?.();
+    this.#cancelTick = awaited.length > 0 ? this.#deps.clock.after(TICK_MS, this.poll) : undefined;
+  };
+
+  /** Forgets all waiters, and fails their calls. Those whose rows are in flight still complete. */
+  clear(failure: Failure): void {
+    for (const { waiters } of this.#rotation) {
+      for (const waiter of waiters) for (const call of this.#forget(waiter)) call.failed(failure);
+    }
+    this.#cancelTick?.();
+    this.#cancelTick = undefined;
+  }
+
+  #observeTerm(): void {
+    const { stateMachine, leader } = this.#deps;
+    if (stateMachine.leaderTerm === this.#term) return;
+    this.#term = stateMachine.leaderTerm;
+    this.clear(notLeader(leader()));
+  }
+
+  #countersOf(keyspace: string) {
+    return this.#deps.stateMachine.state.keyspaces.view(keyspace).counters;
+  }
+
+  /** Returns the waiter of a call, or responds to the call. */
+  #admit(keyspace: string, call: LockCall): Waiter | undefined {
+    const { name, token, permits, database } = call.request;
+    const known = this.#keyspaces.get(keyspace)?.tokens.get(idOf(database, token));
+    let problem: string;
+    if (known?.request.name === name && known.request.permits === permits) {
+      if (known.calls.size < TOKEN_CALLS_MAX) return known;
+      problem = `${TOKEN_CALLS_MAX} calls already wait with this token; give each caller its own`;
+    } else if (known !== undefined && known.calls.size > 0) {
+      call.succeeded({ status: MISMATCH, value: 0n });
+      return undefined;
+    } else {
+      if (known !== undefined) this.#forget(known);
+      if (this.#makeRoom(keyspace)) return this.#add(keyspace, call.request);
+      problem =
+        `the keyspace has used its share of the group's ${this.#deps.waitersMax} waiters for locks; ` +
+        'let fewer callers wait at a time, or try again later';
+    }
+    const failure = tooManyWaiters(problem);
+    this.#deps.counts.recordRejection(keyspace, failure);
+    call.failed(failure);
+    return undefined;
+  }
+
+  /** At the limit, a new waiter replaces the oldest absent one of its keyspace. */
+  #makeRoom(keyspace: string): boolean {
+    if (this.#capacity.fits(keyspace, 1, this.#deps.waitersMax)) return true;
+    for (const waiter of this.#keyspaces.get(keyspace)?.tokens.values() ?? []) {
+      if (waiter.isPresent) continue;
+      this.#forget(waiter);
+      if (this.#capacity.fits(keyspace, 1, this.#deps.waitersMax)) return true;
+    }
+    return false;
+  }
+
+  #add(keyspace: string, request: LockRequest): Waiter {
+    const all: KeyspaceWaiters = this.#keyspaces.get(keyspace) ?? {
+      tokens: new Map(),
+      queues: new Map(),
+    };
+    const lockId = idOf(request.database, request.name);
+    const queue = all.queues.get(lockId) ?? new LockQueue(keyspace, lockId);
+    const id = idOf(request.database, request.token);
+    const waiter: Waiter = { id, queue, request, calls: new Set(), isPresent: false, seenAt: 0 };
+    queue.waiters.add(waiter);
+    all.tokens.set(id, waiter);
+    all.queues.set(lockId, queue);
+    this.#keyspaces.set(keyspace, all);
+    this.#rotation.add(queue);
+    this.#capacity.add(keyspace, 1);
+    return waiter;
+  }
+
+  /** Ends a waiter's rank, and returns those of its calls that now need a response. Idempotent. */
+  #forget(waiter: Waiter): LockCall[] {
+    const { queue } = waiter;
+    const all = this.#keyspaces.get(queue.keyspace);
+    if (all === undefined || !queue.waiters.delete(waiter)) return [];
+    queue.setPresent(waiter, false);
+    this.#capacity.add(queue.keyspace, -1);
+    all.tokens.delete(waiter.id);
+    if (all.tokens.size === 0) this.#keyspaces.delete(queue.keyspace);
+    if (queue.waiters.size === 0) {
+      all.queues.delete(queue.id);
+      this.#rotation.delete(queue);
+    }
+    return [...waiter.calls].flatMap((held) => (held.isInFlight ? [] : (held.take() ?? [])));
+  }
+
+  readonly #remove = (waiter: Waiter, status: number): void => {
+    waiter.endStatus ??= status;
+    for (const call of this.#forget(waiter)) call.succeeded({ status, value: 0n });
+  };
+
+  #checkTimes(waiter: Waiter, now: number): void {
+    if (waiter.calls.size > 0) waiter.seenAt = now;
+    else if (now - waiter.seenAt >= RANK_MS) this.#forget(waiter);
+    else if (now - waiter.seenAt >= NEXT_CALL_MS) leave(waiter);
+    for (const held of waiter.calls) {
+      const call = held.endsAt <= now && !held.isInFlight ? held.take() : undefined;
+      if (call === undefined) continue;
+      if (call.waitsUntil > now) call.succeeded({ status: STILL_WAITING, value: 0n });
+      else this.#tryOnce(waiter.queue.keyspace, call);
+    }
+  }
+
+  /** Renews a grant, or serves a call that does not wait any more. A quorum confirms a denial too. */
+  #tryOnce(keyspace: string, { request, waitsUntil, deadline, succeeded, failed }: LockCall): void {
+    const waiter = this.#keyspaces.get(keyspace)?.tokens.get(idOf(request.database, request.token));
+    if (waiter !== undefined) leave(waiter);
+    this.write(keyspace, {
+      batch: { rows: encodeRows(lockOperations(request)) },
+      isOnlyCopy: true,
+      deadline,
+      succeeded: (columns, position) => {
+        const { status, value } = resultAt(columns, 0);
+        const continues = mustWait(status) && waitsUntil > this.#deps.clock.now();
+        succeeded({ status: continues ? STILL_WAITING : status, value }, position);
+      },
+      failed,
+    });
+  }
+
+  /** Submits the rows of the first waiters, as far as they would succeed after `release`. */
+  readonly #serve = (queue: LockQueue, release?: Rows): void => {
+    const calls = queue.isGranting ? [] : this.#grantable(queue, release);
+    if (calls.length === 0) return;
+    queue.isGranting = true;
+    for (const held of calls) held.isInFlight = true;
+    this.#deps.submit(queue.keyspace, {
+      batch: { rows: joinRows(calls.map(({ rows }) => rows)) },
+      isOnlyCopy: true,
+      requests: calls.length,
+      deadline: this.#deps.clock.now() + GRANT_TIMEOUT_MS,
+      succeeded: (columns, position) => {
+        queue.isGranting = false;
+        this.#distribute(calls, columns, position);
+        this.#serve(queue);
+      },
+      failed: (failure) => {
+        queue.isGranting = false;
+        for (const held of calls) held.take()?.failed(failure);
+      },
+    });
+  };
+
+  /** Tries the waiters on a draft. It lacks the writes in flight, so its results are only a prediction. */
+  #grantable(queue: LockQueue, release: Rows | undefined): HeldCall[] {
+    const { stateMachine, groupClock, expiry } = this.#deps;
+    const { state } = stateMachine;
+    const { reservationTable } = this.#countersOf(queue.keyspace);
+    const nowMs = groupClock.now();
+    // A stamp ends expired reservations once. A draft at the current time would do it for each lock.
+    const needsStamp = reservationTable.hasExpired(nowMs);
+    if (needsStamp) expiry.endReservations();
+    if (reservationTable.hasExpired(state.timeMs)) return [];
+    const timeMs = needsStamp ? state.timeMs : nowMs;
+    const draft = new Draft(state, queue.keyspace, { timeMs, wallTimeMs: 0 });
+    if (release !== undefined) draft.execute(release);
+    const calls: HeldCall[] = [];
+    for (const held of queue.nextCalls()) {
+      if (calls.length === BATCH_GRANTS_MAX || mustWait(draft.execute(held.rows).statuses[0]))
+        break;
+      calls.push(held);
+    }
+    return calls;
+  }
+
+  #distribute(calls: readonly HeldCall[], columns: ResultColumns, position?: CommitPosition): void {
+    let at = 0;
+    for (const held of calls) {
+      const { waiter } = held;
+      const result = resultAt(columns, at);
+      at += held.rows.count;
+      held.isInFlight = false;
+      if (!mustWait(result.status)) {
+        held.take()?.succeeded(result, position);
+        // A later call of the token relies on a TTL that starts after it, so it must renew the grant.
+        this.#remove(waiter, STILL_WAITING);
+      } else if (!waiter.queue.waiters.has(waiter)) {
+        held.take()?.succeeded({ status: waiter.endStatus ?? STILL_WAITING, value: 0n }, position);
+      }
+    }
+  }
+}
+
+/** Makes a waiter absent, unless it has a call. */
+function leave(waiter: Waiter): void {
+  if (waiter.calls.size === 0) waiter.queue.setPresent(waiter, false);
+}
+
+/** Whether the lock is taken, or the rule of the fencing numbers has no range. */
+function mustWait(status: number | undefined): boolean {
+  return status === NOT_APPLIED || status === RANGE_EXHAUSTED;
+}

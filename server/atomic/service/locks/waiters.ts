@@ -1,0 +1,119 @@
+import {
+  claimOf,
+  lockOperations,
+  WAIT_CANCELLED,
+  WAIT_KEEPALIVE_MS,
+  type LockRequest,
+} from '../../../../common/counters/locks.ts';
+import type { Key } from '../../../../common/counters/operation.ts';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
+import type { Rows } from '../../../../common/counters/rows.ts';
+import type { LockCall } from '../../../../common/counters/service.ts';
+
+/** Returns the key of a token or of a lock's name in a map. */
+export function idOf(database: number, key: Key): string {
+  return `${database} ${key}`;
+}
+
+/** A call that the leader holds. */
+export class HeldCall {
+  readonly waiter: Waiter;
+  readonly rows: Rows;
+  /** When the caller gets a response, unless its rows are in flight. */
+  readonly endsAt: number;
+  isInFlight = false;
+  readonly #call: LockCall;
+  readonly #cancel: () => void;
+
+  constructor(waiter: Waiter, call: LockCall, now: number, onCancel: () => void) {
+    this.waiter = waiter;
+    this.rows = encodeRows(lockOperations(call.request));
+    this.endsAt = Math.min(call.waitsUntil, now + WAIT_KEEPALIVE_MS, call.deadline);
+    this.#call = call;
+    this.#cancel = () => {
+      this.take()?.failed(WAIT_CANCELLED);
+      onCancel();
+    };
+    call.signal.addEventListener('abort', this.#cancel);
+  }
+
+  /** Stops holding the call and returns it, for its one response. Later uses return undefined. */
+  take(): LockCall | undefined {
+    this.#call.signal.removeEventListener('abort', this.#cancel);
+    return this.waiter.calls.delete(this) ? this.#call : undefined;
+  }
+}
+
+/** A token with a rank in a queue. */
+export type Waiter = {
+  readonly id: string;
+  readonly queue: LockQueue;
+  readonly request: LockRequest;
+  /** More than one if the caller has reconnected, and its old connection still seems open. */
+  readonly calls: Set<HeldCall>;
+  /** A present waiter blocks later ones, also between two of its calls. Only its queue sets this. */
+  isPresent: boolean;
+  /** When it last had a call. */
+  seenAt: number;
+  /** Why it has left its queue, for the calls whose rows were in flight then. */
+  endStatus?: number;
+};
+
+/** The waiters of one lock, in order of arrival. */
+export class LockQueue {
+  readonly id: string;
+  readonly keyspace: string;
+  readonly waiters = new Set<Waiter>();
+  /** Whether rows of its waiters are in flight. One batch at a time keeps their order. */
+  isGranting = false;
+  /** The sum of the present waiters' amounts and their lowest maximum, until one of them changes. */
+  #claim: ReturnType<typeof claimOf> | undefined;
+
+  constructor(keyspace: string, id: string) {
+    this.keyspace = keyspace;
+    this.id = id;
+  }
+
+  setPresent(waiter: Waiter, isPresent: boolean): void {
+    if (waiter.isPresent !== isPresent) this.#claim = undefined;
+    waiter.isPresent = isPresent;
+  }
+
+  /** Lowers the maximum of a call that is not in the queue, so that it leaves room for all waiters. */
+  maxBehindWaiters(max: number): number {
+    this.#claim ??= this.#sumClaims();
+    return Math.max(0, Math.min(max, this.#claim.max) - this.#claim.amount);
+  }
+
+  /**
+   * Generates the calls that may share the next batch. They have equal permits, so if the lock is
+   * taken for one of them, it is taken for all after it.
+   */
+  *nextCalls(): Generator<HeldCall> {
+    let permits: number | undefined;
+    for (const { isPresent, calls, request } of this.waiters) {
+      if (!isPresent) continue;
+      permits ??= request.permits;
+      if (calls.size === 0 || request.permits !== permits) return;
+      yield* calls;
+    }
+  }
+
+  #sumClaims(): ReturnType<typeof claimOf> {
+    const sum = { amount: 0, max: Infinity };
+    for (const { isPresent, request } of this.waiters) {
+      if (!isPresent) continue;
+      const { amount, max } = claimOf(request.permits);
+      sum.amount += amount;
+      sum.max = Math.min(sum.max, max);
+      if (sum.amount >= sum.max) break;
+    }
+    return sum;
+  }
+}
+
+/** The waiters of one keyspace by their tokens, and their queues by the locks' names; see `idOf`. */
+export type KeyspaceWaiters = {
+  readonly tokens: Map<string, Waiter>;
+  readonly queues: Map<string, LockQueue>;
+};

@@ -1,0 +1,56 @@
+// The methods Lock and Unlock of atomic.v1.
+import { STOPPING, type Failure } from '../../../../common/counters/failure.ts';
+import {
+  lockFailureOf,
+  lockRequestOf,
+  type LockResult,
+} from '../../../../common/counters/locks.ts';
+import type { RowOperation } from '../../../../common/counters/operation.ts';
+import { settleOperations } from '../../../../common/counters/reservations.ts';
+import { DONE } from '../../../../common/counters/results.ts';
+import type { CounterService } from '../../../../common/counters/service.ts';
+import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
+import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
+import { LockWait } from '../../resources/lock-wait.ts';
+import type { Reply } from './groups.ts';
+import { DIALECT, millisecondsOf } from './messages.ts';
+import { ttlOf } from './reservations.ts';
+
+type Call = Reply<api.LockResponse> & {
+  readonly core: AtomicServiceCore;
+  /** The signal also aborts at the caller's deadline. */
+  readonly ended: () => AbortSignal;
+};
+
+/** @throws ArgumentError */
+export function lock(message: api.LockRequest, service: CounterService, call: Call): void {
+  const { core, seen } = call;
+  const request = lockRequestOf({ ...message, ttlMs: ttlOf(message) }, DIALECT);
+  const waitMs = waitMsOf(message);
+  const wait = new LockWait();
+  call.ended().addEventListener('abort', wait.cancel);
+  const unsubscribe = core.onClose(wait.stopWaiting);
+  const succeeded = call.succeededWith(
+    ({ status, value }: LockResult): api.LockResponse | Failure => {
+      if (status === DONE) return { acquired: true, fence: value };
+      // A retry policy continues the wait at another member.
+      return lockFailureOf(status) ?? (wait.isCutShort ? STOPPING : { acquired: false });
+    },
+  );
+  const deadline = core.deadlineAfter(0) + waitMs;
+  void wait.run(service, core.clock, { request, waitMs, deadline, seen }).then((result) => {
+    unsubscribe();
+    if ('outcome' in result) call.failed(result);
+    else succeeded(result, result.position);
+  });
+}
+
+/** @throws ArgumentError */
+export function unlockOperationsOf({ token }: api.UnlockRequest): RowOperation[] {
+  return settleOperations(token, [0n], { ...DIALECT, nameOf: () => 'token' });
+}
+
+function waitMsOf({ wait }: api.LockRequest): number {
+  const isZero = wait === undefined || (wait.seconds === 0n && wait.nanos === 0);
+  return isZero ? 0 : millisecondsOf(wait, 'wait');
+}
