@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { FORMAT_OF } from '../../../../common/counters/format.ts';
 import {
   lockOperations,
   lockRequestOf,
@@ -23,11 +24,10 @@ const requestOf = (token: string, options: Options = {}) =>
 
 async function leader(options: Partial<AtomicServiceOptions> = {}) {
   const rig = await ServiceRig.configured(options);
+  rig.node.formats = { ...rig.node.formats, version: FORMAT_OF.locks };
   /** The ended waits, each as its token with a fencing number, a status or a reason. */
   const ends: string[] = [];
-  const pass = async (ms = 20): Promise<void> => {
-    for (let left = ms; left > 0; left -= 5) await rig.clock.advance(5);
-  };
+  const pass = (ms = 20): Promise<void> => rig.clock.advance(ms, 5);
   const termsOf = (token: string, given: Options, { signal } = new AbortController()) => ({
     request: requestOf(token, given),
     waitsUntil: rig.clock.now() + (given.waitMs ?? Infinity),
@@ -160,10 +160,10 @@ describe('the queue of a lock', () => {
     expect(ends).toEqual(['a=1', 'd TOO_MANY_WAITERS', 'a=1', 'e=1', 'c ECANCELED']);
   });
 
-  it.each(['ESHUTDOWN', 'EPERM'])('fails its calls with %s, for another leader', async (reason) => {
+  it.each(['ESHUTDOWN', 'EAGAIN'])('fails its calls with %s, for another leader', async (reason) => {
     const { rig, ends, pass, lock } = await leader();
     for (const token of 'ab') await lock(token);
-    if (reason === 'EPERM') rig.machine.onLeaderStop(new RaftError('EPERM', 'stepped down'));
+    if (reason === 'EAGAIN') rig.machine.onLeaderStop(new RaftError('EPERM', 'stepped down'));
     else rig.core.close();
     await pass();
     expect([ends, rig.core.operationsInFlight]).toEqual([['a=1', `b ${reason}`], 0]);
