@@ -26,6 +26,7 @@ import {
   overRedis,
   overUnaryCalls,
 } from '../support/mixed-versions/load.ts';
+import { runLockCases } from '../support/mixed-versions/lock-cases.ts';
 import {
   GROUP,
   logIn,
@@ -341,6 +342,7 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
     for (const target of targets) {
       await runTextCases(target);
       await runCorrectionCases(target);
+      await runLockCases(target, builds.old.client);
       if (hasSequences) await sequenceCases.run(target, atLeader);
       await runSnapshotCases(target);
     }
@@ -497,7 +499,7 @@ describe.each(VERSIONS)('the %s members', (version) => {
     const others = (await definedMethods()).filter((path) => !internal.includes(path));
     const missing = others.filter((path) => !served[version].has(path));
     const newer = others.filter((path) => !has.old(ADDED_METHODS[path] ?? FIRST_RELEASE.version));
-    const needRules = newer.filter((path) => !/GetContinuity|StageBackup/.test(path));
+    const needRules = newer.filter((path) => !/GetContinuity|StageBackup|Lock|Unlock/.test(path));
     expect(missing).toEqual({ old: newer, new: hasSequences ? [] : needRules }[version]);
   });
 });

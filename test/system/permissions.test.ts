@@ -19,15 +19,7 @@ import {
   UNARY_ATTEMPTS,
 } from '../support/permissions/grpc-methods.ts';
 import { PARENT_COMMANDS, REDIS_COMMANDS } from '../support/permissions/redis-commands.ts';
-import {
-  HELD_KEY,
-  ID,
-  KEY,
-  RESERVATION,
-  SCRIPT,
-  SEED,
-  VALUE,
-} from '../support/permissions/victim.ts';
+import { HELD_KEY, ID, KEY, SCRIPT, SEED, VALUE } from '../support/permissions/victim.ts';
 import { RawClient, elementsOf } from '../support/resp/raw-client.ts';
 import { loadLua } from '../support/resp/retried-calls.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
@@ -144,12 +136,11 @@ describe('the classification', () => {
 describe.each(['leader', 'follower'])('at the %s', (role) => {
   afterEach(async () => {
     expect(await victimsData()).toEqual(seeded);
-    const empty = [
-      ['ATOMIC.SETTLE', RESERVATION, '0'],
-      ['DEL', KEY, String(ID), 'new'],
-      ['SCRIPT', 'FLUSH'],
-    ];
-    await redis('follower', 'other', ...empty);
+    // A user cannot delete the counter of fencing numbers.
+    const { path, requestSerialize } = api.MaintenanceServiceService.deleteKeyspace;
+    const request = requestSerialize({ group: 'Atomic', keyspace: 'other' });
+    await grpc('leader', path, request, { [SECRET_METADATA]: SECRET });
+    await redis('follower', 'other', ['SCRIPT', 'FLUSH']);
     await redis('leader', 'other', ['SCRIPT', 'FLUSH']);
   });
 
@@ -218,7 +209,7 @@ describe.each(['leader', 'follower'])('at the %s', (role) => {
     }
     const expected = {
       read: [status.OK, status.OK],
-      ping: [status.OK, status.OK],
+      stream: [status.OK, status.OK],
       write: [status.PERMISSION_DENIED, status.OK],
       members: [status.INVALID_ARGUMENT, status.INVALID_ARGUMENT],
     };

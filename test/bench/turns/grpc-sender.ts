@@ -6,6 +6,7 @@ import {
   SessionResponse,
   type OperationBatch,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
+import { MESSAGE_BATCHES_MAX } from '../../../server/ports/grpc/counters/definition.ts';
 import { grpcFrame } from '../../support/network/greedy-callers.ts';
 import { GrpcCaller, endingOf, type CallEnding } from '../../support/network/grpc-caller.ts';
 import type { Caller } from './case.ts';
@@ -90,13 +91,18 @@ export type Sending = {
 /** Returns streams whose response is the result of the very first batch, such as `OK status 1`. */
 export function sessionCalls(batches: readonly OperationBatch[], sending: Sending = {}): Calls {
   const { streams = 1, messages = 1, gzip = false, padding = () => new Uint8Array() } = sending;
-  const frameFrom = (firstNumber: number): Buffer => {
+  const framesFrom = (firstNumber: number): Buffer => {
     const numbered = batches.map((batch, at) => ({ ...batch, number: firstNumber + at }));
-    const encoded = SessionRequest.encode({ batches: numbered }).finish();
-    return grpcFrame(Buffer.concat([encoded, padding()]), { gzip });
+    const frames: Buffer[] = [];
+    while (numbered.length > 0) {
+      const request = { batches: numbered.splice(0, MESSAGE_BATCHES_MAX) };
+      const encoded = SessionRequest.encode(request).finish();
+      frames.push(grpcFrame(Buffer.concat([encoded, padding()]), { gzip }));
+    }
+    return Buffer.concat(frames);
   };
-  const later = messages > 1 ? Array<Buffer>(messages - 1).fill(frameFrom(2)) : [];
-  const body = Buffer.concat([frameFrom(1), ...later]);
+  const later = messages > 1 ? Array<Buffer>(messages - 1).fill(framesFrom(2)) : [];
+  const body = Buffer.concat([framesFrom(1), ...later]);
   const describe = (response: Buffer): string | undefined => {
     const first = SessionResponse.decode(response).results.find(({ number }) => number === 1);
     if (first === undefined) return undefined;

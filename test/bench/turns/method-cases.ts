@@ -95,6 +95,10 @@ const ttl = { seconds: 3_600n, nanos: 0 };
 const bucket = { name: longKey(1), count: 999_983n, period: ttl, burst: 10n ** 9n };
 const holds = HELD_KEYS.map((key) => ({ name: key, amount: 1n, max: PLENTY }));
 
+const wait = { seconds: 0n, nanos: 200_000_000 };
+const lock = (key: string, n: number): api.LockRequest =>
+  api.LockRequest.create({ name: key, token: longKey(n), ttl, wait });
+
 const transaction = (request: (n: number) => api.Operation['request']) => () =>
   api.TransactionRequest.create({
     operations: times(TRANSACTION_OPERATIONS_MAX, (n) => ({ request: request(n) })),
@@ -126,6 +130,10 @@ const COUNTER_CASES = [
     FEW_RESERVATIONS,
   ),
   write(COUNTERS.extend, () => api.ExtendRequest.create({ reservationId: idOf(0), ttl })),
+  method(COUNTERS.lock, (n) => lock(longKey(n + 1), n), ROOMY),
+  // The key has a TTL, so it counts as a lock that is taken.
+  method(COUNTERS.lock, (n) => lock(KEY, n), { title: 'that waits' }),
+  method(COUNTERS.unlock, (n) => ({ token: idOf(n % FEW) }), FEW_RESERVATIONS),
   write(
     COUNTERS.transaction,
     transaction(() => ({ $case: 'throttle', throttle: api.ThrottleRequest.create(bucket) })),

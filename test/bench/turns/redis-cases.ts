@@ -205,6 +205,22 @@ const RESERVATION_CASES = [
   ),
 ];
 
+const LOCK_CASES = [
+  redis('atomic.lock', (n) => [['ATOMIC.LOCK', longKey(n + 1), longKey(n), HOUR]], {
+    ...ROOMY,
+    reply: ONE,
+  }),
+  redis('atomic.lock and unlock', (n) => [
+    ['ATOMIC.LOCK', aliased(0), aliased(n), HOUR, 'SHARED', 'WAIT', HOUR],
+    ['ATOMIC.UNLOCK', aliased(n)],
+  ]),
+  // The key has a TTL, so it counts as a lock that is taken. Each token keeps its rank.
+  redis('atomic.lock that waits', (n) => [['ATOMIC.LOCK', KEY, longKey(n), HOUR, 'WAIT', '5']], {
+    reply: /^\$-1/,
+    shapes: ['connections'],
+  }),
+];
+
 const LONGEST_SCRIPT = `local a = 0 ${'a=a+1 '.repeat(SCRIPT_BYTES / 6 - 10)}`;
 const LOADS_LONGEST: RedisOptions = { seed: () => [['SCRIPT', 'LOAD', LONGEST_SCRIPT]] };
 /** These scripts may end either way, depending on the machine. */
@@ -324,6 +340,7 @@ export const REDIS_CASES: readonly Case[] = [
   TEXT_CASES,
   MANY_KEY_CASES,
   RESERVATION_CASES,
+  LOCK_CASES,
   SCRIPT_CASES,
   TRANSACTION_CASES,
   CONNECTION_CASES,

@@ -1,4 +1,5 @@
 // Every row type and batch kind of the Session stream. session-shapes.ts multiplies each row.
+import { lockOperations } from '../../../common/counters/locks.ts';
 import type { Key, RowOperation } from '../../../common/counters/operation.ts';
 import { HOLDS_MAX } from '../../../common/counters/operations/reservation-rows.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
@@ -92,6 +93,11 @@ const ROW_CASES = [
     result: /code 15 is unknown/,
     shapes: ['batch'],
   }),
+  operations(
+    'lock',
+    () => lockOperations({ name: 'l', token: 't', ttlMs, permits: 1, database: 0 }),
+    { result: /code 16 is unknown/, shapes: ['batch'] },
+  ),
   operations('reserve', (n) => reserve(idOf(n + 1), HELD_KEYS), ROOMY),
   operations('reserve one key', (n) => reserve(idOf(n + 1), [shortKey(n)]), ROOMY),
   operations('reserve again', () => reserve(idOf(0), HELD_KEYS)),

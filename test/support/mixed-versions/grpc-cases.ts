@@ -25,6 +25,8 @@ export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
   '/atomic.v1.MaintenanceService/SetSequences': '0.4.0',
   '/atomic.v1.MaintenanceService/GetContinuity': '0.4.0',
   '/atomic.v1.MaintenanceService/StageBackup': '0.4.0',
+  '/atomic.v1.AtomicService/Lock': '0.4.0',
+  '/atomic.v1.AtomicService/Unlock': '0.4.0',
 };
 
 const COUNTERS = api.AtomicServiceService;

@@ -189,6 +189,16 @@ type AddedCommand = {
 /** The later commands, as COMMAND LIST names them. They use what `CASES` have written. */
 export const ADDED_COMMANDS: Readonly<Record<string, AddedCommand>> = {
   'atomic.holders': { since: '0.3.0', needs: ['memberHas'], exchange: ['ATOMIC.HOLDERS a', /^\*/] },
+  'atomic.lock': {
+    since: '0.4.0',
+    needs: ['groupHas'],
+    exchange: ['ATOMIC.LOCK l t 1000000', ':1'],
+  },
+  'atomic.unlock': {
+    since: '0.4.0',
+    needs: ['memberHas'],
+    exchange: ['ATOMIC.UNLOCK t', /^:[01]$/],
+  },
   getrange: { since: '0.3.0', needs: ['memberHas'], exchange: ['GETRANGE n 1 1', '$1 0'] },
   incrbyfloat: { since: '0.3.0', needs: ['groupHas'], exchange: ['INCRBYFLOAT a 0.5', '$3 1.5'] },
   'script|show': {

@@ -18,7 +18,8 @@ export type UnaryAttempt = Attempt<Uint8Array, Buffer> & { readonly path: string
 export type BatchAttempt =
   | Attempt<api.OperationBatch, api.BatchResult>
   | {
-      readonly class: 'members' | 'ping';
+      /** A batch of the class `stream` affects only its own stream. */
+      readonly class: 'members' | 'stream';
       readonly title: string;
       readonly request: api.OperationBatch;
     };
@@ -82,6 +83,8 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
   ),
   write(COUNTERS.settle, api.SettleRequest.create({ reservationId, amounts: [1n] })),
   write(COUNTERS.extend, api.ExtendRequest.create({ reservationId, ttl: second })),
+  write(COUNTERS.lock, api.LockRequest.create({ name: 'new', token: 'token', ttl: second })),
+  write(COUNTERS.unlock, { token: reservationId }),
   write(COUNTERS.registerSession, {}),
   write(COUNTERS.closeSession, { sessionId: 1 }),
   write(COUNTERS.transaction, api.TransactionRequest.create({ operations: [READ, WRITE] })),
@@ -150,7 +153,16 @@ export const BATCH_ATTEMPTS: readonly BatchAttempt[] = [
     title: 'the end of a session',
     request: batchOf({ kind: Kind.KIND_CLOSE_SESSION, sessionId: 1 }),
   },
-  { class: 'ping', title: 'a ping', request: batchOf({ kind: Kind.KIND_PING }) },
+  {
+    class: 'write',
+    title: 'a lock',
+    request: batchOf({
+      kind: Kind.KIND_LOCK,
+      lock: { name: 'new', token: 'token', ttlMs: 1_000, waitMs: 1_000, permits: 1 },
+    }),
+  },
+  { class: 'stream', title: 'a cancellation', request: batchOf({ kind: Kind.KIND_CANCEL_LOCK }) },
+  { class: 'stream', title: 'a ping', request: batchOf({ kind: Kind.KIND_PING }) },
   {
     class: 'members',
     title: "a member's session",

@@ -28,6 +28,8 @@ const WRITES = [
   `atomic.reserve ${RESERVATION} 1000 KEEP ${KEY} 1 1000000`,
   `atomic.settle ${RESERVATION} 1`,
   `atomic.extend ${RESERVATION} 1`,
+  'atomic.lock new token 1000 WAIT 1000',
+  `atomic.unlock ${RESERVATION}`,
   `set ${KEY} 1`,
   `setex ${KEY} 9 1`,
   `psetex ${KEY} 9000 1`,
