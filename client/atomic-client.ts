@@ -60,6 +60,7 @@ import type {
   Int64,
   Key,
   ListOptions,
+  LockOptions,
   LookupResult,
   OperationResults,
   ReservationsOptions,
@@ -73,11 +74,14 @@ import type {
 } from './api/call-types.ts';
 import { accessOf, type Access, type AccessOptions } from './connection/access.ts';
 import type { ConnectionPool } from './connection/connection-pool.ts';
+import { ElapsedClock } from './elapsed-clock.ts';
 import { AtomicError } from './errors/atomic-error.ts';
 import { errorOf } from './errors/failure.ts';
+import { runLocked, type Lock, type LockedWork } from './locks/lock.ts';
+import { Locks } from './locks/locks.ts';
 import { errorOfResults, operationNameOf, type ClientRequest } from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
-import { Reservation, type Amounts } from './reservation.ts';
+import { Reservation, type Amounts, type ReservationTerms } from './reservation.ts';
 import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
 import { SeenPositions } from './routing/seen-positions.ts';
@@ -129,6 +133,8 @@ export class AtomicClient implements AsyncDisposable {
   readonly #timeoutMs: number;
   /** Notifies the reservations that have timers. */
   readonly #onClose = new Set<() => void>();
+  readonly #clock = new ElapsedClock();
+  readonly #locks: Locks;
   readonly #allowances: Allowances;
   readonly #sequences: SequenceCache;
   readonly #throttles: Throttles;
@@ -183,14 +189,14 @@ export class AtomicClient implements AsyncDisposable {
           resultAt(results, at + 1);
         return this.#send(() => ({ operations, path: 'write' }), NO_OPTIONS, resultOfHold);
       },
-      // A full queue must not waste the rest of a slice. The slices bound the number of these calls.
-      settle: (id, amount, timeoutMs) =>
-        new Promise((done) => {
-          const rows = encodeRows(settleOperations(id, [amount], DIALECT));
-          const deadline = performance.now() + timeoutMs;
-          const call = { path: 'write', rows, deadline, succeeded: done, failed: done } as const;
-          this.#dispatcher.sender.enqueue(call);
-        }),
+      settle: (id, amount, timeoutMs) => this.#settleInBackground(id, amount, timeoutMs),
+    });
+    this.#locks = new Locks({
+      dispatcher: this.#dispatcher,
+      clock: this.#clock,
+      timeoutMs: rest.timeoutMs,
+      reservationOf: (terms) => this.#reservationOf(terms),
+      unlock: (token) => this.#settleInBackground(token, 0n, rest.timeoutMs),
     });
   }
 
@@ -358,22 +364,14 @@ export class AtomicClient implements AsyncDisposable {
     // The caller's ID may be that of an older reservation, whose TTL the signal could not count.
     const mayExist = options.id !== undefined;
     const operations = mayExist ? [...rows, ...extendOperations(id, ttlMs, DIALECT)] : rows;
-    const sentAt = performance.now();
+    const sentAt = this.#clock.now();
     try {
       const result = await this.#submit(
         () => ({ operations, path: 'write', transaction: mayExist }),
         { timeoutMs, signal },
         (results, at) => reserveResult(rows.map((_, index) => resultAt(results, at + index))),
       );
-      // The client may have been closed since the result arrived.
-      if (this.#closing !== undefined) queueMicrotask(this.#notifyReservations);
-      const terms = { ...result, id, amounts, ttlMs, renew, sentAt };
-      const client: Pick<AtomicClient, 'settle' | 'extend'> = {
-        settle: (...args) => this.settle(...args),
-        // Renewals must not appear in the trace of the call that has reserved.
-        extend: (...args) => untraced(() => this.extend(...args)),
-      };
-      return new Reservation({ client, onClose: this.#onClose }, terms);
+      return this.#reservationOf({ ...result, id, amounts, ttlMs, renew, sentAt });
     } catch (error) {
       const mayHold = error instanceof AtomicError && error.outcome === 'unknown';
       // The caller has no handle. If this call fails too, the reservation expires.
@@ -403,6 +401,47 @@ export class AtomicClient implements AsyncDisposable {
    */
   extend(id: string, ttlMs: number, options: WriteOptions = NO_OPTIONS): Promise<boolean> {
     return this.#change(() => extendOperations(id, ttlMs, DIALECT), options);
+  }
+
+  /**
+   * Waits for a lock in order of arrival, and renews it until it is released. It is not reentrant.
+   * The wait outlasts failovers and outages, unless the client has never reached a server.
+   *
+   * @throws AtomicError `lockNotGranted` if it is still taken after `waitMs`, `timeout` if the group is
+   * unreachable then, `busy` if too many callers wait, or `invalidArgument` if the name holds other
+   * data. After an error, the client releases a late grant in the background.
+   */
+  lock(name: string, options: LockOptions = NO_OPTIONS): Promise<Lock> {
+    return traced('lock', () => this.#locks.acquire(name, options));
+  }
+
+  /**
+   * Runs `work` while holding a lock, and returns its result. `work` must stop when the lock's
+   * `signal` aborts.
+   *
+   * @throws what `lock` or `work` throws, or else AtomicError `lockLost` if the lock was lost meanwhile.
+   */
+  withLock<Value>(name: string, work: LockedWork<Value>): Promise<Value>;
+  withLock<Value>(name: string, options: LockOptions, work: LockedWork<Value>): Promise<Value>;
+  async withLock<Value>(
+    name: string,
+    ...rest: [LockedWork<Value>] | [LockOptions, LockedWork<Value>]
+  ): Promise<Value> {
+    const [options, work] = rest.length === 1 ? [NO_OPTIONS, rest[0]] : rest;
+    if (typeName(work) !== 'function') {
+      throw invalidArgument('work', 'expected a function; use withLock(name, options, work)');
+    }
+    return runLocked(await this.lock(name, options), work);
+  }
+
+  /**
+   * Breaks the lock of a holder, who notices that at its next renewal. `reservations({ key: name })`
+   * lists the holders, whose IDs are their tokens.
+   *
+   * @returns false if the token holds no lock. A repeat within the request window returns true again.
+   */
+  unlock(token: string, options: WriteOptions = NO_OPTIONS): Promise<boolean> {
+    return this.settle(token, 0n, options);
   }
 
   /**
@@ -535,7 +574,7 @@ export class AtomicClient implements AsyncDisposable {
   /**
    * Returns the unused slices of allowances, rejects the calls in progress with `closed`, releases the
    * exactly-once session, and closes all connections. Waits at most a second for the servers in each
-   * step, and never rejects. Open reservations are not released, because their work may still be
+   * step, and never rejects. Reservations and held locks are not released, because their work may still be
    * running: their signals abort, and they expire.
    */
   close(): Promise<void> {
@@ -550,6 +589,8 @@ export class AtomicClient implements AsyncDisposable {
   async #close(): Promise<void> {
     const returned = this.#allowances.close();
     const refunded = this.#throttles.close();
+    const unlocked = this.#locks.close();
+    if (unlocked !== undefined) await unlocked;
     if (returned !== undefined) await returned;
     if (refunded !== undefined) await refunded;
     this.#finder[Symbol.dispose]();
@@ -563,6 +604,27 @@ export class AtomicClient implements AsyncDisposable {
   readonly #notifyReservations = (): void => {
     for (const notify of this.#onClose) notify();
   };
+
+  #reservationOf(terms: ReservationTerms): Reservation {
+    // The client may have been closed since the result arrived.
+    if (this.#closing !== undefined) queueMicrotask(this.#notifyReservations);
+    const client: Pick<AtomicClient, 'settle' | 'extend'> = {
+      settle: (...args) => this.settle(...args),
+      // Renewals must not appear in the trace of the call that has reserved.
+      extend: (...args) => untraced(() => this.extend(...args)),
+    };
+    return new Reservation({ client, onClose: this.#onClose, clock: this.#clock }, terms);
+  }
+
+  /** It never rejects, even if the queue is full. The slices and the waits bound these calls. */
+  #settleInBackground(id: string, amount: Int64, timeoutMs: number): Promise<unknown> {
+    return new Promise((done) => {
+      const rows = encodeRows(settleOperations(id, [amount], DIALECT));
+      const deadline = performance.now() + timeoutMs;
+      const call = { path: 'write', rows, deadline, succeeded: done, failed: done } as const;
+      this.#dispatcher.sender.enqueue(call);
+    });
+  }
 
   /** Runs a call on an existing reservation, and returns whether it was applied. */
   #change(build: () => RowOperation[], options: WriteOptions): Promise<boolean> {

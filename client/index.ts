@@ -3,6 +3,7 @@ export { AtomicClient, connect } from './atomic-client.ts';
 export type { ConnectOptions } from './api/connect-options.ts';
 export type * from './api/call-types.ts';
 export type { Allowance, AllowanceOptions } from './allowances/allowance.ts';
+export type { Lock, LockedWork } from './locks/lock.ts';
 export type { Amounts, Reservation } from './reservation.ts';
 export type { ReservationInfo } from '../common/counters/reservations.ts';
 export type { Sequence, SequenceOptions } from './sequence.ts';

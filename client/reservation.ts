@@ -1,11 +1,13 @@
-import { performance } from 'node:perf_hooks';
 import { extendOperations, type ReserveResult } from '../common/counters/reservations.ts';
 import { DIALECT } from './api/arguments.ts';
 import type { CallOptions, Int64 } from './api/call-types.ts';
+import type { ElapsedClock } from './elapsed-clock.ts';
 import { AtomicError } from './errors/atomic-error.ts';
 
 /** One amount for all keys of a reservation, or one for each. */
 export type Amounts = Int64 | readonly Int64[];
+
+type Clock = Pick<ElapsedClock, 'now'>;
 
 type Dependencies = {
   readonly client: {
@@ -14,15 +16,27 @@ type Dependencies = {
   };
   /** The client calls these functions when it is closed. */
   readonly onClose: Set<() => void>;
+  readonly clock: Clock;
 };
 
-type Terms = ReserveResult & {
+/** Why a signal aborts. */
+export type Loss = 'expiring' | 'ended' | 'closed';
+
+export type ReservationTerms = ReserveResult & {
   readonly id: string;
   readonly amounts: readonly Int64[];
   readonly ttlMs: number;
   readonly renew: boolean;
-  /** The monotonic time before the first attempt. The TTL cannot have started earlier. */
+  /** The clock's time before the first attempt. The TTL cannot have started earlier. */
   readonly sentAt: number;
+  /** Returns the signal's reason, in place of `reservationLost`. */
+  readonly errorOf?: (loss: Loss) => AtomicError;
+};
+
+const LOSSES: Readonly<Record<Loss, string>> = {
+  expiring: 'is about to expire; stop the work, and use a longer ttlMs or renew',
+  ended: 'has expired or was settled; stop the work',
+  closed: 'cannot be settled or extended, because the client was closed',
 };
 
 /** The rest of a TTL is the margin for a late timer and for a leader whose clock runs fast. */
@@ -32,6 +46,9 @@ const STAMP_MS = 1;
 const RENEWALS_PER_TTL = 3;
 /** After a failed extension, renewal waits this share of the time until the signal aborts. */
 const RETRY_SHARE = 0.25;
+/** Timers stop while the machine is suspended, so an alarm reads the clock this often. */
+const CHECK_MS_MIN = 1_000;
+const CHECKS_PER_DELAY = 100;
 /** Largest delay that `setTimeout` supports. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
@@ -50,10 +67,10 @@ export class Reservation implements AsyncDisposable {
   readonly failedIndex: number | undefined;
 
   readonly #deps: Dependencies;
-  readonly #terms: Terms;
+  readonly #terms: ReservationTerms;
   readonly #lost = new AbortController();
-  readonly #expiry = new Alarm();
-  readonly #renewal = new Alarm();
+  readonly #expiry: Alarm;
+  readonly #renewal: Alarm;
   /** False once the signal has fired, or the holder has begun to end the reservation. */
   #isWatched = true;
   #hasEnded: boolean;
@@ -69,20 +86,22 @@ export class Reservation implements AsyncDisposable {
   #shortestTtlMs: number;
 
   /** Use `AtomicClient.reserve`. */
-  constructor(deps: Dependencies, terms: Terms) {
+  constructor(deps: Dependencies, terms: ReservationTerms) {
     this.applied = terms.applied;
     this.id = terms.id;
     this.values = terms.values;
     this.failedIndex = terms.failedIndex;
     this.#deps = deps;
     this.#terms = terms;
+    this.#expiry = new Alarm(deps.clock);
+    this.#renewal = new Alarm(deps.clock);
     this.#hasEnded = !terms.applied;
     this.#ttlMs = this.#shortestTtlMs = terms.ttlMs;
     if (terms.applied) {
       deps.onClose.add(this.#onClose);
       this.#confirm(terms.sentAt);
     } else {
-      this.#lose('was not made; check `applied` first');
+      this.#lose('ended', 'was not made; check `applied` first');
     }
   }
 
@@ -93,8 +112,8 @@ export class Reservation implements AsyncDisposable {
    * `release` was called. Its reason is an `AtomicError` with the code `reservationLost`.
    */
   get signal(): AbortSignal {
-    // Synchronous work may have kept the timer from firing.
-    if (performance.now() >= this.#expiry.at) this.#onExpiry();
+    // Synchronous work or a suspension may have kept the timer from firing.
+    if (this.#deps.clock.now() >= this.#expiry.at) this.#onExpiry();
     return this.#lost.signal;
   }
 
@@ -138,7 +157,7 @@ export class Reservation implements AsyncDisposable {
     if (this.#hasEnded) return false;
     // An invalid TTL must not reach the timers.
     extendOperations(this.id, ttlMs, DIALECT);
-    const sentAt = performance.now();
+    const sentAt = this.#deps.clock.now();
     if (this.#extensionsInDoubt++ === 0) this.#shortestTtlMs = ttlMs;
     this.#shortestTtlMs = Math.min(this.#shortestTtlMs, ttlMs);
     this.#ttlMs = ttlMs;
@@ -149,11 +168,11 @@ export class Reservation implements AsyncDisposable {
       this.#extensionsInDoubt--;
       this.#hasEnded ||= !applied;
       if (applied) this.#confirm(sentAt);
-      else this.#lose('has expired or was settled; stop the work');
+      else this.#lose('ended');
       return applied;
     } catch (error) {
       if (error instanceof AtomicError && error.outcome !== 'unknown') this.#extensionsInDoubt--;
-      const now = performance.now();
+      const now = this.#deps.clock.now();
       this.#renewAt(now + (this.#expiry.at - now) * RETRY_SHARE);
       throw error;
     }
@@ -201,18 +220,18 @@ export class Reservation implements AsyncDisposable {
   }
 
   readonly #onExpiry = (): void => {
-    this.#lose('is about to expire; stop the work, and use a longer ttlMs or renew');
+    this.#lose('expiring');
   };
 
   readonly #onClose = (): void => {
-    this.#lose('cannot be settled or extended, because the client was closed');
+    this.#lose('closed');
   };
 
-  #lose(text: string): void {
+  #lose(loss: Loss, text = LOSSES[loss]): void {
     if (!this.#isWatched) return;
     this.#unwatch();
     const message = `the reservation ${JSON.stringify(this.id)} ${text}`;
-    this.#lost.abort(new AtomicError('reservationLost', message));
+    this.#lost.abort(this.#terms.errorOf?.(loss) ?? new AtomicError('reservationLost', message));
   }
 
   #unwatch(): void {
@@ -229,27 +248,30 @@ function textOf(amounts: Amounts): string {
   return (new Set(texts).size === 1 ? texts.slice(0, 1) : texts).join();
 }
 
-/** Returns the monotonic time until which a TTL lasts for certain, given when its call was started. */
+/** Returns the time until which a TTL lasts for certain, given when its call was started. */
 export function trustedEnd(sentAt: number, ttlMs: number): number {
   return sentAt + ttlMs * TRUSTED_SHARE - STAMP_MS;
 }
 
-/** A timer for a time on the monotonic clock, which may be years away. */
+/** A timer for a time on a clock, which may be years away. */
 class Alarm {
   at = Infinity;
+  readonly #clock: Clock;
   #timer: NodeJS.Timeout | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   set(at: number, fire: () => void): void {
     clearTimeout(this.#timer);
     this.at = at;
-    const delayMs = Math.max(0, at - performance.now());
+    const delayMs = Math.max(0, at - this.#clock.now());
+    const checkMs = Math.min(Math.max(CHECK_MS_MIN, delayMs / CHECKS_PER_DELAY), DELAY_MS_MAX);
     const again = (): void => {
       this.set(at, fire);
     };
-    this.#timer = setTimeout(
-      delayMs > DELAY_MS_MAX ? again : fire,
-      Math.min(delayMs, DELAY_MS_MAX),
-    ).unref();
+    this.#timer = setTimeout(delayMs > checkMs ? again : fire, Math.min(delayMs, checkMs)).unref();
   }
 
   clear(): void {

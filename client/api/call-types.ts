@@ -83,6 +83,24 @@ export type ReserveOptions = CallOptions & {
   readonly renew?: boolean | undefined;
 };
 
+export type LockOptions = {
+  /** How long the lock lasts without a renewal, in whole milliseconds. Default: 30,000. */
+  readonly ttlMs?: number | undefined;
+  /**
+   * How long to wait, in whole milliseconds; 0 tries once. If the group does not respond, the call
+   * takes up to the client's `timeoutMs` longer. Default: no limit.
+   */
+  readonly waitMs?: number | undefined;
+  /** The most holders at a time, up to 1,000,000. Default: 1, which is an exclusive lock. */
+  readonly permits?: number | undefined;
+  /** In place of `permits`: any number of shared holders, but no exclusive one. */
+  readonly shared?: boolean | undefined;
+  /** Renews the lock after each third of its TTL. Default: true. */
+  readonly renew?: boolean | undefined;
+  /** Cancels the wait. It has no effect on a lock that the caller has received. */
+  readonly signal?: AbortSignal | undefined;
+};
+
 export type ListOptions = CallOptions & {
   /** Selects the keys that start with this text. An ID matches by its decimal form. */
   readonly prefix?: string | undefined;
@@ -93,7 +111,7 @@ export type ListOptions = CallOptions & {
 };
 
 export type ReservationsOptions = CallOptions & {
-  /** Selects the reservations that hold an amount in this counter. */
+  /** Selects the reservations that hold an amount in this counter, or the holders of this lock. */
   readonly key?: Key | undefined;
   /** Selects the reservations whose IDs start with this text. */
   readonly prefix?: string | undefined;

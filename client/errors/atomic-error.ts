@@ -12,11 +12,13 @@ export type AtomicErrorCode =
   | 'rangeExhausted' // A sequence has no numbers left until it gets its next range; retry later.
   | 'requestIdReused' // The request ID was used with other arguments within the request window.
   | 'upgradePending' // The call needs a version that not all members run yet.
-  | 'busy' // The client's queue, or the group's storage for request IDs, is full.
+  | 'busy' // The client's queue, or the group's storage for request IDs or waiters, is full.
   | 'sessionExpired' // The exactly-once session of this write no longer exists.
   | 'lineageMismatch' // All servers belong to an unexpected cluster or lineage.
   | 'historyLost' // The group lacks a commit that this client has seen.
   | 'reservationLost' // Only as the reason of a reservation's signal.
+  | 'lockNotGranted' // The wait for a lock ended without a grant.
+  | 'lockLost' // A lock may have another holder. Also the reason of its signal.
   | 'rejected' // The server rejected the call permanently; a retry will not help.
   | 'closed'; // The client was closed.
 

@@ -13,6 +13,7 @@ const CODES_BY_REASON: Partial<Record<Failure['reason'], AtomicErrorCode>> = {
   UNAUTHENTICATED: 'unauthenticated',
   EACCES: 'permissionDenied',
   ENOSPC: 'busy',
+  TOO_MANY_WAITERS: 'busy',
   EHOSTUNREACH: 'connectionLost',
 };
 

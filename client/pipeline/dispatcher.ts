@@ -67,6 +67,11 @@ export class Dispatcher implements Route {
     return this.#link.server;
   }
 
+  /** Whether a server of the group has ever responded. */
+  get hasConnected(): boolean {
+    return this.#link.hasConnected;
+  }
+
   /** Returns why a new call must fail at once, if it must. */
   check(signal: AbortSignal | undefined): Failure | undefined {
     if (signal?.aborted === true) return CANCELLED;

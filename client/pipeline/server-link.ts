@@ -49,6 +49,8 @@ const DIRECT_RETRY_MS = 10_000;
  * background if it can reach it, and fails over when the server stops responding.
  */
 export class ServerLink implements Disposable {
+  /** Whether a server of the group has ever responded. */
+  hasConnected = false;
   readonly #options: LinkOptions;
   /** The server for the next stream. */
   #server: Server | undefined;
@@ -179,6 +181,7 @@ export class ServerLink implements Disposable {
     const open = { stream, address };
     this.#streams.add(open);
     this.#current = open;
+    this.hasConnected = true;
     // Pending calls keep the process alive; this timer must not.
     this.#watch ??= setInterval(this.#check, Math.min(stallMs / 2, WATCH_INTERVAL_MAX_MS)).unref();
     return stream;

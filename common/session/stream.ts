@@ -157,9 +157,9 @@ export class SenderStream implements LinkService {
     return this.#sent.size + this.#queued.length === 0;
   }
 
-  /** Whether a caller waits for a result. */
+  /** Whether later calls must wait for a result, to keep their order. They may pass a wait for a lock. */
   get isAwaited(): boolean {
-    return this.#openCalls().some(isAwaited);
+    return this.#openCalls().some((open) => open.batch.lock === undefined && isAwaited(open));
   }
 
   /** Whether all calls that a caller waits for may be sent again, or have not been sent. */

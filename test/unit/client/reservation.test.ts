@@ -1,5 +1,5 @@
-import { performance } from 'node:perf_hooks';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { ElapsedClock } from '../../../client/elapsed-clock.ts';
 import { AtomicError } from '../../../client/index.ts';
 import { Reservation, type Amounts } from '../../../client/reservation.ts';
 
@@ -11,11 +11,9 @@ const pass = (ms: number) => jest.advanceTimersByTimeAsync(ms);
 
 beforeEach(() => {
   jest.useFakeTimers({ now: 0 });
-  jest.spyOn(performance, 'now').mockImplementation(() => Date.now());
 });
 
 afterEach(() => {
-  jest.restoreAllMocks();
   jest.useRealTimers();
 });
 
@@ -25,7 +23,7 @@ function reserved(terms: Partial<ConstructorParameters<typeof Reservation>[1]> =
   const onClose = new Set<() => void>();
   const result = { applied: true, failedIndex: undefined, values: [30n, 40n] };
   const hold = new Reservation(
-    { client: { settle, extend }, onClose },
+    { client: { settle, extend }, onClose, clock: new ElapsedClock() },
     { ...result, id: 'r', amounts: [30n, 40n], ttlMs: TTL_MS, renew: false, sentAt: 0, ...terms },
   );
   const settled = () => settle.mock.calls.map(([, amounts]) => amounts);
@@ -113,6 +111,13 @@ describe('the signal', () => {
     const { hold } = reserved();
     jest.setSystemTime(TTL_MS);
     expect(hold.signal.aborted).toBe(true);
+  });
+
+  it('aborts soon after a suspension, during which the timers stood still', async () => {
+    const { signal } = reserved({ ttlMs: 30_000 });
+    jest.setSystemTime(30_000);
+    await pass(1_001);
+    expect(signal.aborted).toBe(true);
   });
 
   it('counts an extension from when it was sent', async () => {

@@ -160,12 +160,15 @@ describe('the queue of a lock', () => {
     expect(ends).toEqual(['a=1', 'd TOO_MANY_WAITERS', 'a=1', 'e=1', 'c ECANCELED']);
   });
 
-  it.each(['ESHUTDOWN', 'EAGAIN'])('fails its calls with %s, for another leader', async (reason) => {
-    const { rig, ends, pass, lock } = await leader();
-    for (const token of 'ab') await lock(token);
-    if (reason === 'EAGAIN') rig.machine.onLeaderStop(new RaftError('EPERM', 'stepped down'));
-    else rig.core.close();
-    await pass();
-    expect([ends, rig.core.operationsInFlight]).toEqual([['a=1', `b ${reason}`], 0]);
-  });
+  it.each(['ESHUTDOWN', 'EAGAIN'])(
+    'fails its calls with %s, for another leader',
+    async (reason) => {
+      const { rig, ends, pass, lock } = await leader();
+      for (const token of 'ab') await lock(token);
+      if (reason === 'EAGAIN') rig.machine.onLeaderStop(new RaftError('EPERM', 'stepped down'));
+      else rig.core.close();
+      await pass();
+      expect([ends, rig.core.operationsInFlight]).toEqual([['a=1', `b ${reason}`], 0]);
+    },
+  );
 });

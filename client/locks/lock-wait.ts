@@ -1,0 +1,112 @@
+import { performance } from 'node:perf_hooks';
+import type { Failure } from '../../common/counters/failure.ts';
+import { lockFailureOf, WAIT_KEEPALIVE_MS, type LockRequest } from '../../common/counters/locks.ts';
+import { DONE, MEMORY_FULL, RANGE_EXHAUSTED } from '../../common/counters/results.ts';
+import type { LockCall } from '../../common/counters/service.ts';
+import { acquireLock } from '../../common/session/acquire-lock.ts';
+import type { ElapsedClock } from '../elapsed-clock.ts';
+import { AtomicError, type AtomicErrorCode } from '../errors/atomic-error.ts';
+import { errorOf } from '../errors/failure.ts';
+import type { Dispatcher } from '../pipeline/dispatcher.ts';
+
+export type WaitDependencies = {
+  readonly dispatcher: Pick<Dispatcher, 'sender' | 'check' | 'hasConnected'>;
+  readonly clock: ElapsedClock;
+  /** How long each response may be overdue. */
+  readonly timeoutMs: number;
+};
+
+/** The TTL cannot have started before `sentAt`, a time of the `ElapsedClock`. */
+export type Grant = { readonly fence: bigint; readonly sentAt: number };
+
+/** A grant is renewed before its caller gets it, if more than this share of the TTL may be over. */
+const STALE_SHARE = 1 / 3;
+const STALE_GRANTS_MAX = 5;
+
+/** How a call ends during an outage, and when the group recovers with a new lineage. */
+const OUTAGES: ReadonlySet<AtomicErrorCode> = new Set(['timeout', 'sessionExpired']);
+
+/** One caller's wait for a lock. */
+export class LockWait {
+  readonly request: LockRequest;
+  /** Whether the token may hold the lock or block its queue. */
+  needsUnlock = false;
+
+  readonly #deps: WaitDependencies;
+  readonly #waitsUntil: number;
+  readonly #stopped = new AbortController();
+  #sentAt = 0;
+
+  constructor(deps: WaitDependencies, request: LockRequest, waitMs: number) {
+    this.request = request;
+    this.#deps = deps;
+    this.#waitsUntil = performance.now() + waitMs;
+  }
+
+  /** Returns a grant with most of its TTL left. @throws AtomicError */
+  async run(): Promise<Grant> {
+    const { name, ttlMs } = this.request;
+    // A repeated call restarts the TTL, or waits again if the grant has expired.
+    for (let grants = 0; grants < STALE_GRANTS_MAX; grants++) {
+      const fence = await this.#nextGrant();
+      const sentAt = this.#sentAt;
+      if (this.#deps.clock.now() - sentAt <= ttlMs * STALE_SHARE) return { fence, sentAt };
+    }
+    const cause = `the group responds too slowly to keep the lock ${JSON.stringify(name)}`;
+    throw new AtomicError('lockLost', `${cause} with a TTL of ${ttlMs} ms; use a longer TTL`);
+  }
+
+  /** Makes `run` reject. */
+  stop(code: 'cancelled' | 'closed', message: string): void {
+    this.#stopped.abort(new AtomicError(code, message, { outcome: 'unknown' }));
+  }
+
+  async #nextGrant(): Promise<bigint> {
+    const { request } = this;
+    const { signal } = this.#stopped;
+    const call = { request, signal, waitsUntil: this.#waitsUntil, deadline: Infinity };
+    for (;;) {
+      const result = await acquireLock({ lock: this.#send }, call);
+      this.needsUnlock ||= 'outcome' in result && result.outcome === 'unknown';
+      signal.throwIfAborted();
+      if (!('outcome' in result)) {
+        if (result.status === DONE) return result.value;
+        this.needsUnlock = false;
+        throw denialOf(request.name, result.status);
+      }
+      if (!this.#outlasts(result)) throw errorOf(result);
+    }
+  }
+
+  readonly #send = (call: LockCall): void => {
+    const { dispatcher, clock, timeoutMs } = this.#deps;
+    const now = performance.now();
+    const dueAt = Math.max(now, Math.min(call.waitsUntil, now + WAIT_KEEPALIVE_MS));
+    this.#sentAt = clock.now();
+    dispatcher.sender.lock({
+      ...call,
+      deadline: dueAt + timeoutMs,
+      succeeded: (result, position) => {
+        this.needsUnlock = true;
+        call.succeeded(result, position);
+      },
+    });
+  };
+
+  /** A client that has never reached a server may have a wrong URL, which waiting would hide. */
+  #outlasts(failure: Failure): boolean {
+    const isOutage = this.#deps.dispatcher.hasConnected && OUTAGES.has(errorOf(failure).code);
+    return isOutage && performance.now() < this.#waitsUntil;
+  }
+}
+
+function denialOf(name: string, status: number): AtomicError {
+  const { message, reason } = lockFailureOf(status) ?? {};
+  if (message !== undefined && status !== RANGE_EXHAUSTED) {
+    const code = status === MEMORY_FULL ? 'memoryFull' : 'invalidArgument';
+    return new AtomicError(code, message, { reason });
+  }
+  const cause = message ?? 'it is taken; wait longer or try again later';
+  const text = `the lock ${JSON.stringify(name)} was not granted in time: ${cause}`;
+  return new AtomicError('lockNotGranted', text, { reason });
+}

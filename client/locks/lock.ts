@@ -1,0 +1,85 @@
+import { AtomicError } from '../errors/atomic-error.ts';
+import type { Loss, Reservation } from '../reservation.ts';
+
+/**
+ * A lock ignores the settled amount, but a repeated settlement succeeds only with an equal one. An
+ * unlock settles 0, so with this amount the holder learns that its lock was broken.
+ */
+const HOLDER_AMOUNT = 1n;
+
+const LOSSES: Readonly<Record<Loss, string>> = {
+  expiring: 'was not renewed in time, and is about to expire; use a longer TTL to outlast outages',
+  ended: 'has expired or was unlocked, and may have another holder',
+  closed: 'cannot be renewed or released, because the client was closed',
+};
+
+export function lockLost(name: string, loss: Loss): AtomicError {
+  return new AtomicError('lockLost', `the lock ${JSON.stringify(name)} ${LOSSES[loss]}`);
+}
+
+/**
+ * A held lock, from `AtomicClient.lock`. Declare it with `await using`, or call `release()` in a
+ * `finally` block. Its timers do not keep the process alive.
+ */
+export class Lock implements AsyncDisposable {
+  readonly name: string;
+  /** Identifies this holder. It is the ID in `AtomicClient.reservations`. */
+  readonly token: string;
+  /** Higher than that of every earlier grant. Let your storage reject writes with a lower one. */
+  readonly fence: bigint;
+
+  readonly #reservation: Reservation;
+  #released: Promise<boolean> | undefined;
+
+  /** Use `AtomicClient.lock`. */
+  constructor(name: string, fence: bigint, reservation: Reservation) {
+    this.name = name;
+    this.token = reservation.id;
+    this.fence = fence;
+    this.#reservation = reservation;
+  }
+
+  /**
+   * Aborts before the lock can have expired: after 90 % of the TTL without a renewal. It also aborts
+   * if a renewal finds the lock gone, and if the client is closed, but not after `release`. Its reason
+   * is an `AtomicError` with the code `lockLost`.
+   */
+  get signal(): AbortSignal {
+    return this.#reservation.signal;
+  }
+
+  /**
+   * Releases the lock. It is idempotent and never rejects: if the group is unreachable, the lock expires.
+   *
+   * @returns false if the signal had aborted, or the release found the lock gone.
+   */
+  release(): Promise<boolean> {
+    return (this.#released ??= this.#release());
+  }
+
+  /** Calls `release`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release();
+  }
+
+  async #release(): Promise<boolean> {
+    const isTrusted = !this.signal.aborted;
+    const applied = await this.#reservation.settle(HOLDER_AMOUNT).catch(() => true);
+    return isTrusted && applied;
+  }
+}
+
+/** What `AtomicClient.withLock` runs. */
+export type LockedWork<Value> = (lock: Lock) => Value | PromiseLike<Value>;
+
+/** Runs `work` and releases the lock. @throws the error of `work`, or else AtomicError `lockLost`. */
+export async function runLocked<Value>(lock: Lock, work: LockedWork<Value>): Promise<Value> {
+  try {
+    const value = await work(lock);
+    if (await lock.release()) return value;
+    lock.signal.throwIfAborted();
+    throw lockLost(lock.name, 'ended');
+  } finally {
+    await lock.release();
+  }
+}

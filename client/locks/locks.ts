@@ -1,0 +1,90 @@
+import { randomUUID } from 'node:crypto';
+import { checkWaitMs, lockRequestOf, type LockRequest } from '../../common/counters/locks.ts';
+import { checkCallOptions, checkType, DIALECT, OPTION_NAMES } from '../api/arguments.ts';
+import type { LockOptions } from '../api/call-types.ts';
+import { checkNames } from '../api/option-names.ts';
+import { AtomicError } from '../errors/atomic-error.ts';
+import { errorOf } from '../errors/failure.ts';
+import type { Reservation, ReservationTerms } from '../reservation.ts';
+import { briefly } from '../waiting/briefly.ts';
+import { LockWait, type Grant, type WaitDependencies } from './lock-wait.ts';
+import { Lock, lockLost } from './lock.ts';
+
+type Dependencies = WaitDependencies & {
+  readonly reservationOf: (terms: ReservationTerms) => Reservation;
+  /** Ends a token's grant or rank. It never rejects. */
+  readonly unlock: (token: string) => Promise<unknown>;
+};
+
+export const DEFAULT_LOCK_TTL_MS = 30_000;
+
+const CLOSED = 'the client was closed';
+
+/** A client's waits for locks. */
+export class Locks {
+  readonly #deps: Dependencies;
+  /** Each promise resolves when the caller has the lock, or the wait has left nothing behind. */
+  readonly #waits = new Map<LockWait, Promise<unknown>>();
+  #isClosed = false;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /** See `AtomicClient.lock`. */
+  async acquire(name: string, options: LockOptions): Promise<Lock> {
+    const wait = this.#waitOf(name, options);
+    const { renew = true, signal } = options;
+    checkType('renew', renew, 'boolean');
+    const cancel = (): void => {
+      wait.stop('cancelled', 'the caller cancelled the wait for the lock');
+    };
+    signal?.addEventListener('abort', cancel);
+    const granted = wait.run();
+    const ended = granted
+      .catch(() => (wait.needsUnlock ? this.#deps.unlock(wait.request.token) : undefined))
+      .finally(() => this.#waits.delete(wait));
+    this.#waits.set(wait, ended);
+    try {
+      return this.#lockOf(wait.request, await granted, renew);
+    } finally {
+      signal?.removeEventListener('abort', cancel);
+    }
+  }
+
+  /** Ends the waits and unlocks their tokens. Returns undefined if there are none. */
+  close(): Promise<void> | undefined {
+    this.#isClosed = true;
+    if (this.#waits.size === 0) return undefined;
+    for (const wait of this.#waits.keys()) wait.stop('closed', CLOSED);
+    return briefly(Promise.all(this.#waits.values()));
+  }
+
+  /** @throws AtomicError if the call must fail at once. */
+  #waitOf(name: string, options: LockOptions): LockWait {
+    checkNames('options', options, OPTION_NAMES.lock);
+    checkCallOptions(options);
+    const { ttlMs = DEFAULT_LOCK_TTL_MS, waitMs = Infinity, permits, shared, signal } = options;
+    if (waitMs !== Infinity) checkWaitMs(waitMs, DIALECT);
+    const request = lockRequestOf({ name, token: randomUUID(), ttlMs, permits, shared }, DIALECT);
+    if (this.#isClosed) throw new AtomicError('closed', CLOSED);
+    const rejection = this.#deps.dispatcher.check(signal);
+    if (rejection !== undefined) throw errorOf(rejection);
+    return new LockWait(this.#deps, request, waitMs);
+  }
+
+  #lockOf({ name, token, ttlMs }: LockRequest, { fence, sentAt }: Grant, renew: boolean): Lock {
+    const reservation = this.#deps.reservationOf({
+      applied: true,
+      failedIndex: undefined,
+      values: [],
+      amounts: [],
+      id: token,
+      ttlMs,
+      renew,
+      sentAt,
+      errorOf: (loss) => lockLost(name, loss),
+    });
+    return new Lock(name, fence, reservation);
+  }
+}
