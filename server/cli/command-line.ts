@@ -7,6 +7,7 @@ import { argumentsOf } from './commands/arguments.ts';
 import { benchCommand } from './commands/bench.ts';
 import { countCommand } from './commands/count.ts';
 import { dataCommands } from './commands/data.ts';
+import { lockCommand, unlockCommand } from './commands/lock.ts';
 import { reservationCommands } from './commands/reservations.ts';
 import { statusCommand } from './commands/status.ts';
 import { testCommand } from './commands/test.ts';
@@ -25,7 +26,7 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
   const terminal = processTerminal();
   const badInput = BRAFT_COMMANDS.has(argv[0] ?? '') ? EXIT.braftFailure : EXIT.badInput;
   try {
-    await programOf(terminal).parseAsync(argumentsOf(argv), { from: 'user' });
+    await programOf(terminal, argv).parseAsync(argumentsOf(argv), { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError) {
       if (error.exitCode !== 0) terminal.warn(usageErrorText(error));
@@ -38,7 +39,7 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
   }
 }
 
-function programOf(terminal: Terminal): Command {
+function programOf(terminal: Terminal, argv: readonly string[]): Command {
   const program = new Command('atomic')
     .description('Read, write and benchmark replicated counters, and administer their servers.')
     .version(packageVersion(), '-V, --version', 'Print the version and exit.')
@@ -51,6 +52,8 @@ function programOf(terminal: Terminal): Command {
     .addHelpText('afterAll', 'Flags may be written with hyphens or underscores, as -x=y or --x y.');
   for (const command of dataCommands(terminal)) program.addCommand(command);
   for (const command of reservationCommands(terminal)) program.addCommand(command);
+  program.addCommand(lockCommand(terminal, argv));
+  program.addCommand(unlockCommand(terminal));
   program.addCommand(countCommand(terminal));
   program.addCommand(benchCommand(terminal));
   program.addCommand(statusCommand(terminal));

@@ -13,6 +13,11 @@ export const EXIT = {
   violation: 6,
   outOfBounds: 7,
   timedOut: 110,
+  lockLost: 123,
+  lockNotGranted: 124,
+  lockFailed: 125,
+  commandNotRun: 126,
+  commandNotFound: 127,
   interrupted: 130,
   braftFailure: 255,
 } as const;
@@ -25,10 +30,15 @@ Exit codes:
   4    failed and may have taken effect
   5    a condition failed and nothing changed: the counter has another value (cas, delete,
        test), exists (exchange --if-absent) or does not exist (expire, ttl), or the
-       reservation does not exist (settle, extend)
+       reservation does not exist (settle, extend, unlock)
   6    the history is not shown to be linearizable (bench --verify)
   7    a bound or a rate would be exceeded, and nothing changed (add, reserve, throttle)
   110  timed out (test)
+  123  the lock was lost (lock, which otherwise exits with its command's code)
+  124  the lock was not granted within --wait (lock)
+  125  asking for the lock failed (lock)
+  126  the command cannot be run (lock)
+  127  the command was not found (lock)
   130  interrupted (list), or interrupted twice
   255  failed or invalid arguments (admin, test); unexpected counter value (count)
 `;

@@ -13,6 +13,7 @@ const SWITCHES: ReadonlySet<string> = new Set([
   'add',
   'allow-stale',
   'yes',
+  'shared',
   ...LAYOUTS.flatMap(({ clientFields }) => clientFields)
     .filter(({ kind }) => kind === 'boolean')
     .map(({ name }) => flagOf(name)),

@@ -93,7 +93,7 @@ function extendCommand(terminal: Terminal): Command {
 function listCommand(terminal: Terminal): Command {
   const command = new Command('reservations')
     .description(LIST_SUMMARY)
-    .argument('[key]', 'only those that hold an amount in this counter', parseKey);
+    .argument('[key]', 'only those that hold this lock, or an amount in this counter', parseKey);
   return withCounterFlags(command, DEFAULT_TIMEOUT_MS).action(async (key: Key | undefined) => {
     const flags = command.opts<CounterFlags>();
     await using client = connect(connectOptionsOf(flags));
@@ -121,7 +121,8 @@ function lineOf({ id, ...rest }: ReservationInfo, isJson = false): string {
   if (isJson) return jsonOf({ reservationId: id, ...rest });
   const holds = rest.holds.map(({ name, amount }) => `${printableName(name)}=${amount}`);
   const atExpiry = rest.keepOnExpiry ? 'keep' : 'release';
-  return [printableName(id), ttlText(rest.ttlMs), atExpiry, ...holds].join('\t');
+  const fence = rest.fence === undefined ? [] : [`fence ${rest.fence}`];
+  return [printableName(id), ttlText(rest.ttlMs), atExpiry, ...holds, ...fence].join('\t');
 }
 
 function idCommand(name: string): Command {
