@@ -61,6 +61,17 @@ export const goLimiters = cached(() => buildGoModule(`${LIMITERS}/go`, 'go-limit
 /** Builds the application of redsync and returns its path. */
 export const redsyncApplication = cached(() => buildGoModule('test/languages/locks/go', 'redsync'));
 
+/** Builds examples/go-lock. */
+export const goLockExample = cached(async (): Promise<Command> => [
+  await buildGoModule('examples/go-lock', 'go-lock'),
+]);
+
+/** Installs the packages of examples/python-lock. */
+export const pythonLockExample = cached(async (): Promise<Command> => [
+  await installPackages('lock-venv', ['-r', 'examples/python-lock/requirements.txt']),
+  'examples/python-lock/main.py',
+]);
+
 /** Builds the program that runs kstatus and Argo CD's Lua engine, and returns its path. */
 export const gitopsHealth = cached(() => buildGoModule('test/long/gitops', 'gitops-health'));
 

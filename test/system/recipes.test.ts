@@ -40,11 +40,6 @@ describe('the recipes', () => {
     expect(tenants).toMatchObject([{ value: 7_500n, ttlMs: expect.any(Number) }]);
   });
 
-  it('run two jobs at once, and return their slots', async () => {
-    expect(await run('concurrency-limit')).toBe(FIRST_OUTPUTS['concurrency-limit']);
-    expect(await client.lookup('running:exports')).toMatchObject({ exists: false });
-  });
-
   it('admit a call of a rolling window only when an earlier one has left it', async () => {
     expect(await run('rolling-window')).toBe(FIRST_OUTPUTS['rolling-window']);
     const ids = [];

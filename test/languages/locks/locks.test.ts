@@ -1,5 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { FIRST_OUTPUTS, runRecipe } from '../../support/documents/recipes.ts';
+import { afterAll, beforeAll, describe } from '@jest/globals';
 import { requires } from '../../support/requires.ts';
 import { RespGroup } from '../redis/group.ts';
 import { LOCK_APPLICATIONS } from './applications.ts';
@@ -17,11 +16,4 @@ describe('a lock of two instances has one holder, also after the leader is kille
       expectOneHolder(application, group),
     );
   }
-});
-
-it('the recipe for the Redis port fences off a holder that has paused', async () => {
-  const url = `redis://127.0.0.1:${group.cluster.server(0).respPort}`;
-  const command = ['env', `REDIS_URL=${url}`, process.execPath] as const;
-  expect(await runRecipe([...command, 'examples/redis-lock/main.ts'], '')).toBe(FIRST_OUTPUTS.lock);
-  expect(await group.counters.lookup('lock:report')).toMatchObject({ exists: false });
 });

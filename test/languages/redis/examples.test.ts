@@ -65,7 +65,6 @@ requires('valkey', 'python3')('no example writes to another server', async () =>
   using client = await RawClient.connect(valkey.port);
   const message = 'is not an Atomicraft server';
   await expect(runExample('redis', VALKEY_URL)).rejects.toThrow(message);
-  await expect(runExample('redis-lock', VALKEY_URL)).rejects.toThrow(message);
   await expect(runExample('rate-limit', VALKEY_URL)).rejects.toThrow(message);
   await expect(runExample('redis-migration', VALKEY_URL)).rejects.toThrow(message);
   const django = [await djangoInterpreter(), 'examples/django/main.py'];

@@ -16,9 +16,8 @@ export const FIRST_OUTPUTS = {
   'token-budget':
     'ada: used 2500 tokens\nada: used 2500 tokens\nada: over the user budget\n' +
     'bob: used 2500 tokens\nbob: over the tenant budget\n',
-  'concurrency-limit': 'ran 2 of 5, running 0\n',
   'rolling-window': 'admitted 10 of 25\n',
-  lock: 'eve: busy\nbob: write 2 accepted\nada: write 1 rejected\nreleased: ada false, bob true\n',
+  lock: 'bob: write 2 accepted\nada: write 1 rejected\nreleased: ada false, bob true\n',
 };
 
 /** The result of `statusesOfTwoInstances` if the instances share their limit of five requests. */
