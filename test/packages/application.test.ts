@@ -143,8 +143,8 @@ describe('under OpenTelemetry with the instrumentation of gRPC', () => {
       for (const _ of [1, 2]) await client.throttle('d', { count: 1, periodMs: 200 }, { waitMs: 9000 });
       const options = { id: 'id', ttlMs: 1500, renew: true };
       await client.reserve([{ key: 'e', amount: 1, max: 1 }], options);
-      // The client renews the reservation and checks the leader meanwhile.
-      await sleep(1500);
+      // The client renews the reservation and the lock, and checks the leader meanwhile.
+      await client.withLock('f', { ttlMs: 3000 }, () => sleep(1500));
       await client.settle('id', 0);
       await client.close();
       const own = new grpc.Client(new URL(server.url).host, grpc.credentials.createInsecure());
@@ -166,6 +166,8 @@ describe('under OpenTelemetry with the instrumentation of gRPC', () => {
     'throttle',
     'throttle',
     'reserve',
+    'lock',
+    'settle',
     'settle',
   ];
 

@@ -89,6 +89,11 @@ describe('the command', () => {
     expect(await isHeld(signal)).toBe(false);
   });
 
+  it('keeps its background processes if it exits by itself', async () => {
+    const script = '(while kill -s 0 $PPID; do sleep 0.05; done; echo survived) &';
+    expect(await lock('daemon', 'sh', '-c', script).ended).toMatchObject({ stdout: 'survived\n' });
+  });
+
   it('ends with its descendants when the lock is broken', async () => {
     const { ended, firstLine: token } = await started('broken --ttl=6s', STUBBORN);
     const { stdout } = await cluster.atomic('reservations', 'broken', CONF);
