@@ -18,6 +18,7 @@ import { batchOf } from '../bench/turns/session-shapes.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
+import { repliesTo, replyTo } from '../support/resp/retried-calls.ts';
 
 const BATCH_ROWS = 65_536;
 const NEIGHBOURS = times(9, (at) => `neighbour-${at}`);
@@ -139,20 +140,23 @@ it("reclaims a small keyspace's expired keys without waiting for a large one", a
 
 it("keeps a keyspace's scripts and watched keys while others fill their caches", async () => {
   const scripts = times(16, (at) => `return ${at}`.padEnd(250_000));
-  const watch = (client: RawClient, part: number): Promise<string> =>
-    client.call('WATCH', ...times(1_024, (n) => shortKey(1_024 * part + n)));
+  // On a busy machine, a command can time out. A failed WATCH counts as a change until UNWATCH.
+  const watch = (client: RawClient, part: number): Promise<string[]> =>
+    repliesTo(client, () => [
+      ['UNWATCH'],
+      ['WATCH', ...times(1_024, (n) => shortKey(1_024 * part + n))],
+    ]);
   using running = new DisposableStack();
   const clients = await Promise.all(times(12, async () => running.use(await connectAs('small'))));
-  await Promise.all(clients.map(watch));
+  for (const [part, client] of clients.entries()) await watch(client, part);
   using loader = await connectAs('small');
-  for (const script of scripts) await loader.call('SCRIPT', 'LOAD', script);
-  const cached = () => loader.call('SCRIPT', 'EXISTS', ...scripts.map(digestOf));
+  for (const script of scripts) await replyTo(loader, ['SCRIPT', 'LOAD', script]);
+  const cached = () => replyTo(loader, ['SCRIPT', 'EXISTS', ...scripts.map(digestOf)]);
   const alone = await cached();
   for (const user of NEIGHBOURS) {
     using client = await connectAs(user);
-    for (const script of scripts) await client.call('SCRIPT', 'LOAD', script);
-    for (let part = 0; part < 8; part++)
-      await watch(client, part).then(() => client.call('UNWATCH'));
+    for (const script of scripts) await replyTo(client, ['SCRIPT', 'LOAD', script]);
+    for (let part = 0; part < 8; part++) await watch(client, part);
   }
   expect(await cached()).toBe(alone);
   expect(alone).toContain(':1');
