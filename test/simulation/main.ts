@@ -10,12 +10,14 @@ import { drawRecoverySettings, type Settings } from './settings.ts';
 import { shrink, type Size } from './shrink.ts';
 import type { SimulationOptions, SimulationResult } from './simulation.ts';
 import { simulateCatching } from './uncaught-errors.ts';
+import { LOCK_EVENTS, type LockEvent } from './locks/events.ts';
 
 /** Number of counted runs after which every rare branch must have been reached. */
 const THOROUGH = 500;
-/** The same for the frequent events, without which the checks of procedures would pass trivially. */
+/** The same for the frequent events, without which the checks of procedures and locks would pass trivially. */
 const SEVERAL = 20;
-const FREQUENT_EVENTS: readonly ProcedureEvent[] = [
+const FREQUENT_EVENTS: readonly (ProcedureEvent | LockEvent)[] = [
+  ...LOCK_EVENTS,
   'a procedure returns from the log',
   'a procedure returns without the log',
   'a procedure releases a lock',

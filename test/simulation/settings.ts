@@ -82,6 +82,10 @@ export type Settings = {
   readonly namedShare: number;
   /** The chance that a client sends procedures instead of a call. */
   readonly procedureShare: number;
+  /** The number of callers that wait for locks, besides the clients. */
+  readonly lockCallers: number;
+  /** The share of the clients' calls and procedures that use the same locks without waiting, or their keys. */
+  readonly lockShare: number;
   /** The share of the run after which servers begin to be upgraded. */
   readonly upgradeAfter: number | undefined;
   /** The share of the calls in `namedShare` that use the rows that only members may send. */
@@ -206,6 +210,7 @@ export function drawSteadySettings(seed: number): Settings {
     ...drawBudgetSettings(new SimulationRandom(seed, 'budgets')),
     ...drawTextSettings(new SimulationRandom(seed, 'texts')),
     ...drawProcedureSettings(new SimulationRandom(seed, 'procedures')),
+    ...drawLockSettings(new SimulationRandom(seed, 'locks')),
   };
 }
 
@@ -237,6 +242,11 @@ function drawTextSettings(random: SimulationRandom) {
 
 function drawProcedureSettings(random: SimulationRandom) {
   return { procedureShare: random.pick([0, 0.05, 0.05, 0.1, 0.1, 0.1, 0.2, 0.4]) ?? 0 };
+}
+
+function drawLockSettings(random: SimulationRandom) {
+  if (random.chance(0.15)) return { lockCallers: 0, lockShare: 0 };
+  return { lockCallers: random.integer(3, 6), lockShare: random.pick([0.05, 0.15]) ?? 0 };
 }
 
 function drawRedisSettings(random: SimulationRandom) {

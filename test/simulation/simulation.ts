@@ -39,6 +39,9 @@ import { OTHER_MS, SimulatedServer } from './servers/simulated-server.ts';
 import { DiskTracker } from './observers/disk-tracker.ts';
 import { Trace } from './runtime/trace.ts';
 import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
+import type { LockEvent } from './locks/events.ts';
+import { LockCaller } from './locks/lock-caller.ts';
+import { observeProposals } from './locks/lock-order.ts';
 
 /** The result of one run. */
 export type SimulationResult = {
@@ -62,6 +65,7 @@ export type SimulationResult = {
   readonly faultsByKind: Readonly<Partial<Record<FaultKind, number>>>;
   /** One element for each occurrence. */
   readonly procedureEvents: readonly ProcedureEvent[];
+  readonly lockEvents: readonly LockEvent[];
   /** Whether the run had enough faults and activity to be meaningful. */
   readonly counted: boolean;
   readonly lines: readonly string[];
@@ -104,6 +108,8 @@ const BLACK_BOX_LIMITS: Partial<Settings> = {
   modifierShare: 0,
   textShare: 0,
   procedureShare: 0,
+  lockShare: 0,
+  lockCallers: 0,
   overlapShare: 0,
   barriers: false,
   deleteChance: 0,
@@ -114,6 +120,7 @@ const PROBE = {
   thinkMs: 125,
   namedShare: 0,
   procedureShare: 0,
+  lockShare: 0,
   retries: 'none',
   anyMember: false,
   keyspace: DEFAULT_KEYSPACE,
@@ -122,11 +129,13 @@ const PROBE = {
 
 /** Runs one seed to completion. Returns a violation in the result instead of rejecting. */
 export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
+  const stopObserving = observeProposals();
   const restore = options.bug?.install?.();
   try {
     return await new Simulation(options).run();
   } finally {
     restore?.();
+    stopObserving();
   }
 }
 
@@ -141,6 +150,7 @@ class Simulation {
   readonly #servers: readonly SimulatedServer[];
   readonly #serversByPeer: ReadonlyMap<PeerId, SimulatedServer>;
   readonly #clients: readonly SimulatedClient[];
+  readonly #lockCallers: readonly LockCaller[];
   /** A client that runs only while the fault tolerance is checked. */
   readonly #probe: SimulatedClient;
   readonly #newClient: NewClient;
@@ -209,7 +219,9 @@ class Simulation {
     });
     this.#servers = peers.map((peer, number) => this.#newServer(peer, number));
     this.#serversByPeer = new Map(this.#servers.map((server) => [server.peer, server]));
-    this.#newClient = this.#clientFactory();
+    const clientNetwork = this.#newClientNetwork();
+    this.#lockCallers = this.#newLockCallers(clientNetwork);
+    this.#newClient = this.#clientFactory(clientNetwork);
     this.#clients = Array.from({ length: this.#settings.clients }, (_, at) => this.#newClient(at));
     this.#probe = this.#newClient(this.#settings.clients, PROBE);
     this.#operator = this.#newOperator();
@@ -222,11 +234,14 @@ class Simulation {
     try {
       for (const server of this.#servers) this.#start(server);
       for (const client of this.#clients) client.start();
+      for (const caller of this.#lockCallers) caller.start();
       this.#scheduleFaults(endMs);
       this.#recovery?.start();
       await this.#scheduler.run(endMs);
+      for (const caller of this.#lockCallers) caller.stop();
       await this.#checkTolerance();
       await this.#heal();
+      await this.#serveLockCallers();
       if (this.#verifier.failure() === undefined) {
         for (const box of this.#blackBoxes.values()) box.check();
       }
@@ -302,10 +317,9 @@ class Simulation {
     });
   }
 
-  #clientFactory(): NewClient {
-    const { seed, thinkMs, registers, leaderLease, memberReads, hugeValues } = this.#settings;
-    const random = new SimulationRandom(seed, 'client network');
-    const network = new ClientNetwork({
+  #newClientNetwork(): ClientNetwork {
+    const random = new SimulationRandom(this.#settings.seed, 'client network');
+    return new ClientNetwork({
       scheduler: this.#scheduler,
       random,
       serverAt: (peer) => {
@@ -315,6 +329,22 @@ class Simulation {
       },
       delayMs: () => this.#network.delayMs(),
     });
+  }
+
+  #newLockCallers({ call }: ClientNetwork): readonly LockCaller[] {
+    const deps = {
+      settings: this.#settings,
+      scheduler: this.#scheduler,
+      lineages: this.#lineages,
+      trace: this.#trace,
+      servers: this.#servers,
+      call,
+    };
+    return Array.from({ length: this.#settings.lockCallers }, (_, at) => new LockCaller(deps, at));
+  }
+
+  #clientFactory(network: ClientNetwork): NewClient {
+    const { seed, thinkMs, registers, leaderLease, memberReads, hugeValues } = this.#settings;
     const deps = {
       scheduler: this.#scheduler,
       lineages: this.#lineages,
@@ -344,6 +374,7 @@ class Simulation {
         namedShare: this.#settings.namedShare,
         modifierShare: this.#settings.modifierShare,
         procedureShare: this.#settings.procedureShare,
+        lockShare: this.#settings.lockShare,
         textShare: this.#settings.textShare,
         budgetShare: this.#settings.budgetShare,
         overlapShare: this.#settings.overlapShare,
@@ -576,6 +607,13 @@ class Simulation {
     await this.#runUntilResolved(() => this.#disagreement());
   }
 
+  /** Checks that every waiter gets its lock in a healed group. */
+  async #serveLockCallers(): Promise<void> {
+    if (this.#verifier.failure() !== undefined) return;
+    for (const caller of this.#lockCallers) caller.waitForGrant();
+    await this.#runUntilResolved(() => this.#disagreement());
+  }
+
   /**
    * Runs until `problem` returns undefined, within a bounded time (TigerBeetle's liveness check). A
    * member that catches up slowly gets more time as long as it makes progress.
@@ -638,6 +676,8 @@ class Simulation {
     if (unfinished !== undefined) return unfinished;
     if ([...this.#clients, this.#probe].some((client) => client.isBusy()))
       return 'a client operation is still pending';
+    const waiting = this.#lockCallers.filter((caller) => caller.isBusy());
+    if (waiting.length > 0) return `${waiting.length} callers still wait for a lock`;
     return disagreement(this.#servers, this.#lineages, this.#toleranceOf);
   }
 
@@ -668,6 +708,7 @@ class Simulation {
       staleMajorities: this.#staleMajorities,
       faultsByKind: Object.fromEntries(this.#faults),
       procedureEvents: observers.flatMap(({ counters }) => counters.procedureEvents),
+      lockEvents: this.#lockCallers.flatMap(({ events }) => events),
       violation: failure?.message,
       foundBy: failure && checkerOf(failure),
       lines: [...this.#trace.lines(), ...(failure === undefined ? [] : [failure.stack ?? ''])],

@@ -13,6 +13,7 @@ import { LiveReservations, type Listed } from './live-reservations.ts';
 import { RecentStates, type Span } from './recent-states.ts';
 import { isSameResult, isUnloggedWrite, SEARCHED_MS } from './unlogged-writes.ts';
 import { check } from './violation.ts';
+import { LockHolders } from '../locks/lock-holders.ts';
 
 type CompletedWrite = Write & { readonly requestId?: string | undefined };
 
@@ -34,6 +35,7 @@ export class KeyspaceHistory {
   readonly #reservations = new LiveReservations();
   readonly #states = new RecentStates();
   readonly procedures = new ProcedureHistory(this.#states);
+  readonly locks = new LockHolders(this.#states);
   /** For each database, the number of keys from each log index on at which it changed. */
   readonly #sizes = new Map<number, { readonly from: number; readonly size: number }[]>(
     USED_DATABASES.map((database) => [database, [{ from: 0, size: 0 }]]),

@@ -23,8 +23,9 @@ export class LiveReservations {
   stateReached(index: number, { timeMs, reservations }: Listed): void {
     const live = this.#versions.findLast(({ from }) => from <= index)?.live ?? [];
     const expected = textOf(
-      [...live].map(([id, { expiresAt, call }]) => ({
+      [...live].map(([id, { expiresAt, call, fence }]) => ({
         id,
+        ...(fence !== undefined && { fence }),
         ttlMs: expiresAt - timeMs,
         keepOnExpiry: call.keepOnExpiry,
         holds: call.holds.map(({ key, amount }) => ({ name: `${key}`, amount })),
@@ -41,7 +42,9 @@ export class LiveReservations {
 
 function textOf(reservations: readonly ReservationInfo[]): string {
   return reservations
-    .map(({ id, ttlMs, keepOnExpiry, holds }) => describe({ id, ttlMs, keepOnExpiry, holds }))
+    .map(({ id, ttlMs, keepOnExpiry, holds, fence }) =>
+      describe({ id, ttlMs, keepOnExpiry, holds, fence }),
+    )
     .sort()
     .join();
 }

@@ -3,6 +3,7 @@ import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { Write } from '../clients/write-identity.ts';
 import type { KeysModel } from '../model/keys-model.ts';
+import { behindWaiters } from '../model/lock-rules.ts';
 
 /** How far ahead of the last stamp the leader's time is searched, if the results do not show it. */
 export const SEARCHED_MS = 10_000;
@@ -20,7 +21,20 @@ export function isUnloggedWrite(
   searchedMs = 0,
 ): boolean {
   // As in the log, a name that is a decimal number becomes an ID.
-  const write = { ...given, operations: decodeRows(encodeRows(given.operations)) };
+  const rows = decodeRows(encodeRows(given.operations));
+  // Waiters, which the model does not know, may be the reason why a lock counts as taken.
+  const variants = rows.some(({ type }) => type === 'lock') ? [rows, behindWaiters(rows)] : [rows];
+  return variants.some((operations) =>
+    isExplained({ ...given, operations }, results, states, searchedMs),
+  );
+}
+
+function isExplained(
+  write: Write,
+  results: readonly Result[],
+  states: readonly KeysModel[],
+  searchedMs: number,
+): boolean {
   const possible: KeysModel[] = [];
   for (const keys of states) {
     const atStamp = keys.copy().execute(write);

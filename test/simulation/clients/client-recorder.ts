@@ -129,6 +129,9 @@ export class ClientRecorder {
   }
 }
 
-function spanOf({ committed }: Pick<OperationStart, 'committed'>, observer: GroupObserver): Span {
+export function spanOf(
+  { committed }: Pick<OperationStart, 'committed'>,
+  observer: GroupObserver,
+): Span {
   return { calledAfter: committed.get(observer) ?? 0, returnedAt: observer.committed.lastIndex() };
 }

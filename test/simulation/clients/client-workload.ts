@@ -31,6 +31,7 @@ import type {
 import type { SimulationRandom } from '../random.ts';
 import { drawTextRows } from './text-workload.ts';
 import { uniqueValue } from './write-identity.ts';
+import { drawLockWrite } from '../locks/workload.ts';
 
 export type ClientProfile = {
   readonly number: number;
@@ -58,6 +59,8 @@ export type ClientProfile = {
   readonly overlapShare: number;
   /** The chance that it sends procedures instead of a call. */
   readonly procedureShare: number;
+  /** The share of its calls and procedures that use locks without waiting, or their keys. */
+  readonly lockShare: number;
   /** What makes it safe for the client to retry a write with an unknown outcome. */
   readonly retries: 'none' | 'session' | 'requestId';
   /** Whether the client sends each call to a random member instead of the leader. */
@@ -101,7 +104,7 @@ export class ClientWorkload {
   constructor(profile: ClientProfile, random: SimulationRandom) {
     this.#profile = profile;
     this.#random = random;
-    this.#procedures = new ProcedureWorkload(profile.number, random, () => this.#anyKey());
+    this.#procedures = new ProcedureWorkload(profile, random, () => this.#anyKey());
     this.#budgets = new BudgetWorkload({
       client: profile.number,
       random,
@@ -145,6 +148,8 @@ export class ClientWorkload {
     const isCanary = this.#isFirstCall && this.#profile.writesCanary;
     this.#isFirstCall = false;
     if (isCanary) return () => single({ type: 'exchange', ...CANARY });
+    const { lockShare } = this.#profile;
+    if (lockShare > 0 && this.#random.chance(lockShare)) return this.#drawOnLocks();
     return this.#random.chance(this.#profile.namedShare) ? this.#drawNamed() : this.#drawPlain();
   }
 
@@ -180,6 +185,15 @@ export class ClientWorkload {
       const call = build();
       return { ...call, operations: call.operations.map((row) => inDatabase(this.#database, row)) };
     };
+  }
+
+  #drawOnLocks(): () => CounterOperation {
+    const { operations, transaction } = drawLockWrite(
+      this.#random,
+      `owner ${this.#profile.number}`,
+    );
+    const rows = operations.map((row) => inDatabase(this.#database, row));
+    return this.#marked(rows, transaction);
   }
 
   #drawOnTexts(): () => CounterOperation {

@@ -13,11 +13,18 @@ import type { GroupObserver } from '../observers/group-observer.ts';
 import type { Output, Procedure } from '../procedures/procedure.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
+import type { LockRequest, LockResult } from '../../../common/counters/locks.ts';
 
 /** A request from a client to a server. */
 export type CounterRequest =
   | CounterOperation
   | ListRequest
+  | {
+      readonly type: 'lock';
+      readonly request: LockRequest;
+      readonly waitMs: number;
+      readonly signal: AbortSignal;
+    }
   | { readonly type: 'procedure'; readonly procedure: Procedure }
   | { readonly type: 'registerSession' }
   | { readonly type: 'deleteKeyspace' }
@@ -52,6 +59,7 @@ export type ProcedureResult = { readonly type: 'output'; readonly output: Output
 export type CounterResponse =
   | CounterResult
   | ProcedureResult
+  | (LockResult & { readonly type: 'lock' })
   | { readonly type: 'registered'; readonly sessionId: number }
   | { readonly type: 'closed' }
   | { readonly type: 'page'; readonly page: CounterPage }

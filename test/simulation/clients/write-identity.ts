@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
+import { behindWaiters } from '../model/lock-rules.ts';
 
 /** The operations of one call that are applied together. */
 export type Write = { readonly operations: readonly RowOperation[]; readonly transaction: boolean };
@@ -41,7 +42,8 @@ export function isUnique({ operations }: Write): boolean {
 
 /** Returns a text that is equal for a client's write and for the same write in the log. */
 export function identityOf({ operations, transaction }: Write): string {
-  const { bytes } = encodeRows(operations);
+  // The leader may lower the maximum of a lock.
+  const { bytes } = encodeRows(behindWaiters(operations));
   return `${transaction ? 'T' : 'B'}${Buffer.from(bytes).toString('latin1')}`;
 }
 

@@ -16,6 +16,8 @@ export type HeldCounter = {
   readonly holds: readonly Hold[];
   readonly expiresAt: number;
   readonly isCreatedByReserve: boolean;
+  /** From the grant that creates the key until its last hold ends. */
+  readonly isLock?: boolean | undefined;
   /** Only if the last write was a throttle whose rate must not drift. */
   readonly fullAt?: FullAt | undefined;
   /** The rate of a bucket, which lasts until a write changes more than the key's TTL. */
@@ -61,7 +63,11 @@ export function withoutHold(
   const value = clamp(before.settled + actual + sumOf(holds), INT64_MIN, INT64_MAX);
   if (before.isCreatedByReserve && holds.length === 0 && value === 0n) return undefined;
   const isCreatedByReserve = before.isCreatedByReserve && holds.length > 0;
-  return written({ value, expiresAt: before.expiresAt }, { ...before, holds, isCreatedByReserve });
+  const after = written(
+    { value, expiresAt: before.expiresAt },
+    { ...before, holds, isCreatedByReserve },
+  );
+  return { ...after, isLock: before.isLock === true && holds.length > 0 };
 }
 
 function sumOf(holds: readonly Hold[]): bigint {

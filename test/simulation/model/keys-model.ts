@@ -15,6 +15,7 @@ import {
   NOT_A_COUNTER,
   NOT_APPLIED,
   OVERFLOW,
+  USED_BY_LOCKS,
   type Result,
 } from '../../../common/counters/results.ts';
 import { LINKED } from '../../../common/counters/rows.ts';
@@ -31,6 +32,7 @@ import {
 import { databaseAt, keyAt, placeOf, type Place } from './place.ts';
 import { hasModifier, rowTransition, type Stored } from './row-transition.ts';
 import { SettlementsModel } from './settlements-model.ts';
+import { FENCE_PLACE, fenceAccepts, lockAccepts, statusForLock } from './lock-rules.ts';
 
 type Executed = { readonly results: Result[]; readonly hasChanged: boolean };
 
@@ -41,6 +43,8 @@ type Rows = [RowOperation, ...RowOperation[]];
 
 export type Reservation = {
   readonly expiresAt: number;
+  /** Only the grant of a lock has one. */
+  readonly fence?: bigint | undefined;
   /** The arguments of `reserve`. */
   readonly call: {
     readonly ttlMs: number;
@@ -57,6 +61,12 @@ type Outcome = { readonly status: number; readonly position?: number };
 /** A list of all writes, newest first, which the copies of a model share. */
 type Writes = { readonly place: Place; readonly earlier: Writes } | undefined;
 
+const UNDO_LINKED: ReadonlySet<number | undefined> = new Set([
+  MEMORY_FULL,
+  HOLDS_TEXT,
+  USED_BY_LOCKS,
+]);
+
 const STATUSES = {
   notApplied: NOT_APPLIED,
   overflow: OVERFLOW,
@@ -69,7 +79,7 @@ const STATUSES = {
  */
 export class KeysModel {
   budgetBytes = Infinity;
-  /** Without it, neither settlements nor the rates of buckets are stored. */
+  /** Without it, neither settlements nor the rates of buckets are stored, and the fence is an ordinary key. */
   isUpgraded = false;
   requestWindowMs = 0;
   #settlements = new SettlementsModel();
@@ -145,7 +155,7 @@ export class KeysModel {
     };
   }
 
-  /** Any failure undoes a transaction. Only the memory budget and a get of a text undo linked operations. */
+  /** Any failure undoes a transaction. Only some undo linked operations. */
   #executeUnit(operations: readonly Rows[], transaction: boolean): Executed {
     const undo = this.#save();
     const results: Result[] = [];
@@ -155,7 +165,7 @@ export class KeysModel {
       const [found, reservations] = [this.#live(place), this.#reservations];
       const own = this.#apply(operation);
       const status = own[0]?.status;
-      if (transaction ? status !== DONE : status === MEMORY_FULL || status === HOLDS_TEXT) {
+      if (transaction ? status !== DONE : UNDO_LINKED.has(status)) {
         undo();
         const undone = operations.flatMap((rows) =>
           rows === operation ? own : rows.map((row) => this.#report(CANCELLED, row)),
@@ -220,24 +230,38 @@ export class KeysModel {
     if (row.type === 'hold' || row.type === 'settlement') {
       throw new Error(`a ${row.type} row is not part of an operation`);
     }
-    if (row.type === 'setRate' || row.type === 'memoryUsage' || row.type === 'lock') {
+    if (row.type === 'setRate' || row.type === 'memoryUsage') {
       throw new Error(`the simulator sends no ${row.type}`);
     }
     if (row.type === 'count') {
       const size = this.sizeOf(databaseAt(placeOf(row)));
       return [this.#resultOf(DONE, { value: BigInt(size), expiresAt: Infinity })];
     }
-    if (row.type === 'throttle') return [this.#report(this.#throttle(row), row)];
     if (row.type === 'extend') return [this.#report(this.#extend(placeOf(row), row.ttlMs), row)];
-    if (row.type === 'reserve') {
+    if (row.type === 'reserve' || row.type === 'lock') {
       const holds = parts.filter((part) => part.type === 'hold');
-      return this.#reserve(row, holds);
+      return row.type === 'lock' ? this.#lock(row, holds) : this.#reserve(row, holds);
     }
     if (row.type === 'settle') {
       const settlements = parts.filter((part) => part.type === 'settlement');
       return this.#settle(placeOf(row), settlements);
     }
-    return [this.#applyPlain(row)];
+    return [this.#applyOnKey(row)];
+  }
+
+  #applyOnKey(row: Row<PlainOperation['type'] | 'throttle'>): Result {
+    const place = placeOf(row);
+    const before = this.#live(place);
+    const isAccepted =
+      before?.isLock === true
+        ? lockAccepts(before, row, this.#timeMs)
+        : !this.#isFence(place) || fenceAccepts(valueOf(before), row);
+    if (row.type !== 'get' && !isAccepted) return this.#resultOf(USED_BY_LOCKS, before);
+    return row.type === 'throttle' ? this.#report(this.#throttle(row), row) : this.#applyPlain(row);
+  }
+
+  #isFence(place: Place): boolean {
+    return this.isUpgraded && place === FENCE_PLACE;
   }
 
   #applyPlain(operation: Row<PlainOperation['type']>): Result {
@@ -288,17 +312,17 @@ export class KeysModel {
 
   #reserve(row: Row<'reserve'>, rows: readonly Row<'hold'>[]): Result[] {
     const id = placeOf(row);
-    const holds = rows.map((hold) => {
-      const { key, amount, max, ttlMs } = hold;
-      return { place: placeOf(hold), key, amount, max, ttlMs };
-    });
+    const holds = rows.map(holdOf);
     const call = { ttlMs: row.ttlMs, keepOnExpiry: row.keepOnExpiry === true, holds };
     const live = this.#reservations.get(id);
     const undo = this.#save();
     const { status, position }: Outcome =
       live === undefined
         ? this.#create(id, call)
-        : { status: isDeepStrictEqual(live.call, call) ? DONE : MISMATCH };
+        : {
+            status:
+              live.fence === undefined && isDeepStrictEqual(live.call, call) ? DONE : MISMATCH,
+          };
     if (status !== DONE) undo();
     return [
       this.#report(status, row),
@@ -308,18 +332,63 @@ export class KeysModel {
     ];
   }
 
-  #create(id: Place, call: Reservation['call']): Outcome {
+  /** The value of the first result is the fencing number. */
+  #lock(row: Row<'lock'>, rows: readonly Row<'hold'>[]): Result[] {
+    const id = placeOf(row);
+    const call = { ttlMs: row.ttlMs, keepOnExpiry: false, holds: rows.map(holdOf) };
+    const live = this.#reservations.get(id);
+    const undo = this.#save();
+    const status = live === undefined ? this.#grant(id, call) : this.#renew(id, live, call);
+    if (status !== DONE) undo();
+    const fence = status === DONE ? this.#reservations.get(id)?.fence : undefined;
+    return [
+      { ...this.#report(status, row), value: fence ?? 0n },
+      ...rows.map((hold) => this.#report(status, hold)),
+    ];
+  }
+
+  #grant(id: Place, call: Reservation['call']): number {
+    const last = valueOf(this.#live(FENCE_PLACE));
+    const fence = last < 0n ? 1n : last + 1n;
+    const { status } = this.#create(id, call, fence);
+    if (status !== DONE) return status;
+    if (!this.#fits(FENCE_PLACE, {})) return MEMORY_FULL;
+    this.#stored.set(FENCE_PLACE, written({ value: fence, expiresAt: Infinity }, undefined));
+    return DONE;
+  }
+
+  #renew(id: Place, live: Reservation, { ttlMs, holds: [hold] }: Reservation['call']): number {
+    const [held] = live.call.holds;
+    const isSame = held?.place === hold?.place && held?.amount === hold?.amount;
+    if (live.fence === undefined || !isSame) return MISMATCH;
+    return this.#extend(id, Math.max(ttlMs, live.expiresAt - this.#timeMs));
+  }
+
+  #statusForHold(place: Place, isGrant: boolean): number {
+    const before = this.#live(place);
+    if (this.#isFence(place)) return USED_BY_LOCKS;
+    if (isGrant) return statusForLock(before);
+    return before?.text === undefined ? DONE : NOT_A_COUNTER;
+  }
+
+  #create(id: Place, call: Reservation['call'], fence?: bigint): Outcome {
     const pendingBytes = this.#reservations.size === 0 ? GENERATION_BYTES : 0;
     for (const [position, { place, amount, max, ttlMs = Infinity }] of call.holds.entries()) {
       const before = this.#live(place);
-      if (before?.text !== undefined) return { status: NOT_A_COUNTER, position };
-      const after = withHold(before, { id, position, amount }, this.#timeMs + ttlMs);
+      const status = this.#statusForHold(place, fence !== undefined);
+      if (status !== DONE) return { status, position };
+      const isLock = fence !== undefined || before?.isLock === true;
+      const after = withHold(
+        before,
+        { id, position, amount },
+        isLock ? Infinity : this.#timeMs + ttlMs,
+      );
       if (after.value > max) return { status: NOT_APPLIED, position };
       if (!this.#fits(place, { pendingBytes })) return { status: MEMORY_FULL, position };
-      this.#stored.set(place, after);
+      this.#stored.set(place, { ...after, isLock });
     }
     const expiresAt = this.#timeMs + call.ttlMs;
-    this.#reservations = new Map(this.#reservations).set(id, { expiresAt, call });
+    this.#reservations = new Map(this.#reservations).set(id, { expiresAt, call, fence });
     this.#settlements = this.#settlements.without(id);
     return { status: this.usedBytes() <= this.budgetBytes ? DONE : MEMORY_FULL };
   }
@@ -356,10 +425,12 @@ export class KeysModel {
   }
 
   #end(id: Place, amounts: readonly bigint[]): void {
-    for (const [position, { place }] of this.#reservations.get(id)?.call.holds.entries() ?? []) {
+    const { call, fence } = this.#reservations.get(id) ?? {};
+    const kept = fence === undefined ? amounts : [];
+    for (const [position, { place }] of call?.holds.entries() ?? []) {
       const before = this.#live(place);
       if (before === undefined) continue;
-      const after = withoutHold(before, { id, position }, amounts[position] ?? 0n);
+      const after = withoutHold(before, { id, position }, kept[position] ?? 0n);
       if (after === undefined) this.#stored.delete(place);
       else this.#stored.set(place, after);
     }
@@ -388,7 +459,9 @@ export class KeysModel {
   /** Returns a result that describes the row's counter as it is now, if the row has one. */
   #report(status: number, row: RowOperation): Result {
     const { type } = row;
-    const hasCounter = !['count', 'reserve', 'settle', 'settlement', 'extend'].includes(type);
+    const hasCounter = !['count', 'reserve', 'lock', 'settle', 'settlement', 'extend'].includes(
+      type,
+    );
     const state = hasCounter ? this.#live(placeOf(row)) : undefined;
     const result = this.#resultOf(status, state);
     if (row.type !== 'throttle') return result;
@@ -401,6 +474,11 @@ export class KeysModel {
     const ttlMs = remainingMs === Infinity ? undefined : Math.max(1, remainingMs);
     return { status, value: valueOf(state), exists: state !== undefined, ttlMs };
   }
+}
+
+function holdOf(row: Row<'hold'>): Reservation['call']['holds'][number] {
+  const { key, amount, max, ttlMs } = row;
+  return { place: placeOf(row), key, amount, max, ttlMs };
 }
 
 function bytesOf(

@@ -15,5 +15,5 @@ function isNew(row: RowOperation): boolean {
   if (row.type === 'throttle') return row.cost < 0n || row.allowDebt === true;
   if (row.type === 'exchange') return row.text !== undefined;
   if (row.type === 'compareExchange') return (row.expectedText ?? row.newText) !== undefined;
-  return row.type === 'expire' || row.type === 'delete';
+  return row.type === 'expire' || row.type === 'delete' || row.type === 'lock';
 }

@@ -1,5 +1,5 @@
 import type { RowOperation } from '../../../common/counters/operation.ts';
-import { MEMORY_FULL, type Result } from '../../../common/counters/results.ts';
+import { MEMORY_FULL, USED_BY_LOCKS, type Result } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import {
   decodeCommand,
@@ -107,13 +107,18 @@ export class ServiceModel {
         break;
       // The simulator has no rules, so the opening of a lineage changes no key.
       case 'sequences':
-        this.#isUpgraded = true;
+        this.#upgrade();
         break;
       case 'checkpoint':
       case 'verdict':
         break;
     }
     return [];
+  }
+
+  #upgrade(): void {
+    this.#isUpgraded = true;
+    for (const { keys } of this.keyspaces.values()) keys.isUpgraded = true;
   }
 
   #configure({ settings }: Extract<Command, { type: 'configure' }>): void {
@@ -124,6 +129,7 @@ export class ServiceModel {
   #open(name: string): KeyspaceModel {
     const keyspace = this.keyspaces.get(name) ?? new KeyspaceModel(name);
     if (!this.keyspaces.has(name)) keyspace.keys.stamp(this.#timeMs);
+    keyspace.keys.isUpgraded = this.#isUpgraded;
     this.keyspaces.set(name, keyspace);
     return keyspace;
   }
@@ -162,7 +168,7 @@ export class ServiceModel {
     if (!sessions.admits(writeId, 'procedures')) return undefined;
     const before = keys.copy();
     const operations = decodeRows(rows);
-    // Simulated procedures write unconditionally, so only the memory budget can undo this.
+    // The log has only rows that have succeeded on the draft, so only the memory budget can undo this.
     const executed = this.#execute(keyspace, { operations, transaction: true }, undefined);
     if (executed?.results.some(({ status }) => status === MEMORY_FULL) === true) {
       sessions.cancel(writeId);
@@ -189,13 +195,14 @@ export class ServiceModel {
       return undefined;
     }
     keyspace.keys.budgetBytes = allowance.keys;
-    keyspace.keys.isUpgraded = this.#isUpgraded;
     keyspace.keys.requestWindowMs = settings.requestWindowMs;
     const { results, hasChanged } = keyspace.keys.execute(write);
     keyspace.keys.limitSettlements(settlementBytesMax(keyspace.name, settings));
     if (requestId === undefined) return { results, repeatableAtMs: Infinity };
-    const isFull = !hasChanged && results.some(({ status }) => status === MEMORY_FULL);
-    if (isFull) return { results, repeatableAtMs: this.#timeMs };
+    const isRejected = results.some(
+      ({ status }) => status === MEMORY_FULL || status === USED_BY_LOCKS,
+    );
+    if (isRejected && !hasChanged) return { results, repeatableAtMs: this.#timeMs };
     const expiresAt = this.#timeMs + settings.requestWindowMs;
     keyspace.remember(requestId, expiresAt, requestBytes(requestId, results.length));
     return { results, repeatableAtMs: expiresAt };

@@ -9,6 +9,7 @@ import { HEALTH } from './health.ts';
 import { ISOLATION } from './isolation.ts';
 import { LINEAGES } from './lineages.ts';
 import { LEADERSHIP } from './leadership.ts';
+import { LOCKS } from './locks.ts';
 import { MEMBERSHIPS } from './memberships.ts';
 import type { Mutant } from './mutant.ts';
 import { PROCEDURES } from './procedures.ts';
@@ -34,6 +35,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ISOLATION,
   ...REJECTIONS,
   ...PROCEDURES,
+  ...LOCKS,
   ...LINEAGES,
   ...HEALTH,
 ];

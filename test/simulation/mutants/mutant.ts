@@ -23,6 +23,8 @@ export const MUTANT_SETTINGS: Partial<Settings> = {
   textShare: 0,
   procedureShare: 0,
   budgetShare: 0,
+  lockCallers: 0,
+  lockShare: 0,
   keyspaces: [DEFAULT_KEYSPACE],
   keyspaceLimits: new Map(),
   deleteChance: 0,

@@ -77,7 +77,7 @@ export const PROCEDURES: readonly Mutant[] = [
 ];
 
 /** Installs a patch while a leader starts a round, so that it affects no other calls. */
-function duringRounds(install: () => () => void): Bug {
+export function duringRounds(install: () => () => void): Bug {
   return {
     install: () =>
       patch(Evaluations.prototype, {

@@ -8,11 +8,13 @@ import { CallbackOrder } from '../checkers/callback-order.ts';
 import type { GroupObserver } from './group-observer.ts';
 import type { Verifier } from '../checkers/verifier.ts';
 import type { DiskTracker } from './disk-tracker.ts';
+import type { LockOrder } from '../locks/lock-order.ts';
 
 type Audit = {
   readonly peer: PeerId;
   readonly tracker: DiskTracker;
   readonly verifier: Verifier;
+  readonly lockOrder: LockOrder;
   /** Checks the state after the data entry at `index`. */
   readonly checkState: (index: number) => void;
   readonly onError: (error: NodeError) => void;
@@ -63,6 +65,7 @@ export function auditedStateMachine<Context>(
       verify(() => {
         order.leaderStopped();
       });
+      audit.lockOrder.leaderStopped();
       inner.onLeaderStop?.(reason);
     },
     onConfigurationCommitted: (configuration, index) => {

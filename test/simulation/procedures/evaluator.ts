@@ -4,9 +4,10 @@ import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { Rows } from '../../../common/counters/rows.ts';
 import type { Draft } from '../../../server/atomic/service/draft.ts';
 import type { Evaluated, Evaluator } from '../../../server/atomic/service/evaluations.ts';
-import { inDatabase } from '../model/place.ts';
+import { inDatabase, placeIn } from '../model/place.ts';
 import { decodeProcedure, encode } from './encoding.ts';
 import { runProcedure, type Output, type Procedure } from './procedure.ts';
+import type { LockOrder } from '../locks/lock-order.ts';
 
 /** Fewer than the clients watch, so that some versions are evicted. */
 const WATCHED_KEYS_MAX = 6;
@@ -17,20 +18,22 @@ const PADDING = '.'.repeat(500);
 export class SimulatedEvaluator {
   readonly #processName: string;
   readonly #isSupported: (rows: Rows) => boolean;
+  readonly #lockOrder: LockOrder;
   /** The real versions have a random part, which would make the runs of one seed differ. */
   readonly #aliases = new Map<string, string>();
 
   /** @param isSupported - whether the group's format version allows the rows. */
-  constructor(processName: string, isSupported: (rows: Rows) => boolean) {
+  constructor(processName: string, isSupported: (rows: Rows) => boolean, lockOrder: LockOrder) {
+    this.#lockOrder = lockOrder;
     this.#processName = processName;
     this.#isSupported = isSupported;
   }
 
-  readonly evaluate: Evaluator = (payloads, draft) => {
+  readonly evaluate: Evaluator = (payloads, draft, keyspace) => {
     const evaluated: Evaluated[] = [];
     for (const payload of payloads) {
       const procedure = decodeProcedure(encodingOf(payload));
-      const output = { procedure, timeMs: draft.timeMs, ...this.#run(procedure, draft) };
+      const output = { procedure, timeMs: draft.timeMs, ...this.#run(procedure, draft, keyspace) };
       const isLarge = procedure.trait === 'large';
       evaluated.push({
         output: encode(isLarge ? { ...output, padding: PADDING } : output),
@@ -43,7 +46,11 @@ export class SimulatedEvaluator {
     return evaluated;
   };
 
-  #run(procedure: Procedure, draft: Draft): Pick<Output, 'status' | 'observations' | 'version'> {
+  #run(
+    procedure: Procedure,
+    draft: Draft,
+    keyspace: string,
+  ): Pick<Output, 'status' | 'observations' | 'version'> {
     const { program, database, watched, trait } = procedure;
     if (
       watched !== undefined &&
@@ -53,16 +60,27 @@ export class SimulatedEvaluator {
     }
     const { mark } = draft;
     let isAborted = trait === 'failing';
-    const observations = runProcedure(procedure, (row) => {
-      const rows = encodeRows([row]);
+    const values: bigint[] = [];
+    const observations = runProcedure(procedure, (...operation) => {
+      const rows = encodeRows(operation);
       const columns = draft.execute(rows);
       const result = resultAt(columns, 0);
+      values.push(result.value);
       isAborted ||= result.status === MEMORY_FULL || !this.#isSupported(rows);
-      return { ...result, text: row.type === 'get' ? columns.texts?.[0] : undefined };
+      return { ...result, text: operation[0]?.type === 'get' ? columns.texts?.[0] : undefined };
     });
     if (isAborted) {
       draft.rollBack(mark);
       return { status: 'aborted', observations: [] };
+    }
+    const [before = 0n, , after = 0n] = values;
+    if (program.type === 'lock' && after > before) {
+      const { token, name } = program.request;
+      this.#lockOrder.attempted(keyspace, {
+        token,
+        lock: placeIn(database, name),
+        max: Number(after),
+      });
     }
     if (program.type !== 'watch') return { status: 'done', observations };
     return { status: 'done', observations, version: this.#versionOf(draft, database, program.key) };

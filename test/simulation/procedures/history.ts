@@ -6,6 +6,8 @@ import type { KeysModel } from '../model/keys-model.ts';
 import { placeIn, placeOf, type Place } from '../model/place.ts';
 import type { EvaluatedBatch } from '../model/service-model.ts';
 import { runProcedure, type Observation, type Output } from './procedure.ts';
+import { NOT_APPLIED } from '../../../common/counters/results.ts';
+import { behindWaiters } from '../model/lock-rules.ts';
 
 type Replay = { readonly observations: readonly Observation[]; readonly written: readonly Place[] };
 
@@ -122,13 +124,18 @@ export class ProcedureHistory {
 }
 
 /** Runs the output's procedure on `keys`, which it changes. */
-function replay({ procedure }: Output, keys: KeysModel): Replay {
+function replay({ procedure, observations: reported }: Output, keys: KeysModel): Replay {
+  // Waiters, which the model does not know, may be the reason why a lock counts as taken.
+  const isDenied = reported.some(([content]) => content.startsWith(`${NOT_APPLIED}/`));
   const written: Place[] = [];
-  const observations = runProcedure(procedure, (row) => {
-    const { results, hasChanged } = keys.execute({ operations: [row], transaction: false });
+  const observations = runProcedure(procedure, (...rows) => {
+    const operations = isDenied ? behindWaiters(rows) : rows;
+    const { results, hasChanged } = keys.execute({ operations, transaction: false });
     const [result] = results;
-    if (result === undefined) throw new Error('the model has returned no result');
-    if (hasChanged) written.push(placeOf(row));
+    const [row] = rows;
+    if (row === undefined || result === undefined)
+      throw new Error('the model has returned no result');
+    if (hasChanged) written.push(...rows.map(placeOf));
     return { ...result, text: row.type === 'get' ? keys.textOf(placeOf(row)) : undefined };
   });
   return { observations, written };

@@ -6,6 +6,8 @@ import { REPLACE_TTL } from '../../../common/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
 import { inDatabase } from '../model/place.ts';
 import { textHash } from '../random.ts';
+import { lockOperations, type LockRequest } from '../../../common/counters/locks.ts';
+import { unlockRows } from '../locks/workload.ts';
 
 /** The version of a key, and the ID of the `watch` that has returned it. */
 type Watched = { readonly key: string; readonly version: string; readonly watchId: string };
@@ -26,6 +28,8 @@ export type Program =
       readonly token: string;
       readonly ttlMs: number;
     }
+  | { readonly type: 'lock'; readonly request: LockRequest }
+  | { readonly type: 'unlock'; readonly token: string }
   | { readonly type: 'release'; readonly key: string; readonly token: string };
 
 export type Procedure = {
@@ -59,7 +63,8 @@ export type Output = {
 /** The result of a row, with the text that a get has found. */
 export type Content = Result & { readonly text: string | undefined };
 
-type Execute = (row: RowOperation) => Content;
+/** Executes the rows of one operation, and returns the result of the first. */
+type Execute = (...rows: RowOperation[]) => Content;
 
 /** Keeps the values small, because some keys hold times. */
 const MODULUS = 1_000n;
@@ -67,8 +72,8 @@ const MODULUS = 1_000n;
 /** Runs the program, and returns the results of all its rows. */
 export function runProcedure({ program, database }: Procedure, execute: Execute): Observation[] {
   const observations: Observation[] = [];
-  runProgram(program, (row) => {
-    const result = execute(inDatabase(database, row));
+  runProgram(program, (...rows) => {
+    const result = execute(...rows.map((row) => inDatabase(database, row)));
     const { status, exists, value, text, ttlMs } = result;
     const content = `${status}/${exists ? value : 'absent'}${text === undefined ? '' : `/${textHash(text)}`}`;
     observations.push(ttlMs === undefined ? [content] : [content, ttlMs]);
@@ -98,6 +103,14 @@ function runProgram(program: Program, execute: Execute): void {
       if (!get(key).exists) execute({ type: 'exchange', key, value: 0n, text: token, ttlMs });
       return;
     }
+    case 'lock':
+      get(program.request.name);
+      execute(...lockOperations(program.request));
+      get(program.request.name);
+      return;
+    case 'unlock':
+      execute(...unlockRows(program.token));
+      return;
     case 'release': {
       const { key, token } = program;
       if (get(key).text === token) execute({ type: 'delete', key });

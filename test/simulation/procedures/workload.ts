@@ -1,5 +1,6 @@
 import type { SimulationRandom } from '../random.ts';
 import type { Output, Procedure, Program } from './procedure.ts';
+import { drawLockRequest } from '../locks/workload.ts';
 
 /** A procedure without its ID, which differs for each attempt. */
 type Plan = Omit<Procedure, 'id'>;
@@ -11,14 +12,20 @@ const TRAITS = ['slow', 'failing', 'large', 'large'] as const;
 /** Generates the procedures of one client. */
 export class ProcedureWorkload {
   readonly #client: number;
+  readonly #lockShare: number;
   readonly #random: SimulationRandom;
   readonly #sharedKey: () => string;
   /** The EXEC after each WATCH, and the release after each attempt to take a lock. */
   readonly #followUps: Plan[] = [];
 
   /** @param sharedKey - draws a key that other operations also change. */
-  constructor(client: number, random: SimulationRandom, sharedKey: () => string) {
-    this.#client = client;
+  constructor(
+    client: { readonly number: number; readonly lockShare: number },
+    random: SimulationRandom,
+    sharedKey: () => string,
+  ) {
+    this.#client = client.number;
+    this.#lockShare = client.lockShare;
     this.#random = random;
     this.#sharedKey = sharedKey;
   }
@@ -39,6 +46,8 @@ export class ProcedureWorkload {
     if (program.type === 'acquire') {
       const { key, token } = program;
       this.#followUps.push({ database, program: { type: 'release', key, token } });
+    } else if (program.type === 'lock') {
+      this.#followUps.push({ database, program: { type: 'unlock', token: program.request.token } });
     } else if (program.type === 'watch' && version !== undefined) {
       const { key } = program;
       const watched = { key, version, watchId: id };
@@ -48,6 +57,8 @@ export class ProcedureWorkload {
 
   #drawProgram(): Program {
     const random = this.#random;
+    if (this.#lockShare > 0 && random.chance(this.#lockShare))
+      return { type: 'lock', request: drawLockRequest(random, `owner ${this.#client}`) };
     const choice = random.fraction();
     if (choice < 0.6) return this.#drawOn(this.#anyKey());
     if (choice < 0.8) return { type: 'watch', key: this.#anyKey() };

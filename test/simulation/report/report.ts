@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { PROCEDURE_EVENTS } from '../procedures/events.ts';
 import type { SimulationResult } from '../simulation.ts';
+import { LOCK_EVENTS } from '../locks/events.ts';
 
 const BRANCH_WIDTH = 10;
 const MS_PER_HOUR = 3_600_000;
@@ -34,7 +35,7 @@ export type Report = {
   /** The number of runs that ended with a majority that had lost writes. */
   readonly staleMajorities: number;
   readonly runsWithProcedures: number;
-  /** How often each rare branch of the core was taken, and each event of procedures occurred. */
+  /** How often each rare branch of the core was taken, and each event of procedures and locks occurred. */
   readonly branches: Readonly<Record<string, number>>;
   /** Hash of all traces in order. The same seeds and code give the same hash. */
   readonly hash: string;
@@ -53,7 +54,7 @@ export class Tally {
     toleranceChecks: 0,
     staleMajorities: 0,
   };
-  readonly #procedureEvents = new Map(PROCEDURE_EVENTS.map((event) => [event, 0]));
+  readonly #events = new Map([...PROCEDURE_EVENTS, ...LOCK_EVENTS].map((event) => [event, 0]));
   #runsWithProcedures = 0;
   #firstSeed = 0;
   #seeds = 0;
@@ -73,8 +74,8 @@ export class Tally {
     if (violation !== undefined) this.#violations.push({ seed, violation });
     this.#hash.update(`${String(seed)} ${traceHash}\n`);
     if (result.procedureEvents.length > 0) this.#runsWithProcedures++;
-    for (const event of result.procedureEvents) {
-      this.#procedureEvents.set(event, (this.#procedureEvents.get(event) ?? 0) + 1);
+    for (const event of [...result.procedureEvents, ...result.lockEvents]) {
+      this.#events.set(event, (this.#events.get(event) ?? 0) + 1);
     }
     for (const name of SUMMED) this.#sums[name] += result[name];
     for (const [kind, count] of Object.entries(result.faultsByKind)) {
@@ -90,7 +91,7 @@ export class Tally {
   report(branches: Report['branches']): Report {
     return {
       firstSeed: this.#firstSeed,
-      branches: { ...branches, ...Object.fromEntries(this.#procedureEvents) },
+      branches: { ...branches, ...Object.fromEntries(this.#events) },
       runsWithProcedures: this.#runsWithProcedures,
       seeds: this.#seeds,
       counted: this.#counted,

@@ -1,8 +1,10 @@
 import { STOPPING, type Failure } from '../../../common/counters/failure.ts';
+import { WAIT_KEEPALIVE_MS } from '../../../common/counters/locks.ts';
 import type {
   Call,
   EvaluateCall,
   LinkService,
+  LockCall,
   WriteCall,
 } from '../../../common/counters/service.ts';
 import { callMetadata } from '../../../common/grpc/call-metadata.ts';
@@ -40,7 +42,8 @@ type Invoke<Value> = (
   reply: Call<Value> & Pick<WriteCall, 'isOnlyCopy'>,
 ) => void;
 
-type OpenCall = Pick<Call<never>, 'failed'> & { readonly sentAt: number };
+/** From `dueAt` on, a missing response counts as silence. */
+type OpenCall = Pick<Call<never>, 'failed'> & { readonly dueAt: number };
 
 const CONNECTION_LOST: Failure = {
   outcome: 'unknown',
@@ -61,7 +64,6 @@ class SimulatedConnection implements LeaderConnection {
   readonly #member: Member;
   readonly #leader: PeerId;
   readonly #metadata: ReturnType<typeof callMetadata>;
-  /** Oldest first. */
   readonly #open = new Set<OpenCall>();
   #receivedAt = 0;
   readonly #streams = new Map<string, LeaderStream>();
@@ -80,9 +82,9 @@ class SimulatedConnection implements LeaderConnection {
   }
 
   silentMs(): number {
-    const [oldest] = this.#open;
     const now = this.#member.clock.now();
-    return now - Math.max(oldest?.sentAt ?? now, this.#receivedAt);
+    const dueAt = Math.min(now, ...Array.from(this.#open, (call) => call.dueAt));
+    return now - Math.max(dueAt, this.#receivedAt);
   }
 
   /** Calls in flight may still arrive, as bytes in a socket's buffer do. */
@@ -104,8 +106,7 @@ class SimulatedConnection implements LeaderConnection {
         ),
       list: (call) =>
         this.#send(call, ({ localOf }, reply) => localOf(keyspace).list({ ...call, ...reply })),
-      lock: (call) =>
-        this.#send(call, ({ localOf }, reply) => localOf(keyspace).lock({ ...call, ...reply })),
+      lock: (call) => this.#lock(keyspace, call),
       registerSession: (call) =>
         this.#send(call, ({ localOf }, reply) =>
           localOf(keyspace).registerSession({ ...call, ...reply }),
@@ -119,17 +120,54 @@ class SimulatedConnection implements LeaderConnection {
     };
   }
 
+  /** The leader learns of a cancellation or a closed connection by a message, which can be lost. */
+  #lock(keyspace: string, call: LockCall): void {
+    const { peer, clock, network, targetAt } = this.#member;
+    const { request, signal } = call;
+    const waitMs = Math.max(0, call.waitsUntil - clock.now());
+    const atLeader = new AbortController();
+    const receiver = targetAt(this.#leader);
+    const cancel = (): void => {
+      network.carry(peer, this.#leader, () => {
+        // The listeners of a process that has ended must not run.
+        if (targetAt(this.#leader) === receiver) atLeader.abort();
+      });
+    };
+    signal.addEventListener('abort', cancel);
+    const succeeded: LockCall['succeeded'] = (result, position) => {
+      signal.removeEventListener('abort', cancel);
+      call.succeeded(result, position);
+    };
+    const failed = (failure: Failure): void => {
+      signal.removeEventListener('abort', cancel);
+      if (failure === CONNECTION_LOST) cancel();
+      call.failed(failure);
+    };
+    this.#send(
+      { ...call, succeeded, failed },
+      (target, reply) => {
+        const waitsUntil = target.clock.now() + waitMs;
+        target.localOf(keyspace).lock({ ...reply, request, waitsUntil, signal: atLeader.signal });
+      },
+      Math.min(waitMs, WAIT_KEEPALIVE_MS),
+    );
+  }
+
   #losingSomeResponses(call: EvaluateCall): EvaluateCall {
     if (!this.#member.random.chance(OUTPUT_LOSS_CHANCE)) return call;
     return { ...call, succeeded: () => call.failed(CONNECTION_LOST) };
   }
 
-  #send<Value>(call: Call<Value> & Pick<WriteCall, 'isOnlyCopy'>, invoke: Invoke<Value>): void {
+  #send<Value>(
+    call: Call<Value> & Pick<WriteCall, 'isOnlyCopy'>,
+    invoke: Invoke<Value>,
+    heldMs = 0,
+  ): void {
     const { peer, gate, clock, network, random, targetAt } = this.#member;
     const leader = this.#leader;
     const timeoutMs = call.deadline - clock.now();
     const copies = random.chance(network.quality.duplicateChance) ? 2 : 1;
-    const open = { failed: call.failed, sentAt: clock.now() };
+    const open = { failed: call.failed, dueAt: clock.now() + heldMs };
     this.#open.add(open);
     const complete = (report: () => void): void => {
       if (!gate.isAlive() || !this.#open.delete(open)) return;

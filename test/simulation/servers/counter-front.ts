@@ -37,6 +37,8 @@ import { SimulatedEvaluator } from '../procedures/evaluator.ts';
 import type { Settings } from '../settings.ts';
 import { Barriers } from './barriers.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';
+import type { LockResult } from '../../../common/counters/locks.ts';
+import type { LockOrder } from '../locks/lock-order.ts';
 
 /** Shorter than the client's timeout, so that clients receive "outcome unknown" responses. */
 const REQUEST_TIMEOUT_MS = 2_000;
@@ -57,6 +59,7 @@ export type FrontParts = {
   /** Differs for each start of each server. */
   readonly processName: string;
   readonly confirmations: Confirmations;
+  readonly lockOrder: LockOrder;
   readonly hashSeed: Uint8Array;
   readonly drawSessionId: () => number;
   readonly onBarred: (write: Write) => void;
@@ -91,6 +94,7 @@ export class CounterFront {
     keyspaceLimits,
     processName,
     confirmations,
+    lockOrder,
     hashSeed,
     drawSessionId,
     onBarred,
@@ -101,6 +105,7 @@ export class CounterFront {
     const evaluator = new SimulatedEvaluator(
       processName,
       (rows) => NEXT_RELEASE.ofRows(rows) <= node.formatStatus().version,
+      lockOrder,
     );
     this.core = new AtomicServiceCore({
       node,
@@ -116,16 +121,12 @@ export class CounterFront {
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
       keyspaceLimits: () => keyspaceLimits,
     });
+    lockOrder.watch(this.core);
     this.origin = new OriginMetadata(() => node.origin());
     this.localOf = (keyspace) => {
       const local = confirmations.audited(this.core.serviceOf(keyspace), verifier);
-      return (
-        bug.local?.(local, {
-          inDefault: this.core.serviceOf(DEFAULT_KEYSPACE),
-          keyspace,
-          machine,
-        }) ?? local
-      );
+      const member = { inDefault: this.core.serviceOf(DEFAULT_KEYSPACE), keyspace, machine };
+      return lockOrder.audited(bug.local?.(local, member) ?? local, keyspace);
     };
     this.#availability = new Availability({
       node,
@@ -232,13 +233,16 @@ export class CounterFront {
     };
   }
 
+  #entranceOf(keyspace: string): Entrance {
+    return this.#entrances.get(keyspace) ?? fail(`no client is in ${keyspace}`);
+  }
+
   #submit(
     keyspace: string,
     request: CounterRequest,
     reply: Call<CounterResponse> & Pick<WriteCall, 'isOnlyCopy'>,
   ): void {
-    const { service, barriers } =
-      this.#entrances.get(keyspace) ?? fail(`no client is in ${keyspace}`);
+    const { service, barriers } = this.#entranceOf(keyspace);
     const callOf = <Value>(convert: (value: Value) => CounterResponse): Call<Value> => ({
       ...reply,
       succeeded: (value, position) => {
@@ -263,6 +267,13 @@ export class CounterFront {
         this.#router.senderOf(keyspace).evaluate({
           ...callOf((bytes: Uint8Array) => ({ type: 'output', output: decodeOutput(bytes) })),
           procedure: encode(request.procedure),
+        });
+        return;
+      case 'lock':
+        service.lock({
+          ...request,
+          ...callOf((result: LockResult) => ({ ...result, type: 'lock' })),
+          waitsUntil: this.core.clock.now() + request.waitMs,
         });
         return;
       case 'list':

@@ -53,6 +53,7 @@ import type { SimulatedClock } from '../runtime/simulated-clock.ts';
 import type { DiskTracker } from '../observers/disk-tracker.ts';
 import type { SimulatedDisk } from '../../support/disk/simulated-disk.ts';
 import { defaultOf } from '../../support/counters/default-keyspace.ts';
+import { LockOrder } from '../locks/lock-order.ts';
 
 const GROUP = 'simulated';
 const DATA_PATH = '/data';
@@ -191,7 +192,8 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
       counters.of(name).stateReached(index, (keys) => readKeys(keyspace, keys), listed);
     }
   };
-  const audit = { peer, tracker, verifier, checkState, onError: parts.onError };
+  const lockOrder = new LockOrder(clock, verifier);
+  const audit = { peer, tracker, verifier, lockOrder, checkState, onError: parts.onError };
   const checkTruncation = (): void => checkErasedTail(server.disk, server.suffered);
   const confirmations = new Confirmations();
   await node.init({
@@ -217,6 +219,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     machine,
     problems,
     confirmations,
+    lockOrder,
     processName: `${server.number}.${server.starts}`,
     keyspaceLimits: limitsOf(settings, server.number + server.starts),
     clock: clock.withTurnsOf(settings.turnMs),
