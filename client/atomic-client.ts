@@ -608,12 +608,7 @@ export class AtomicClient implements AsyncDisposable {
   #reservationOf(terms: ReservationTerms): Reservation {
     // The client may have been closed since the result arrived.
     if (this.#closing !== undefined) queueMicrotask(this.#notifyReservations);
-    const client: Pick<AtomicClient, 'settle' | 'extend'> = {
-      settle: (...args) => this.settle(...args),
-      // Renewals must not appear in the trace of the call that has reserved.
-      extend: (...args) => untraced(() => this.extend(...args)),
-    };
-    return new Reservation({ client, onClose: this.#onClose, clock: this.#clock }, terms);
+    return new Reservation({ client: this, onClose: this.#onClose, clock: this.#clock }, terms);
   }
 
   /** It never rejects, even if the queue is full. The slices and the waits bound these calls. */

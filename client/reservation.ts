@@ -3,6 +3,7 @@ import { DIALECT } from './api/arguments.ts';
 import type { CallOptions, Int64 } from './api/call-types.ts';
 import type { ElapsedClock } from './elapsed-clock.ts';
 import { AtomicError } from './errors/atomic-error.ts';
+import { untraced } from './tracing/spans.ts';
 
 /** One amount for all keys of a reservation, or one for each. */
 export type Amounts = Int64 | readonly Int64[];
@@ -216,7 +217,10 @@ export class Reservation implements AsyncDisposable {
   #renewAt(at: number): void {
     if (!this.#isWatched || !this.#terms.renew) return;
     // A failed extension schedules the next one, until the signal fires.
-    this.#renewal.set(at, () => void this.extend(this.#ttlMs).catch(() => undefined));
+    this.#renewal.set(
+      at,
+      () => void untraced(() => this.extend(this.#ttlMs)).catch(() => undefined),
+    );
   }
 
   readonly #onExpiry = (): void => {

@@ -142,7 +142,8 @@ describe('under OpenTelemetry with the instrumentation of gRPC', () => {
       await client.allowance('c', { max: 10 }).take();
       for (const _ of [1, 2]) await client.throttle('d', { count: 1, periodMs: 200 }, { waitMs: 9000 });
       const options = { id: 'id', ttlMs: 1500, renew: true };
-      await client.reserve([{ key: 'e', amount: 1, max: 1 }], options);
+      const hold = await client.reserve([{ key: 'e', amount: 1, max: 1 }], options);
+      await hold.extend(1500);
       // The client renews the reservation and the lock, and checks the leader meanwhile.
       await client.withLock('f', { ttlMs: 3000 }, () => sleep(1500));
       await client.settle('id', 0);
@@ -166,6 +167,7 @@ describe('under OpenTelemetry with the instrumentation of gRPC', () => {
     'throttle',
     'throttle',
     'reserve',
+    'extend',
     'lock',
     'settle',
     'settle',

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { ElapsedClock } from '../../../client/elapsed-clock.ts';
 import { AtomicError } from '../../../client/index.ts';
 import { Reservation, type Amounts } from '../../../client/reservation.ts';
+import { isTracing } from '../../../client/tracing/spans.ts';
 
 const TTL_MS = 3_000;
 const DAY_MS = 86_400_000;
@@ -184,4 +185,19 @@ describe('renewal', () => {
     await pass(ms);
     expect([signal.aborted, jest.getTimerCount()]).toEqual([true, 0]);
   });
+});
+
+it('traces an explicit extension, but no renewal', async () => {
+  const registry = Symbol.for('opentelemetry.js.api.1');
+  const { hold, extend } = reserved({ renew: true });
+  const traces: boolean[] = [];
+  extend.mockImplementation(() => {
+    traces.push(isTracing());
+    return Promise.resolve(true);
+  });
+  Reflect.set(globalThis, registry, { trace: {} });
+  await hold.extend(TTL_MS);
+  await pass(TTL_MS / 2);
+  Reflect.deleteProperty(globalThis, registry);
+  expect(traces).toEqual([true, false]);
 });

@@ -163,11 +163,10 @@ export class LockQueues {
     return undefined;
   }
 
-  /** At the limit, a new waiter replaces the oldest absent one of its keyspace. */
+  /** At the limit, a new waiter replaces the one of its keyspace that has been absent longest. */
   #makeRoom(keyspace: string): boolean {
     if (this.#capacity.fits(keyspace, 1, this.#deps.waitersMax)) return true;
-    for (const waiter of this.#keyspaces.get(keyspace)?.tokens.values() ?? []) {
-      if (waiter.isPresent) continue;
+    for (const waiter of this.#keyspaces.get(keyspace)?.absent ?? []) {
       this.#forget(waiter);
       if (this.#capacity.fits(keyspace, 1, this.#deps.waitersMax)) return true;
     }
@@ -178,9 +177,10 @@ export class LockQueues {
     const all: KeyspaceWaiters = this.#keyspaces.get(keyspace) ?? {
       tokens: new Map(),
       queues: new Map(),
+      absent: new Set(),
     };
     const lockId = idOf(request.database, request.name);
-    const queue = all.queues.get(lockId) ?? new LockQueue(keyspace, lockId);
+    const queue = all.queues.get(lockId) ?? new LockQueue(keyspace, lockId, all);
     const id = idOf(request.database, request.token);
     const waiter: Waiter = { id, queue, request, calls: new Set(), isPresent: false, seenAt: 0 };
     queue.waiters.add(waiter);
@@ -218,7 +218,7 @@ export class LockQueues {
     else if (now - waiter.seenAt >= RANK_MS) this.#forget(waiter);
     else if (now - waiter.seenAt >= NEXT_CALL_MS) leave(waiter);
     for (const held of waiter.calls) {
-      const call = held.endsAt <= now && !held.isInFlight ? held.take() : undefined;
+      const call = held.isDue(now) ? held.take() : undefined;
       if (call === undefined) continue;
       if (call.waitsUntil > now) call.succeeded({ status: STILL_WAITING, value: 0n });
       else this.#tryOnce(waiter.queue.keyspace, call);
@@ -244,9 +244,9 @@ export class LockQueues {
 
   /** Submits the rows of the first waiters, as far as they would succeed after `release`. */
   readonly #serve = (queue: LockQueue, release?: Rows): void => {
-    const calls = queue.isGranting ? [] : this.#grantable(queue, release);
+    const calls = queue.batchInFlight === undefined ? this.#grantable(queue, release) : [];
     if (calls.length === 0) return;
-    queue.isGranting = true;
+    queue.batchInFlight = Symbol('batch');
     for (const held of calls) held.isInFlight = true;
     this.#deps.submit(queue.keyspace, {
       batch: { rows: joinRows(calls.map(({ rows }) => rows)) },
@@ -254,12 +254,12 @@ export class LockQueues {
       requests: calls.length,
       deadline: this.#deps.clock.now() + GRANT_TIMEOUT_MS,
       succeeded: (columns, position) => {
-        queue.isGranting = false;
+        queue.batchInFlight = undefined;
         this.#distribute(calls, columns, position);
         this.#serve(queue);
       },
       failed: (failure) => {
-        queue.isGranting = false;
+        queue.batchInFlight = undefined;
         for (const held of calls) held.take()?.failed(failure);
       },
     });

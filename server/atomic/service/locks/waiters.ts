@@ -19,22 +19,32 @@ export function idOf(database: number, key: Key): string {
 export class HeldCall {
   readonly waiter: Waiter;
   readonly rows: Rows;
-  /** When the caller gets a response, unless its rows are in flight. */
-  readonly endsAt: number;
   isInFlight = false;
+  readonly #keepaliveAt: number;
+  /** The batch that was in flight when the call arrived. */
+  readonly #behind: symbol | undefined;
   readonly #call: LockCall;
   readonly #cancel: () => void;
 
   constructor(waiter: Waiter, call: LockCall, now: number, onCancel: () => void) {
     this.waiter = waiter;
     this.rows = encodeRows(lockOperations(call.request));
-    this.endsAt = Math.min(call.waitsUntil, now + WAIT_KEEPALIVE_MS, call.deadline);
+    this.#keepaliveAt = Math.min(now + WAIT_KEEPALIVE_MS, call.deadline);
+    this.#behind = waiter.queue.batchInFlight;
     this.#call = call;
     this.#cancel = () => {
       this.take()?.failed(WAIT_CANCELLED);
       onCancel();
     };
     call.signal.addEventListener('abort', this.#cancel);
+  }
+
+  /** Whether the caller must get a response. A wait that is shorter than a commit still gets its turn. */
+  isDue(now: number): boolean {
+    if (this.isInFlight) return false;
+    const awaitsTurn =
+      this.#behind !== undefined && this.#behind === this.waiter.queue.batchInFlight;
+    return this.#keepaliveAt <= now || (this.#call.waitsUntil <= now && !awaitsTurn);
   }
 
   /** Stops holding the call and returns it, for its one response. Later uses return undefined. */
@@ -64,19 +74,23 @@ export class LockQueue {
   readonly id: string;
   readonly keyspace: string;
   readonly waiters = new Set<Waiter>();
-  /** Whether rows of its waiters are in flight. One batch at a time keeps their order. */
-  isGranting = false;
+  /** Identifies the rows of its waiters that are in flight. One batch at a time keeps their order. */
+  batchInFlight: symbol | undefined;
+  readonly #absent: Set<Waiter>;
   /** The sum of the present waiters' amounts and their lowest maximum, until one of them changes. */
   #claim: ReturnType<typeof claimOf> | undefined;
 
-  constructor(keyspace: string, id: string) {
+  constructor(keyspace: string, id: string, { absent }: KeyspaceWaiters) {
     this.keyspace = keyspace;
     this.id = id;
+    this.#absent = absent;
   }
 
   setPresent(waiter: Waiter, isPresent: boolean): void {
     if (waiter.isPresent !== isPresent) this.#claim = undefined;
     waiter.isPresent = isPresent;
+    if (isPresent || !this.waiters.has(waiter)) this.#absent.delete(waiter);
+    else this.#absent.add(waiter);
   }
 
   /** Lowers the maximum of a call that is not in the queue, so that it leaves room for all waiters. */
@@ -116,4 +130,6 @@ export class LockQueue {
 export type KeyspaceWaiters = {
   readonly tokens: Map<string, Waiter>;
   readonly queues: Map<string, LockQueue>;
+  /** In the order in which they have left. */
+  readonly absent: Set<Waiter>;
 };

@@ -18,15 +18,16 @@ import { ttlOf } from './reservations.ts';
 
 type Call = Reply<api.LockResponse> & {
   readonly core: AtomicServiceCore;
-  /** The signal also aborts at the caller's deadline. */
+  readonly timeoutMs: number | undefined;
   readonly ended: () => AbortSignal;
 };
 
 /** @throws ArgumentError */
 export function lock(message: api.LockRequest, service: CounterService, call: Call): void {
-  const { core, seen } = call;
+  const { core, seen, timeoutMs = Infinity } = call;
   const request = lockRequestOf({ ...message, ttlMs: ttlOf(message) }, DIALECT);
-  const waitMs = waitMsOf(message);
+  // A caller that is paused or cut off cannot cancel the call at its deadline.
+  const waitMs = Math.min(waitMsOf(message), timeoutMs);
   const wait = new LockWait();
   call.ended().addEventListener('abort', wait.cancel);
   const unsubscribe = core.onClose(wait.stopWaiting);

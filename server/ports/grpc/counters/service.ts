@@ -53,6 +53,8 @@ import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
 type Call<Response> = Reply<Response> & {
   readonly core: ServedGroup['core'];
   readonly deadline: number;
+  /** Undefined if the caller has set no deadline. */
+  readonly timeoutMs: number | undefined;
   readonly ended: () => AbortSignal;
 };
 
@@ -103,6 +105,7 @@ function handlerOf<Request extends object, Response extends object>(
         method(call.request, new PermittedService(senderOf(keyspace), identity), {
           core,
           deadline: deadlineOf(call, core),
+          timeoutMs: call.timeoutMs,
           ended: () => call.ended(),
           seen,
           succeededWith,

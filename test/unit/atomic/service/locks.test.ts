@@ -160,6 +160,38 @@ describe('the queue of a lock', () => {
     expect(ends).toEqual(['a=1', 'd TOO_MANY_WAITERS', 'a=1', 'e=1', 'c ECANCELED']);
   });
 
+  it('replaces the token that has been absent longest, whatever its rank', async () => {
+    const { ends, lock, unlock } = await leader({ limits: { lockWaitersMax: 2 } });
+    await lock('a');
+    const first = await lock('b');
+    const second = await lock('c');
+    second.abort();
+    first.abort();
+    for (const token of 'db') await lock(token);
+    await unlock('a');
+    expect(ends.at(-1)).toBe('b=2');
+  });
+
+  it('gives free permits to waits that are shorter than a commit', async () => {
+    const { rig, ends, pass, lock } = await leader();
+    const commit = Promise.withResolvers<undefined>();
+    const apply = rig.node.apply.bind(rig.node);
+    rig.node.apply = (task) => commit.promise.then(() => apply(task));
+    for (const token of 'abc') await lock(token, { permits: 2, waitMs: 5 });
+    commit.resolve(undefined);
+    await pass(100);
+    expect(ends).toEqual(['a=1', 'b=2', `c ${NOT_APPLIED}`]);
+  });
+
+  it('lets callers retry for a while if a new group has not raised its format', async () => {
+    const { rig, ends, pass, lock } = await leader();
+    rig.node.formats = { ...rig.node.formats, version: FORMAT_OF.sequences, older: [] };
+    await lock('a');
+    await pass(2_000);
+    await lock('a');
+    expect(ends).toEqual(['a EAGAIN', 'a UPGRADE_PENDING']);
+  });
+
   it.each(['ESHUTDOWN', 'EAGAIN'])(
     'fails its calls with %s, for another leader',
     async (reason) => {

@@ -1,0 +1,49 @@
+// Locks at the start of a group, and at the deadline of a call.
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { connect as connectHttp2 } from 'node:http2';
+import { buffer } from 'node:stream/consumers';
+import { connect } from '../../client/index.ts';
+import { AtomicServiceService, LockRequest } from '../../proto/gen/atomic/v1/atomic.ts';
+import { framed, PREFIX_BYTES } from '../../server/ports/grpc/listener/request-reader.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+
+const cluster: ClusterProcess = new ClusterProcess({
+  size: 3,
+  flagsOf: () => ['--initial_state=new', `--conf=${cluster.conf}`],
+});
+const client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
+
+beforeAll(() => {
+  // Without the third member, the first leader waits before it raises the format.
+  cluster.addServer();
+  cluster.addServer();
+});
+
+afterAll(async () => {
+  await client.close();
+  await cluster.stop();
+});
+
+it('grants a lock that is the first call of a new group', async () => {
+  expect(await client.withLock('first', ({ fence }) => fence)).toBe(1n);
+});
+
+it('ends a wait at the deadline of a caller that does not cancel it', async () => {
+  await using held = await client.lock('taken');
+  const { path, requestSerialize, responseDeserialize } = AtomicServiceService.lock;
+  const hour = { seconds: 3_600n, nanos: 0 };
+  const request = LockRequest.create({ name: held.name, token: 'paused', ttl: hour, wait: hour });
+  const session = connectHttp2(`http://${client.server}`);
+  try {
+    const call = session.request({
+      ':method': 'POST',
+      ':path': path,
+      'content-type': 'application/grpc',
+      'grpc-timeout': '100m',
+    });
+    const response = await buffer(call.end(framed(requestSerialize(request))));
+    expect(responseDeserialize(response.subarray(PREFIX_BYTES)).acquired).toBe(false);
+  } finally {
+    session.destroy();
+  }
+});
