@@ -13,8 +13,10 @@ const LOSSES: Readonly<Record<Loss, string>> = {
   closed: 'cannot be renewed or released, because the client was closed',
 };
 
+/** The outcome is `unknown`, because the holder's work has started and may not be safe to repeat. */
 export function lockLost(name: string, loss: Loss): AtomicError {
-  return new AtomicError('lockLost', `the lock ${JSON.stringify(name)} ${LOSSES[loss]}`);
+  const message = `the lock ${JSON.stringify(name)} ${LOSSES[loss]}`;
+  return new AtomicError('lockLost', message, { outcome: 'unknown' });
 }
 
 /**

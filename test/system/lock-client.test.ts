@@ -9,7 +9,8 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 const LONG = { ttlMs: 3_600_000 };
 const TRY = { waitMs: 0 };
 const NOT_GRANTED = { code: 'lockNotGranted', outcome: 'notProposed' };
-const LOST = { code: 'lockLost' };
+const LOST = { code: 'lockLost', outcome: 'unknown' };
+const LOST_BEFORE_WORK = { code: 'lockLost', outcome: 'notProposed' };
 
 const cluster = new ClusterProcess({ size: 3 });
 const newClient = (options = {}) =>
@@ -145,7 +146,8 @@ describe('withLock', () => {
   });
 
   it('rejects a TTL that is shorter than a call', async () => {
-    await expect(client.withLock('brief', { ttlMs: 1 }, fenceOf)).rejects.toMatchObject(LOST);
+    const brief = client.withLock('brief', { ttlMs: 1 }, fenceOf);
+    await expect(brief).rejects.toMatchObject(LOST_BEFORE_WORK);
   });
 
   it.each([
