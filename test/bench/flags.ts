@@ -18,6 +18,7 @@ export type Flags = {
   readonly scale?: readonly number[];
   readonly of: Dimension;
   readonly overload?: number;
+  readonly locks?: true;
   readonly users?: true;
   readonly turns?: RegExp;
   readonly operator?: number;
@@ -38,6 +39,7 @@ const COUNTERS_MAX = 16_000_000;
  * first build of etcd, the run must take less than ten minutes on two slow cores.
  */
 const COMPARISON_DEFAULTS = { rounds: 6, slotSeconds: 0.3, warmUpSeconds: 0.1 };
+const LOCKS_DEFAULTS = { rounds: 5, slotSeconds: 2, warmUpSeconds: 0.2 };
 const MODE_DEFAULTS = { rounds: 5, slotSeconds: 8, warmUpSeconds: 2 };
 /** With fewer, the error is too wide to show most regressions. */
 const BASELINE_STARTS = 8;
@@ -81,6 +83,7 @@ const MODES = [
   'requestIds',
   'snapshot',
   'scale',
+  'locks',
   'users',
   'turns',
   'overload',
@@ -127,6 +130,10 @@ function modeOptions(): readonly Option[] {
       'measure throughput at each size of the --of dimension, such as 1000,1000000',
     ).argParser(numbers(COUNTERS_MAX)),
     new Option(
+      '--locks',
+      "compare a contended lock with polled SET NX and with etcd's Mutex; the first build requires Go",
+    ),
+    new Option(
       '--users',
       "compare authenticated with anonymous INCR, a sequence with a plain key, and scripts in 32 keyspaces with one, and measure one caller beside another user's flood; the first build requires Go",
     ),
@@ -151,8 +158,13 @@ function modeOptions(): readonly Option[] {
   });
 }
 
+function slotDefaultsOf(mode: (typeof MODES)[number] | undefined): typeof MODE_DEFAULTS {
+  if (mode === undefined) return COMPARISON_DEFAULTS;
+  return mode === 'locks' ? LOCKS_DEFAULTS : MODE_DEFAULTS;
+}
+
 function defaultsOf(name: keyof typeof MODE_DEFAULTS): string {
-  return `(default: ${COMPARISON_DEFAULTS[name]} in the comparison, otherwise ${MODE_DEFAULTS[name]})`;
+  return `(default: ${COMPARISON_DEFAULTS[name]} in the comparison, ${LOCKS_DEFAULTS[name]} with --locks, otherwise ${MODE_DEFAULTS[name]})`;
 }
 
 function commandLine(): Command {
@@ -241,12 +253,12 @@ export function readFlags(): Flags {
       `error: ${flagOf(name)} requires ${required}; add that or remove ${flagOf(name)}`,
     );
   }
-  const isComparison = !MODES.some(isSet);
-  if (isComparison && isSet('servers')) {
+  const mode = MODES.find(isSet);
+  if (mode === undefined && isSet('servers')) {
     command.error('error: the comparison always has three servers; remove --servers');
   }
   const defaults = {
-    ...(isComparison ? COMPARISON_DEFAULTS : MODE_DEFAULTS),
+    ...slotDefaultsOf(mode),
     starts: isSet('baseline') ? BASELINE_STARTS : 1,
   };
   for (const [name, value] of Object.entries(defaults)) {

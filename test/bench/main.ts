@@ -4,6 +4,7 @@ import { measureComparison } from './comparison/starts.ts';
 import { PARTS, workloadsOf } from './comparison/workloads.ts';
 import { readFlags, type Flags } from './flags.ts';
 import { measureChurn, measureNames, measureRequestIds } from './modes/key-memory.ts';
+import { measureLocks } from './modes/locks.ts';
 import { measureLoopDelay } from './modes/loop-delay.ts';
 import { measureMemory } from './modes/memory.ts';
 import type { ModeOptions, Outcome } from './modes/mode.ts';
@@ -22,7 +23,7 @@ const print = (line: string): void => {
 
 function measureServers(flags: Flags, options: ModeOptions): Promise<Outcome> {
   const { restart, memory, names, churn, requestIds, snapshot, scale, turns, overload } = flags;
-  const { counters, starts, baseline: baselineCommit } = flags;
+  const { counters } = flags;
   if (restart !== undefined) return measureRestart({ ...options, times: restart, counters });
   if (memory !== undefined) return measureMemory({ ...options, counters: memory });
   if (names !== undefined) return measureNames({ ...options, keys: names });
@@ -30,9 +31,15 @@ function measureServers(flags: Flags, options: ModeOptions): Promise<Outcome> {
   if (requestIds !== undefined) return measureRequestIds({ ...options, windowSeconds: requestIds });
   if (snapshot !== undefined) return measureLoopDelay({ ...options, counters: snapshot });
   if (scale !== undefined) return measureScale({ ...options, sizes: scale, of: flags.of });
+  if (flags.locks === true) return measureLocks(options);
   if (flags.users === true) return measureUsers(options);
   if (turns !== undefined) return measureTurns({ ...options, filter: turns });
   if (overload !== undefined) return measureOverload({ ...options, times: overload });
+  return compare(flags, options);
+}
+
+function compare(flags: Flags, options: ModeOptions): Promise<Outcome> {
+  const { starts, baseline: baselineCommit } = flags;
   const workloads = workloadsOf(flags.only ?? PARTS);
   const isRecorded = flags.record === true;
   return measureComparison({ ...options, workloads, starts, baselineCommit, isRecorded });

@@ -1,5 +1,5 @@
 // Command peers contains the baselines of the benchmark: etcd, load generators that make unary
-// calls with standard Go clients, and one for the Redis protocol.
+// calls with standard Go clients, one for the Redis protocol, and one for a contended lock.
 // The program name (argv[0]) selects which one runs.
 package main
 
@@ -31,6 +31,7 @@ var generators = map[string]func(address string) error{
 	"etcd-load":   func(address string) error { return serveClient(connectEtcd, address) },
 	"atomic-load": func(address string) error { return serveClient(connectAtomic, address) },
 	"resp-load":   serveResp,
+	"lock-load":   serveContention,
 }
 
 func main() {
@@ -42,7 +43,7 @@ func main() {
 	}
 	generate, known := generators[name]
 	if !known || len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load, atomic-load or resp-load with the server addresses (fastest with only the leader's)")
+		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load, atomic-load, resp-load or lock-load with the server addresses (fastest with only the leader's)")
 		os.Exit(2)
 	}
 	if err := generate(os.Args[1]); err != nil {

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import type { CountingOutcome, CountingPlan } from './closed-loop.ts';
-import { FILL_IN_FLIGHT, FIRST_READ_TRY_MS, type LoadOutcome } from './target.ts';
+import { FILL_IN_FLIGHT, FIRST_READ_TRY_MS, type LoadOutcome, type SlotLength } from './target.ts';
 
 /** Program name that selects the load generator; see test/bench/peers/main.go. */
-type LoadName = 'etcd-load' | 'atomic-load' | 'resp-load';
+type LoadName = 'etcd-load' | 'atomic-load' | 'resp-load' | 'lock-load';
 
 /** A closed loop of callers over the Redis protocol, each on its own connection. */
 export type IncrPlan = CountingPlan & {
@@ -36,10 +36,25 @@ type CountPlan = CountingPlan & {
   readonly connections: number;
 };
 
+/** A closed loop of callers that take turns at one lock; see test/bench/peers/mutexes.go. */
+export type ContentionPlan = SlotLength & {
+  readonly mutex: 'queued' | 'polled' | 'etcd';
+  readonly inFlight: number;
+  readonly holdMs: number;
+};
+
+export type ContentionOutcome = {
+  readonly grants: number;
+  /** The grants to another caller than the last holder. */
+  readonly handOvers: number;
+  readonly waitsUs: readonly number[];
+};
+
 /** One input line of the program; see test/bench/peers/main.go. */
 type Command =
   | IncrPlan
   | CountPlan
+  | ContentionPlan
   | { readonly fill: number; readonly inFlight: number }
   | { readonly firstReadEveryMs: number };
 
@@ -68,6 +83,11 @@ export class GoClient implements AsyncDisposable {
   /** Runs a load over gRPC and verifies the counters afterwards. */
   count(address: string, plan: CountPlan): Promise<CountingOutcome> {
     return this.#send(address, plan);
+  }
+
+  /** Spreads the callers over the comma-separated `addresses`. Rejects if a call fails or holders overlap. */
+  contend(addresses: string, plan: ContentionPlan): Promise<ContentionOutcome> {
+    return this.#send(addresses, plan);
   }
 
   /** Writes the keys 0 to `keys` - 1 once each. */
