@@ -54,6 +54,7 @@ export function measurements(groups: readonly GroupServer[]): readonly GroupMeas
     appliedOperations: stateMachine.appliedOperations,
     state: stateMachine.state,
     counts: service.counts,
+    lockWaiters: service.lockWaiters,
     clockSkews: clockSkews.list(),
   }));
 }

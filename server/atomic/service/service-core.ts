@@ -208,6 +208,10 @@ export class AtomicServiceCore implements GroupService {
     return this.#writes.pacer;
   }
 
+  get lockWaiters(): number {
+    return this.#locks.countWaiters();
+  }
+
   get operationsInFlight(): number {
     return this.#admission.operationsInFlight;
   }

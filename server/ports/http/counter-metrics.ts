@@ -15,6 +15,7 @@ export type CounterMeasurements = {
   readonly counts: OperationCounts;
   readonly clockSkews: ReturnType<ClockSkews['list']>;
   readonly appliedOperations: number;
+  readonly lockWaiters: number;
   readonly routing: RouterStats;
 };
 
@@ -145,6 +146,11 @@ export const SERVICE_METRICS: readonly ScrapedMetric<CounterMeasurements>[] = [
     'atomic_held_calls',
     'Calls that are waiting for a leader or for their next attempt.',
     ({ routing }) => routing.held,
+  ],
+  [
+    'atomic_lock_waiters',
+    'Callers that are waiting for a lock. Only the leader has any.',
+    (group) => group.lockWaiters,
   ],
   [
     'atomic_clock_skew_seconds',

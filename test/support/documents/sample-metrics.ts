@@ -32,7 +32,7 @@ export async function serverText(): Promise<string> {
   const counts = new OperationCounts(() => true);
   counts.recordRejection('shop', STOPPING);
   counts.record('shop', encodeRows([{ type: 'get', key: 'k' }]), Uint8Array.of(DONE));
-  const measured = { group: 'Atomic', appliedOperations: 1, state, counts };
+  const measured = { group: 'Atomic', appliedOperations: 1, lockWaiters: 0, state, counts };
   const rejectedMessages = { lineageMismatch: 1 };
   const resp = { ...newRespStats(), unsupported: new Map([['set', 1]]) };
   const certificate = new X509Certificate(rootCertificates[0] ?? '');

@@ -35,6 +35,8 @@ const RANK_MS = 30_000;
 /** While waiters are present, each tick ends their calls on time, and checks some of their locks. */
 const TICK_MS = 10;
 const QUEUES_PER_TICK = 64;
+/** For each keyspace. Waits that began together also end together, each with a write. */
+const ENDED_CALLS_PER_TICK = 128;
 const BATCH_GRANTS_MAX = 128;
 const GRANT_TIMEOUT_MS = 15_000;
 const TOKEN_CALLS_MAX = 16;
@@ -58,6 +60,15 @@ export class LockQueues {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+  }
+
+  /** Returns the number of present waiters. */
+  countWaiters(): number {
+    let count = 0;
+    for (const { waiters } of this.#rotation) {
+      for (const { isPresent } of waiters) if (isPresent) count++;
+    }
+    return count;
   }
 
   /** Serves a call at the leader. Its signal must not have aborted. */
@@ -103,12 +114,16 @@ export class LockQueues {
     const now = this.#deps.clock.now();
     this.#observeTerm();
     const awaited: LockQueue[] = [];
+    const endedCalls = new Map<string, number>();
     for (const queue of this.#rotation) {
       let isAwaited = false;
+      let ended = endedCalls.get(queue.keyspace) ?? 0;
       for (const waiter of queue.waiters) {
-        this.#checkTimes(waiter, now);
+        this.#checkPresence(waiter, now);
+        if (ended < ENDED_CALLS_PER_TICK) ended += this.#endDueCalls(waiter, now);
         isAwaited ||= waiter.isPresent;
       }
+      endedCalls.set(queue.keyspace, ended);
       if (isAwaited && awaited.length < QUEUES_PER_TICK) awaited.push(queue);
     }
     for (const queue of awaited) {
@@ -213,16 +228,23 @@ export class LockQueues {
     for (const call of this.#forget(waiter)) call.succeeded({ status, value: 0n });
   };
 
-  #checkTimes(waiter: Waiter, now: number): void {
+  #checkPresence(waiter: Waiter, now: number): void {
     if (waiter.calls.size > 0) waiter.seenAt = now;
     else if (now - waiter.seenAt >= RANK_MS) this.#forget(waiter);
     else if (now - waiter.seenAt >= NEXT_CALL_MS) leave(waiter);
+  }
+
+  /** Returns how many calls it has ended. */
+  #endDueCalls(waiter: Waiter, now: number): number {
+    let ended = 0;
     for (const held of waiter.calls) {
       const call = held.isDue(now) ? held.take() : undefined;
       if (call === undefined) continue;
       if (call.waitsUntil > now) call.succeeded({ status: STILL_WAITING, value: 0n });
       else this.#tryOnce(waiter.queue.keyspace, call);
+      ended++;
     }
+    return ended;
   }
 
   /** Renews a grant, or serves a call that does not wait any more. A quorum confirms a denial too. */

@@ -61,6 +61,7 @@ function metricsOf(status: () => NodeStatus, group = GROUP): ServerMetrics {
       group: group.name,
       status: status(),
       appliedOperations: 7,
+      lockWaiters: 0,
       state,
       counts,
       clockSkews: [],
