@@ -23,6 +23,8 @@ export function awkwardCalls(port: number, method: DescMethod, valid: ValidField
     ...[15, 30, 70].map((awkwardPercent) => messageOf(method.input, { valid, awkwardPercent })),
   );
   const isStream = method.methodKind === 'bidi_streaming';
+  // An awkward wait for a lock can be valid and last for years.
+  const deadline = method.name === 'Lock' && { 'grpc-timeout': '100m' };
   return fc
     .record({
       messages: fc.array(message, { minLength: 1, maxLength: isStream ? 3 : 1 }),
@@ -37,7 +39,7 @@ export function awkwardCalls(port: number, method: DescMethod, valid: ValidField
         type: 'call',
         port,
         path: pathOf(method),
-        metadata: isCompressed ? { ...metadata, 'grpc-encoding': 'gzip' } : metadata,
+        metadata: { ...metadata, ...deadline, ...(isCompressed && { 'grpc-encoding': 'gzip' }) },
         body: Buffer.concat(frames),
       };
     });
@@ -133,6 +135,8 @@ function encoded({ number, scalar }: DescField, value: Scalar): Uint8Array {
   const writer = new BinaryWriter();
   if (typeof value !== 'bigint') {
     writer.tag(number, WireType.LengthDelimited).bytes(Buffer.from(value));
+  } else if (scalar === ScalarType.DOUBLE) {
+    writer.tag(number, WireType.Bit64).double(Number(value));
   } else if (scalar === ScalarType.FIXED32) {
     writer.tag(number, WireType.Bit32).fixed32(Number(BigInt.asUintN(32, value)));
   } else {

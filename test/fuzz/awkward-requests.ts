@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { COMMANDS } from '../../server/ports/resp/commands/table.ts';
 import { encodeRequest } from '../support/resp/raw-client.ts';
-import { increxSequences, valkeySequences } from '../support/resp/random-commands.ts';
 import { awkwardBytes, awkwardInteger, awkwardText } from './awkward-values.ts';
+import { commandSequences } from './resp-samples.ts';
 
 const OPTIONS = (
   'NX XX GT LT GET EX PX EXAT PXAT KEEPTTL IFEQ MATCH COUNT TYPE AUTH SETNAME LIB-NAME LIB-VER ' +
-  'default stock 2 3'
+  'SHARED PERMITS default stock 2 3'
 ).split(' ');
 /** Commands that are not in the table, with their arity. */
 const OTHER_COMMANDS = ['multi', 'exec', 'discard', 'reset', 'client', 'eval'].map((name) => {
@@ -25,7 +25,7 @@ export function awkwardCommands(): fc.Arbitrary<Uint8Array> {
     return fc.array(argument, { minLength, maxLength }).map((rest) => [...words, ...rest]);
   });
   // Random arguments seldom form a valid list of options, so also replace one word of a valid command.
-  const samples = fc.sample(fc.oneof(valkeySequences, increxSequences), { seed: 1, numRuns: 50 });
+  const samples = fc.sample(commandSequences, { seed: 1, numRuns: 50 });
   const changed = fc
     .tuple(fc.constantFrom(...samples.flat()), fc.nat(), awkward)
     .map(([words, at, word]) => words.toSpliced(at % (words.length + 1), 1, word));

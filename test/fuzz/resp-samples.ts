@@ -3,10 +3,23 @@ import { increxSequences, valkeySequences } from '../support/resp/random-command
 import { encodeAll, encodings } from '../support/resp/random-encoding.ts';
 import { mutated } from './random-bytes.ts';
 
+const token = fc.constantFrom('ada', 'bob');
+/** They have no WAIT, because a long wait is valid but looks like a hang. */
+const lockCommands = fc
+  .tuple(token, fc.constantFrom<string[]>([], ['SHARED'], ['PERMITS', '2']))
+  .map(([holder, mode]) => ['ATOMIC.LOCK', 'lock', holder, '50', ...mode]);
+const unlockCommands = token.map((holder) => ['ATOMIC.UNLOCK', holder]);
+
+/** Generates sequences of well-formed Redis commands. */
+export const commandSequences: fc.Arbitrary<readonly (readonly string[])[]> = fc.oneof(
+  { weight: 4, arbitrary: fc.oneof(valkeySequences, increxSequences) },
+  { weight: 1, arbitrary: fc.array(fc.oneof(lockCommands, unlockCommands), { minLength: 5 }) },
+);
+
 /** Generates corrupted sequences of Redis commands. */
 export function respInputs(): fc.Arbitrary<Uint8Array> {
   const encoded = fc
-    .tuple(fc.oneof(valkeySequences, increxSequences), encodings)
+    .tuple(commandSequences, encodings)
     .map(([commands, inTurn]) =>
       Buffer.from(encodeAll(commands.slice(0, 12), inTurn).join(''), 'latin1'),
     );

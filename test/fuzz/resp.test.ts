@@ -5,15 +5,13 @@ import { ProtocolError } from '../../server/ports/resp/protocol/errors.ts';
 import { RequestParser } from '../../server/ports/resp/protocol/request-parser.ts';
 import { budget } from '../support/budget.ts';
 import { MemorySession } from '../support/resp/memory-session.ts';
-import { increxSequences, valkeySequences } from '../support/resp/random-commands.ts';
 import { chunkLengths, encodeAll, encodings, split } from '../support/resp/random-encoding.ts';
 import { elementsOf } from '../support/resp/raw-client.ts';
-import { respInputs } from './resp-samples.ts';
+import { commandSequences, respInputs } from './resp-samples.ts';
 
 const RUNS = budget({ short: { seed: 1, numRuns: 150 }, long: { numRuns: 600 } });
 const LIMITS = { argumentsMax: 100, bytesMax: 100_000 };
 
-const sequences = fc.oneof(valkeySequences, increxSequences);
 const corrupted = respInputs().map((bytes) => Buffer.from(bytes).toString('latin1'));
 
 /** Returns the requests, followed by the message of a protocol error if there is one. */
@@ -39,7 +37,7 @@ function parse(chunks: readonly string[], limits = LIMITS): (string[] | string)[
 describe('the parser', () => {
   it('returns the commands that were encoded, wherever the input is split', () => {
     const property = fc.property(
-      sequences,
+      commandSequences,
       encodings,
       chunkLengths,
       (commands, inTurn, lengths) => {
@@ -117,7 +115,7 @@ describe('the commands', () => {
       fc.bigInt({ min: -(2n ** 63n) - 1n, max: 2n ** 63n }).map(String),
     );
     const replacements = fc.array(fc.tuple(fc.nat(7), argument), { minLength: 1 });
-    const property = fc.property(sequences, replacements, (original, inTurn) => {
+    const property = fc.property(commandSequences, replacements, (original, inTurn) => {
       const commands = original.map((words, at) => {
         const [index = 0, text = ''] = inTurn[at % inTurn.length] ?? [];
         return words.toSpliced(1 + index, 1, text);

@@ -79,6 +79,7 @@ export function otherRequests(): readonly Uint8Array[] {
     const batches = [
       { kind, sessionId: 1 },
       { kind, list: { prefix: 'a' } },
+      { kind, lock: { name: 'lock', token: 'a', ttlMs: 50, waitMs: 20, permits: 2 } },
     ];
     return SessionRequest.encode(SessionRequest.fromPartial({ batches })).finish();
   });

@@ -1,3 +1,4 @@
+import { lockOperations } from '../../common/counters/locks.ts';
 import type { Operation } from '../../common/counters/operation.ts';
 import { encodeRows } from '../../common/counters/row-writer.ts';
 import { DATABASE_SHIFT } from '../../common/counters/rows.ts';
@@ -80,6 +81,7 @@ export const BATCHES: readonly WriteBatch[] = [
       { type: 'delete', key: 'lock', expectedText: 'token', modifiers },
       { type: 'reserve', key: 'job', parts: 1n, ttlMs: 500, modifiers },
       { type: 'hold', key: 8n, amount: 2n, max: 9n, modifiers },
+      ...lockOperations({ name: 'slots', token: 'holder', ttlMs: 500, permits: 2, database: 15 }),
     ]),
   },
 ];
