@@ -48,7 +48,8 @@ export const WAIT_CANCELLED: Failure = {
   outcome: 'unknown',
   code: 'unavailable',
   reason: 'ECANCELED',
-  message: 'the wait for the lock was cancelled',
+  message:
+    'the wait for the lock was cancelled, or its connection is closing; repeat the call with the same token, or unlock it',
 };
 
 const FAILURES: ReadonlyMap<number | undefined, Failure> = new Map([
