@@ -113,6 +113,7 @@ export default {
     '<rootDir>/.cache/',
   ],
   globalSetup: '<rootDir>/scripts/jest-setup.mjs',
+  runner: '<rootDir>/scripts/jest-runner.mjs',
   testSequencer: '<rootDir>/scripts/jest-sequencer.mjs',
   // Sized for two cores: tests with real servers spend much of their time waiting.
   maxWorkers: 3,

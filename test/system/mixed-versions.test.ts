@@ -81,8 +81,6 @@ const folder = mkdtempSync(join(tmpdir(), 'atomicraft-mixed-'));
 const common = {
   programs: { old: builds.old.server, new: builds.new.server },
   secret: SECRET,
-  // Linux divides the processor among sessions, so other tests cannot make a Redis command time out.
-  ownProcessGroup: true,
   flags: [
     `--auth_secret_file=${folder}/secret`,
     `--users_file=${folder}/users.json`,
