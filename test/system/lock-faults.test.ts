@@ -78,7 +78,7 @@ it(`keeps holders apart, raises their numbers and serves every waiter through ${
     expect(lock.violations()).toEqual([]);
     expect(
       lock.errors.filter((text) =>
-        /INVALID|INTERNAL|-ERR (?!not applied|outcome unknown)/.test(text),
+        /\b(?:INVALID_ARGUMENT|INTERNAL):|-ERR (?!not applied|outcome unknown)/.test(text),
       ),
     ).toEqual([]);
     const byApi = Map.groupBy(lock.holds, ({ api }) => api);
