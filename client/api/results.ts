@@ -24,5 +24,13 @@ export function transactionResult(
 }
 
 export function counterPage({ counters, nextPosition }: ServicePage): CounterPage {
-  return { counters: [...counters], nextPageToken: nextPosition?.toString() };
+  return {
+    counters: counters.map(({ name, value, ttlMs, isText }) => ({
+      name,
+      value,
+      ttlMs,
+      ...(isText && { isText }),
+    })),
+    nextPageToken: nextPosition?.toString(),
+  };
 }

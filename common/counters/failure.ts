@@ -1,9 +1,11 @@
 import type { RaftErrorCode } from '../model/rejection.ts';
 import {
   ADD_TOO_LARGE,
+  HOLDS_HASH,
   HOLDS_TEXT,
   MEMORY_FULL,
   NOT_A_COUNTER,
+  NOT_FOR_HASH,
   NOT_FOR_SEQUENCE,
   RANGE_EXHAUSTED,
   USED_BY_LOCKS,
@@ -89,18 +91,21 @@ const MEMORY_FULL_TEXT =
 const notForSequence = (message: string): Failure =>
   notProposed({ code: 'invalid', reason: 'NOT_FOR_SEQUENCE', message });
 
-const TEXT_FOUND = notProposed({
-  code: 'invalid',
-  reason: 'NOT_A_COUNTER',
-  message:
-    'the key holds a text, which gRPC can only list, expire and delete unconditionally; use ' +
-    'another key, or the Redis protocol port',
-});
+const notACounter = (kind: 'text' | 'hash'): Failure =>
+  notProposed({
+    code: 'invalid',
+    reason: 'NOT_A_COUNTER',
+    message:
+      `the key holds a ${kind}, which gRPC can only list, expire and delete unconditionally; use ` +
+      'another key, or the Redis protocol port',
+  });
 
-/** The failures of the statuses for which `isRejection` holds, and of those for a text. */
+/** The failures of the statuses for which `isRejection` holds, and of those for a text or a hash. */
 export const REJECTIONS: ReadonlyMap<number | undefined, Failure> = new Map([
-  [HOLDS_TEXT, TEXT_FOUND],
-  [NOT_A_COUNTER, TEXT_FOUND],
+  [HOLDS_TEXT, notACounter('text')],
+  [NOT_A_COUNTER, notACounter('text')],
+  [HOLDS_HASH, notACounter('hash')],
+  [NOT_FOR_HASH, notACounter('hash')],
   [MEMORY_FULL, exhausted('ENOSPC', MEMORY_FULL_TEXT)],
   [
     RANGE_EXHAUSTED,

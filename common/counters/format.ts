@@ -37,6 +37,7 @@ export const FORMAT_OF = {
   continuity: 7,
   /** Reservations with a fencing number, and the protection of the counter of those numbers. */
   locks: 7,
+  hashes: 7,
 } as const;
 
 export type Feature = keyof typeof FORMAT_OF;

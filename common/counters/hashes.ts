@@ -5,11 +5,13 @@
 type Fields = Iterable<readonly [field: string, value: string]>;
 
 const LENGTH_BYTES = 2;
+/** What a field takes besides its name and its value. A hash has at least one field. */
+export const FIELD_OVERHEAD_BYTES = 2 * LENGTH_BYTES;
 
 /** Returns the size of `packHash(fields)`. */
 export function packedHashBytes(fields: Fields): number {
   let bytes = 0;
-  for (const [field, value] of fields) bytes += 2 * LENGTH_BYTES + field.length + value.length;
+  for (const [field, value] of fields) bytes += FIELD_OVERHEAD_BYTES + field.length + value.length;
   return bytes;
 }
 

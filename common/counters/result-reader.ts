@@ -1,8 +1,10 @@
 import {
   DONE,
-  HOLDS_TEXT,
+  HOLDS_HASH,
+  holdsBytes,
   isRejection,
   KEY_ABSENT,
+  NOT_FOR_HASH,
   resultAt,
   type Result,
   type ResultColumns,
@@ -59,6 +61,12 @@ export class ResultReader {
     return this.status() === DONE;
   }
 
+  /** Whether a get has found a hash, or another operation has failed because of one. */
+  foundHash(index = 0): boolean {
+    const status = this.status(index);
+    return status === HOLDS_HASH || status === NOT_FOR_HASH;
+  }
+
   /** Returns a number if that is exact, because a number needs no allocation. */
   value(index = 0): number | bigint {
     const at = (this.#at + index) * FIELD_BYTES;
@@ -66,9 +74,9 @@ export class ResultReader {
     return Number.isSafeInteger(value) ? value : readInt64(this.#columns.values, at);
   }
 
-  /** Returns the text that a get has found, or the decimal form of the value. */
+  /** Returns the text or the packed hash that a get has found, or the decimal form of the value. */
   text(index = 0): string {
-    if (this.status(index) !== HOLDS_TEXT) return String(this.value(index));
+    if (!holdsBytes(this.status(index))) return String(this.value(index));
     const text = this.#columns.texts?.[this.#at + index];
     if (text === undefined) throw new TypeError('only the results of a draft have texts');
     return text;

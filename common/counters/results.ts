@@ -30,6 +30,15 @@ export const NOT_A_COUNTER = 18;
 export const USED_BY_LOCKS = 19;
 /** A call has waited for a lock as long as one call may, and keeps its rank. The log never has it. */
 export const STILL_WAITING = 20;
+/** As HOLDS_TEXT, for a hash. */
+export const HOLDS_HASH = 21;
+/** Another operation has found a hash, and needs a counter or a text. */
+export const NOT_FOR_HASH = 22;
+
+/** Whether a get has found a value that only the results of a draft contain. */
+export function holdsBytes(status: number): boolean {
+  return status === HOLDS_TEXT || status === HOLDS_HASH;
+}
 
 /** Whether version 0.2.0 knows a status. */
 export function isInOldestFormat(status: number): boolean {
@@ -39,6 +48,8 @@ export function isInOldestFormat(status: number): boolean {
 /** Returns the nearest error that a caller of an older format knows. It would take any other status for a result. */
 export function statusInFormat(status: number, format: number): number {
   if (!supports(format, 'sequences')) return isInOldestFormat(status) ? status : MEMORY_FULL;
+  if (status === HOLDS_HASH && !supports(format, 'hashes')) return HOLDS_TEXT;
+  if (status === NOT_FOR_HASH && !supports(format, 'hashes')) return NOT_A_COUNTER;
   return status === USED_BY_LOCKS && !supports(format, 'locks') ? NOT_FOR_SEQUENCE : status;
 }
 
@@ -79,7 +90,7 @@ export type ResultColumns = {
   readonly values: Uint8Array;
   readonly ttls: Uint8Array;
   /**
-   * The byte string of each result with HOLDS_TEXT. Only the leader's draft returns texts, so no
+   * The byte string of each result with `holdsBytes`. Only the leader's draft returns texts, so no
    * session stores one, and the limits of procedures bound them.
    */
   readonly texts?: readonly string[] | undefined;

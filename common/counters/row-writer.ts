@@ -120,7 +120,7 @@ export class RowWriter {
       if ((bits & field.bit) !== 0) this.set(field, FIELD_VALUES[field.index]);
   }
 
-  /** Links all rows but the first `count`, so that none applies after `isRejection` or HOLDS_TEXT. */
+  /** Links all rows but the first `count`, so that none applies after `isRejection` or `holdsBytes`. */
   linkAfter(count: number): void {
     for (let row = count; row < this.count - 1; row++) this.#addFlags(this.#startOf(row), LINKED);
   }

@@ -104,8 +104,9 @@ export type CounterPage = {
     readonly name: string;
     readonly value: bigint;
     readonly ttlMs: number | undefined;
-    /** Set if the key holds a text. Its value is then 0. */
+    /** Set if the key holds a text or a hash. Its value is then 0. */
     readonly isText?: true;
+    readonly isHash?: true;
   }[];
   /** The page of a query for reservations has no counters. */
   readonly reservations?: readonly ReservationInfo[];

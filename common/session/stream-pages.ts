@@ -10,10 +10,11 @@ export function pageOf({
 }: Pick<BatchResult, 'page' | 'reservations'>): CounterPage {
   const token = (page ?? reservations)?.nextPageToken ?? '';
   return {
-    counters: (page?.counters ?? []).map(({ name, value, ttl }) => ({
+    counters: (page?.counters ?? []).map(({ name, value, ttl, isHash }) => ({
       name,
       value: value ?? 0n,
       ...(value === undefined && { isText: true as const }),
+      ...(isHash === true && { isHash }),
       ttlMs: ttl && millisecondsOf(ttl),
     })),
     ...(reservations && { reservations: reservations.reservations.map(reservationOf) }),

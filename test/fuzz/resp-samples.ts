@@ -1,5 +1,9 @@
 import fc from 'fast-check';
-import { increxSequences, valkeySequences } from '../support/resp/random-commands.ts';
+import {
+  hashSequences,
+  increxSequences,
+  valkeySequences,
+} from '../support/resp/random-commands.ts';
 import { encodeAll, encodings } from '../support/resp/random-encoding.ts';
 import { mutated } from './random-bytes.ts';
 
@@ -12,7 +16,7 @@ const unlockCommands = token.map((holder) => ['ATOMIC.UNLOCK', holder]);
 
 /** Generates sequences of well-formed Redis commands. */
 export const commandSequences: fc.Arbitrary<readonly (readonly string[])[]> = fc.oneof(
-  { weight: 4, arbitrary: fc.oneof(valkeySequences, increxSequences) },
+  { weight: 4, arbitrary: fc.oneof(valkeySequences, hashSequences, increxSequences) },
   { weight: 1, arbitrary: fc.array(fc.oneof(lockCommands, unlockCommands), { minLength: 5 }) },
 );
 

@@ -11,6 +11,7 @@ import { requires } from '../support/requires.ts';
 import { DIFFERENCES, firstMismatch, signaturesOf } from '../support/resp/differences.ts';
 import {
   DATABASES,
+  hashSequences,
   increxSequences,
   KEYS,
   valkeySequences,
@@ -81,6 +82,7 @@ describe('random command sequences', () => {
       ['SELECT', database],
       ['MGET', 'f', ...KEYS],
       ...KEYS.map((key) => ['PTTL', key]),
+      ...['f', ...KEYS].map((key) => ['HGETALL', key]),
       ['DBSIZE'],
       ['DEL', 'f', ...KEYS],
     ]),
@@ -150,6 +152,11 @@ describe('random command sequences', () => {
     await compare(valkey.port, valkeySequences, budget({ short: 150, long: 500 }));
   });
 
+  requires('valkey')('on hashes get the replies of Valkey', async () => {
+    await using valkey = await ReferenceServer.start('valkey');
+    await compare(valkey.port, hashSequences, budget({ short: 100, long: 500 }));
+  });
+
   requires('redis')('with INCREX get the replies of Redis', async () => {
     await using redis = await ReferenceServer.start('redis');
     await compare(redis.port, increxSequences, budget({ short: 50, long: 150 }));
@@ -164,7 +171,10 @@ requires('valkey')('a full SCAN returns the same keys as in Valkey', async () =>
   const keys = letters.flatMap((first) => ['', ...letters].map((second) => first + second));
   for (const client of [ours, theirs])
     await client.call('MSET', ...keys.flatMap((key) => [key, '1']));
-  expect(await scanAll(ours)).toEqual(keys.toSorted());
+  for (const client of [ours, theirs]) await client.call('HSET', 'hash', 'f', '1');
+  expect(await scanAll(ours)).toEqual([...keys, 'hash'].sort());
+  for (const type of ['string', 'HASH', 'set'])
+    expect(await scanAll(ours, 'TYPE', type)).toEqual(await scanAll(theirs, 'TYPE', type));
 
   const letter = fc.constantFrom(...letters);
   const members = fc.string({ unit: fc.oneof(letter, fc.constant('-')), maxLength: 4 });

@@ -8,6 +8,7 @@ import { get } from './get.ts';
 import type { Layout } from './layout.ts';
 import { memoryUsage } from './memory-usage.ts';
 import { extend, hold, lock, reserve, settle, settlement } from './reservation-rows.ts';
+import { setHash } from './set-hash.ts';
 import { setRate } from './set-rate.ts';
 import { throttle } from './throttle.ts';
 
@@ -45,6 +46,7 @@ export const OPERATIONS = {
   setRate,
   memoryUsage,
   lock,
+  setHash,
 };
 
 export type OperationType = keyof typeof CLIENT_OPERATIONS;

@@ -4,9 +4,12 @@ import type { Ticks } from '../../../common/counters/rate.ts';
 import {
   CANCELLED,
   DONE,
+  HOLDS_HASH,
   HOLDS_TEXT,
+  holdsBytes,
   isRejection,
   NOT_A_COUNTER,
+  NOT_FOR_HASH,
   resultAt,
   USED_BY_LOCKS,
   type ResultColumns,
@@ -30,11 +33,18 @@ import { Settlements } from './reservations/settlements.ts';
 import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
 import { isExempt, raiseSequence, writeSequence } from './sequences/sequence-writes.ts';
-import { compareExchange, exchange, expire, remove, reportBytes } from './values/any-kind.ts';
+import {
+  compareExchange,
+  exchange,
+  expire,
+  remove,
+  reportBytes,
+  setHash,
+} from './values/any-kind.ts';
 import { rateOf, reportDebt, setRate, throttle } from './values/bucket.ts';
 import { add } from './values/counter.ts';
 import type { Kind } from './values/kind.ts';
-import { acceptsText } from './values/text.ts';
+import { acceptsHash, acceptsText } from './values/text.ts';
 
 export type ReadResult = {
   readonly results: ResultColumns;
@@ -69,7 +79,7 @@ const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
 const ROWS_BETWEEN_PAUSES = 128;
 
 /** The rows that are a whole operation on one key. */
-type KeyRowType = OperationType | 'count' | 'setRate' | 'memoryUsage';
+type KeyRowType = OperationType | 'count' | 'setRate' | 'setHash' | 'memoryUsage';
 
 /** When a unit of rows is undone. */
 type Atomicity = 'atAnyFailure' | 'atRejection' | 'atRejectionOrText';
@@ -321,6 +331,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
         return writeSequence(current, sequence, row, environment.format);
     }
     if (accepts(current.kind, row)) return this.#apply(type, row);
+    if (current.kind === 'hash') return type === 'get' ? HOLDS_HASH : NOT_FOR_HASH;
     return type === 'get' ? HOLDS_TEXT : NOT_A_COUNTER;
   }
 
@@ -343,6 +354,8 @@ export class Counters<Table extends RecordTable = KeyTable> {
         return throttle(current, row);
       case 'setRate':
         return setRate(current, row);
+      case 'setHash':
+        return setHash(current, row);
       case 'memoryUsage':
         return reportBytes(current);
       case 'count':
@@ -394,12 +407,14 @@ function accepts(kind: Kind, row: RowReader): boolean {
       return true;
     case 'text':
       return acceptsText(row);
+    case 'hash':
+      return acceptsHash(row);
   }
 }
 
 function undoes(status: number, atomicity: Atomicity): boolean {
   if (atomicity === 'atAnyFailure' || isRejection(status)) return true;
-  return atomicity === 'atRejectionOrText' && status === HOLDS_TEXT;
+  return atomicity === 'atRejectionOrText' && holdsBytes(status);
 }
 
 /** A typed array ignores writes beyond its end, which would lose results without a trace. */

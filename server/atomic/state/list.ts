@@ -39,6 +39,9 @@ export function listCounters(table: KeyTable, query: ListQuery, view: View): Cou
         break;
       case 'text':
         counters.push({ name, value: 0n, ttlMs, isText: true });
+        break;
+      case 'hash':
+        counters.push({ name, value: 0n, ttlMs, isText: true, isHash: true });
     }
     return name.length;
   });

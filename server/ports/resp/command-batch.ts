@@ -1,5 +1,5 @@
 import { ResultReader } from '../../../common/counters/result-reader.ts';
-import { HOLDS_TEXT, isRejection, type ResultColumns } from '../../../common/counters/results.ts';
+import { holdsBytes, isRejection, type ResultColumns } from '../../../common/counters/results.ts';
 import type { RowWriter } from '../../../common/counters/row-writer.ts';
 import type { Failure } from '../../../common/counters/failure.ts';
 import { NONE, appended } from '../resources/short-list.ts';
@@ -90,7 +90,7 @@ export function decodeCommand(
 /**
  * Consecutive commands of one connection whose rows are executed together, in order.
  *
- * Results have no texts. A batch that reads one therefore has no effect, and becomes a procedure.
+ * Results have no texts or hashes. A batch that reads one therefore has no effect, and becomes a procedure.
  */
 export class CommandBatch {
   /** The connection's writer, which the batch empties once it has its replies. */
@@ -135,7 +135,7 @@ export class CommandBatch {
   needsProcedure({ statuses }: ResultColumns, at: number): boolean {
     for (let row = 0; this.rows.hasReads && row < this.rows.count; row++) {
       const status = statuses[at + row] ?? 0;
-      if (status === HOLDS_TEXT || isRejection(status)) return true;
+      if (holdsBytes(status) || isRejection(status)) return true;
     }
     return false;
   }

@@ -230,7 +230,7 @@ export class KeysModel {
     if (row.type === 'hold' || row.type === 'settlement') {
       throw new Error(`a ${row.type} row is not part of an operation`);
     }
-    if (row.type === 'setRate' || row.type === 'memoryUsage') {
+    if (row.type === 'setRate' || row.type === 'setHash' || row.type === 'memoryUsage') {
       throw new Error(`the simulator sends no ${row.type}`);
     }
     if (row.type === 'count') {

@@ -1,3 +1,4 @@
+import { packHash } from '../../../common/counters/hashes.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import {
   DATABASE_SHIFT,
@@ -19,6 +20,7 @@ const EXPIRE = { type: 'expire', key: 'a', ttlMs: 9 } as const;
 export const MEMBER_ONLY_ROWS = {
   count: { type: 'count', key: 0n },
   memoryUsage: { type: 'memoryUsage', key: 'a' },
+  setHash: { type: 'setHash', key: 'a', packed: packHash([['f', '1']]) },
   setRate: { type: 'setRate', key: 'a', ticksPerMs: 1n, ticksPerToken: 1n },
   'exchange if it exists': { ...EXCHANGE, modifiers: IF_EXISTS },
   'exchange that replaces the TTL': { ...EXCHANGE, modifiers: REPLACE_TTL },

@@ -106,7 +106,21 @@ const expire = fc.oneof(
   words('pexpireat', key, time('pxat'), conditions),
 );
 
+/** Valkey keeps the order of the fields only while they and their values have at most 64 bytes. */
+const field = mostly(oneOf('a', '1'), oneOf('A', '0', '', '\0', '__proto__', '\xfe\r\n'), 2);
+const fieldValue = mostly(number, oneOf(...TEXTS.filter(({ length }) => length <= 64)), 3);
+const setFields = words('hset hmset', key, field, fieldValue, upTo(2, words(field, fieldValue)));
+const hashCommand = fc.oneof(
+  { weight: 2, arbitrary: setFields },
+  words('hsetnx', key, field, fieldValue),
+  words('hincrby', key, field, number),
+  words('hget hexists', key, field),
+  words('hmget hdel', key, field, upTo(3, field)),
+  words('hgetall hlen hkeys hvals', key),
+);
+
 const timelessCommand = fc.oneof(
+  { weight: 4, arbitrary: hashCommand },
   { weight: 4, arbitrary: set },
   { weight: 4, arbitrary: expire },
   { weight: 2, arbitrary: words('incr decr get getdel type persist strlen', key) },
@@ -125,8 +139,7 @@ const timelessCommand = fc.oneof(
 /** On a key of its own, and with fractions that are exact in binary, so that Valkey does not round. */
 const floatCommand = fc.oneof(
   words(
-    'incrbyfloat',
-    oneOf('f'),
+    fc.oneof(words('incrbyfloat', oneOf('f')), words('hincrbyfloat', oneOf('f'), oneOf('a'))),
     oneOf(
       '1',
       '-1',
@@ -146,7 +159,8 @@ const floatCommand = fc.oneof(
     ),
   ),
   words('set', oneOf('f'), oneOf('3', '1.50', '1e2', 'x'), upTo(1, expiry)),
-  words('incr get pttl', oneOf('f')),
+  words('hset', oneOf('f'), oneOf('a'), oneOf('3', '1.50', '1e2', 'x')),
+  words('incr get pttl del', oneOf('f')),
 );
 
 const dataCommand = mostly(
@@ -301,6 +315,21 @@ export const valkeySequences = sequencesOf(
     loadAndCall.map((commands) => [['multi'], ...commands, ['exec']]),
   ),
 );
+
+/** Sequences in which most commands find a hash. In the others, a string soon replaces it. */
+export const hashSequences = fc
+  .array(fc.array(withAnyArity(fc.oneof(hashCommand, dataCommand, floatCommand)), { maxLength: 5 }))
+  .map((groups): readonly Words[] =>
+    groups.flatMap((commands) => [
+      ['DEL', 'k', 'f'],
+      ['HSET', 'k', 'a', '1'],
+      ['EXPIRE', 'k', String(TIME_STEP_SECONDS / 2)],
+      ...commands,
+      ['HGETALL', 'k'],
+      ['TTL', 'k'],
+      ['EVAL', "redis.setresp(3) return redis.pcall('HGETALL', 'f')", '0'],
+    ]),
+  );
 
 const increxCommand = fc.oneof(
   { weight: 5, arbitrary: withAnyArity(increx) },

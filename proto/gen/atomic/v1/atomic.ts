@@ -515,12 +515,16 @@ export interface ListResponse {
 export interface Counter {
   /** For an id, its decimal form. */
   name: string;
-  /** Unset if the key holds a text, which only the Redis protocol port can read. */
+  /** Unset if the key holds a text or a hash, which only the Redis protocol port can read. */
   value?:
     | bigint
     | undefined;
   /** The remaining TTL, if the key has one. It may be up to about a second too long. */
-  ttl?: Duration | undefined;
+  ttl?:
+    | Duration
+    | undefined;
+  /** True if the key holds a hash, and otherwise unset. */
+  isHash?: boolean | undefined;
 }
 
 export interface RegisterSessionRequest {
@@ -902,7 +906,7 @@ export interface SetSequencesResponse {
 export interface SetSequenceResult {
   /**
    * "raised", or "unchanged" if the key already has at least the value. The failures are "noRule",
-   * "notOpen", "memoryFull", and "notASequence" for a text, a bucket or a value above 2^62.
+   * "notOpen", "memoryFull", and "notASequence" for a text, a hash, a bucket or a value above 2^62.
    */
   outcome: string;
   /** The value of the key after the request. */
@@ -4426,7 +4430,7 @@ export const ListResponse: MessageFns<ListResponse> = {
 };
 
 function createBaseCounter(): Counter {
-  return { name: "", value: undefined, ttl: undefined };
+  return { name: "", value: undefined, ttl: undefined, isHash: undefined };
 }
 
 export const Counter: MessageFns<Counter> = {
@@ -4442,6 +4446,9 @@ export const Counter: MessageFns<Counter> = {
     }
     if (message.ttl !== undefined) {
       Duration.encode(message.ttl, writer.uint32(26).fork()).join();
+    }
+    if (message.isHash !== undefined) {
+      writer.uint32(32).bool(message.isHash);
     }
     return writer;
   },
@@ -4483,6 +4490,14 @@ export const Counter: MessageFns<Counter> = {
             message.ttl = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isHash = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4503,6 +4518,7 @@ export const Counter: MessageFns<Counter> = {
     message.name = object.name ?? "";
     message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
     message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.isHash = object.isHash ?? undefined;
     return message;
   },
 };

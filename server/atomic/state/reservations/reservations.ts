@@ -10,6 +10,7 @@ import {
   MISMATCH,
   NOT_A_COUNTER,
   NOT_APPLIED,
+  NOT_FOR_HASH,
   NOT_FOR_SEQUENCE,
   USED_BY_LOCKS,
 } from '../../../../common/counters/results.ts';
@@ -312,6 +313,7 @@ export class Reservations {
       return NOT_FOR_SEQUENCE;
     if (isFenceKey(counter, this.#environment)) return USED_BY_LOCKS;
     if (isLock) return checkLockKey(counter);
+    if (counter.kind === 'hash') return NOT_FOR_HASH;
     return HAS_NUMBER[counter.kind] ? DONE : NOT_A_COUNTER;
   }
 

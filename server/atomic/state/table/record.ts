@@ -3,9 +3,9 @@
 //   header (1 word), expiry time (2), key, value
 //
 // The header holds the name's length in bytes (10 bits; 0 for an ID), the value's length in words
-// (14), the key's database (4), and for a text 1 more than the number of zero bytes that follow it (4).
-// The last two are 0 before format 6. An ID takes two words. A name is padded with zeros to
-// whole words. Snapshots contain these words, so the layout must never change.
+// (14), the key's database (4), and a mark (4): for a text or a hash, its first mark plus the number
+// of zero bytes that follow it. The last two are 0 before format 6. An ID takes two words. A name is
+// padded with zeros to whole words. Snapshots contain these words, so the layout must never change.
 import { Buffer } from 'node:buffer';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
 import { DATABASES } from '../../../../common/counters/rows.ts';
@@ -21,11 +21,14 @@ export const NEVER = 0;
 export const INT64_WORDS = 2;
 /** Words of the record of a counter whose key is an ID. */
 export const ID_RECORD_WORDS = KEY_AT + 2 * INT64_WORDS;
+/** The first marks. Up to 8 zero bytes follow a text, and up to 4 a hash. */
+export const TEXT_MARK = 1;
+export const HASH_MARK = 10;
 
 const NAME_LENGTH_BITS = 10;
 const NAME_LENGTH_MASK = (1 << NAME_LENGTH_BITS) - 1;
 const DATABASE_AT = 24;
-const TEXT_MARK_AT = 28;
+const MARK_AT = 28;
 const VALUE_WORDS_MAX = (1 << (DATABASE_AT - NAME_LENGTH_BITS)) - 1;
 const KEY_BITS_MASK = NAME_LENGTH_MASK | ((DATABASES - 1) << DATABASE_AT);
 const TWO_32 = 2 ** 32;
@@ -119,8 +122,8 @@ export function keyText(words: Int32Array, at: number): string {
 }
 
 /** Only values/kind.ts interprets this. */
-export function hasTextMark(words: Int32Array, at: number): boolean {
-  return (words[at] ?? 0) >>> TEXT_MARK_AT !== 0;
+export function markOf(words: Int32Array, at: number): number {
+  return (words[at] ?? 0) >>> MARK_AT;
 }
 
 /** Returns the words of a text. It takes at least those of a counter, so a counter can always replace it. */
@@ -128,20 +131,21 @@ function textWords(length: number): number {
   return Math.max(INT64_WORDS, Math.ceil(length / WORD_BYTES));
 }
 
-/** Makes a text the value of the record at the start of `words`, which has its key. */
-export function setText(words: Int32Array, text: Uint8Array): void {
+/** Makes a text or a packed hash the value of the record at the start of `words`, which has its key. */
+export function setText(words: Int32Array, text: Uint8Array, firstMark = TEXT_MARK): void {
   const at = valueAt(words, 0);
   const length = textWords(text.length);
   setHeader(words, keyBitsOf(words, 0), length);
-  words[0] = (words[0] ?? 0) | ((1 + length * WORD_BYTES - text.length) << TEXT_MARK_AT);
+  words[0] = (words[0] ?? 0) | ((firstMark + length * WORD_BYTES - text.length) << MARK_AT);
   words[at] = words[at + 1] = 0;
   pack(words, at, text, 0, text.length);
 }
 
-/** Returns the value of a record that holds a text, with one character for each byte. */
+/** Returns the value of a record that holds a text or a hash, with one character for each byte. */
 export function textOf(words: Int32Array, at: number): string {
   const from = valueAt(words, at);
-  const zeros = ((words[at] ?? 0) >>> TEXT_MARK_AT) - 1;
+  const mark = markOf(words, at);
+  const zeros = mark - (mark < HASH_MARK ? TEXT_MARK : HASH_MARK);
   const length = (recordEnd(words, at) - from) * WORD_BYTES - zeros;
   return unpack(words, from, length, 'latin1');
 }

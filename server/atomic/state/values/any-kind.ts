@@ -1,7 +1,8 @@
 // The operations that apply to the current key whatever it holds. Each returns its status.
+import { FIELD_OVERHEAD_BYTES } from '../../../../common/counters/hashes.ts';
 import type { Field } from '../../../../common/counters/operations/layout.ts';
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
-import { DONE, MEMORY_FULL, NOT_APPLIED } from '../../../../common/counters/results.ts';
+import { DONE, MEMORY_FULL, MISMATCH, NOT_APPLIED } from '../../../../common/counters/results.ts';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
 import {
   IF_EARLIER,
@@ -20,6 +21,7 @@ const EXCHANGE = OPERATIONS.exchange.layout.field;
 const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
 const DELETE = OPERATIONS.delete.layout.field;
 const EXPIRE = OPERATIONS.expire.layout.field;
+const SET_HASH = OPERATIONS.setHash.layout.field;
 
 export function exchange(current: CounterCursor, row: RowReader): number {
   if (row.hasField(EXCHANGE.ifAbsent) && current.exists) return NOT_APPLIED;
@@ -33,8 +35,7 @@ export function compareExchange(current: CounterCursor, row: RowReader): number 
 
 function replace(current: CounterCursor, row: RowReader, value: Field, text: Field): number {
   if (row.has(IF_EXISTS) && !current.exists) return NOT_APPLIED;
-  const keepsTtl = row.ttlMs === undefined && !row.has(REPLACE_TTL);
-  const expiresAt = keepsTtl ? current.expiresAt : current.expiryFrom(row);
+  const expiresAt = expiryOfReplacement(current, row);
   if (row.hasField(text))
     return current.storeText(row.textBytes(text), expiresAt) ? DONE : MEMORY_FULL;
   const at = row.offsetOf(value);
@@ -43,6 +44,17 @@ function replace(current: CounterCursor, row: RowReader, value: Field, text: Fie
   // The new value does not contain the held amounts, so they must not be returned from it.
   current.holds = 0;
   return current.store(low, high, expiresAt) ? DONE : MEMORY_FULL;
+}
+
+export function setHash(current: CounterCursor, row: RowReader): number {
+  const packed = row.textBytes(SET_HASH.packed);
+  if (packed.length < FIELD_OVERHEAD_BYTES) return MISMATCH;
+  return current.storeHash(packed, expiryOfReplacement(current, row)) ? DONE : MEMORY_FULL;
+}
+
+function expiryOfReplacement(current: CounterCursor, row: RowReader): number {
+  const keepsTtl = row.ttlMs === undefined && !row.has(REPLACE_TTL);
+  return keepsTtl ? current.expiresAt : current.expiryFrom(row);
 }
 
 export function remove(current: CounterCursor, row: RowReader): number {

@@ -1,7 +1,7 @@
 import { supports } from '../../../../common/counters/format.ts';
 import { NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../../../../common/counters/operation.ts';
 import type { Ticks } from '../../../../common/counters/rate.ts';
-import { HOLDS_TEXT, KEY_ABSENT, NO_TTL } from '../../../../common/counters/results.ts';
+import { holdsBytes, KEY_ABSENT, NO_TTL } from '../../../../common/counters/results.ts';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
 import { NO_RECORD, logicalBytes } from '../table/key-chunk.ts';
 import type { RecordTable } from '../table/key-table.ts';
@@ -9,6 +9,7 @@ import { KeyVersions } from '../table/key-versions.ts';
 import {
   expiryOf,
   hasEqualValue,
+  HASH_MARK,
   INT64_WORDS,
   isExpired,
   KEY_AT,
@@ -61,7 +62,7 @@ export class CounterCursor {
   readonly versions = new KeyVersions();
   // The current counter. Operations change these fields to what their result reports.
   exists = false;
-  /** As it was found. An absent key is a counter, and its value is 0, as is that of a text. */
+  /** As it was found. An absent key is a counter, and its value is 0, as is that of a text or a hash. */
   kind: Kind = 'counter';
   low = 0;
   high = 0;
@@ -99,7 +100,7 @@ export class CounterCursor {
     this.high = Number(value >> 32n);
   }
 
-  /** Only valid for a text, and until the next change. */
+  /** Only valid for a text or a hash, and until the next change. */
   get text(): string {
     return textOf(this.#table.found, this.#storedAt);
   }
@@ -172,6 +173,12 @@ export class CounterCursor {
     return this.#put(expiresAt, this.#addedBytes());
   }
 
+  /** As `storeText`, for a packed hash that has a field. */
+  storeHash(packed: Uint8Array, expiresAt: number): boolean {
+    setText(this.record, packed, HASH_MARK);
+    return this.#put(expiresAt, this.#addedBytes());
+  }
+
   /** As `store` for the current value, with its rate. A bucket of 0.2.0 gets that only if it fits. */
   storeBucket(ticks: Ticks, expiresAt: number): boolean {
     const { record, low, high } = this;
@@ -230,7 +237,7 @@ export class CounterCursor {
     const ttl = this.expiresAt === NEVER ? NO_TTL : Math.max(1, this.expiresAt - timeMs);
     results.set(at, status, this.low, this.high);
     results.setTtl(at, this.exists ? ttl : KEY_ABSENT);
-    if (status === HOLDS_TEXT && results.texts !== undefined) results.texts[at] = this.text;
+    if (results.texts !== undefined && holdsBytes(status)) results.texts[at] = this.text;
   }
 
   #readValue(words: Int32Array, value: number): void {
@@ -248,6 +255,7 @@ export class CounterCursor {
         break;
       }
       case 'text':
+      case 'hash':
         return;
     }
     this.low = words[value] ?? 0;

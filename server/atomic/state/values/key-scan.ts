@@ -24,6 +24,7 @@ const IS_UPDATED: Readonly<Record<Kind, boolean>> = {
   bucket: false,
   heldBucket: false,
   text: false,
+  hash: false,
 };
 
 /** A keyspace, as far as a scan needs it. */

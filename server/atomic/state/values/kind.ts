@@ -1,4 +1,4 @@
-// The only place that tells what the record of a key holds. A text has a mark in its header; see
+// The only place that tells what the record of a key holds. A text or a hash has a mark; see
 // record.ts. Every other value starts with an int64 (2 words), which may be followed by:
 //
 //   holds  its generation (2), and twice the number of holds, plus 1 if `reserve` has created it, plus
@@ -7,9 +7,10 @@
 import { NANOS_PER_MS, Rate, type Ticks } from '../../../../common/counters/rate.ts';
 import {
   expiryOf,
-  hasTextMark,
+  HASH_MARK,
   INT64_WORDS,
   int64At,
+  markOf,
   NEVER,
   numberAt,
   valueAt,
@@ -28,7 +29,9 @@ export type Kind =
   | 'bucket'
   /** A bucket in which reservations hold amounts. `throttle` rejects it until they end. */
   | 'heldBucket'
-  | 'text';
+  | 'text'
+  /** Fields with their values, packed into the space of a text. */
+  | 'hash';
 
 export const HELD_VALUE_WORDS = 2 * INT64_WORDS + 1;
 /** Marks a counter that a lock has created, until its last hold ends. */
@@ -42,13 +45,15 @@ export const HAS_NUMBER: Readonly<Record<Kind, boolean>> = {
   bucket: true,
   heldBucket: true,
   text: false,
+  hash: false,
 };
 
 const NANOS_PER_MS_NUMBER = Number(NANOS_PER_MS);
 
 /** Returns the kind of the record at `at`, which must be in a table of counters. */
 export function kindOf(words: Int32Array, at: number): Kind {
-  if (hasTextMark(words, at)) return 'text';
+  const mark = markOf(words, at);
+  if (mark !== 0) return mark < HASH_MARK ? 'text' : 'hash';
   const isHeld = valueWordsOf(words, at) === HELD_VALUE_WORDS;
   if (expiresAtItsValue(words, at)) return isHeld ? 'heldBucket' : 'bucket';
   return isHeld ? 'held' : 'counter';
@@ -65,7 +70,7 @@ export function isLock(words: Int32Array, at: number): boolean {
  * one if it was a bucket until its TTL was changed.
  */
 export function storedRateOf(words: Int32Array, at: number): Ticks | undefined {
-  if (hasTextMark(words, at) || valueWordsOf(words, at) !== RATED_VALUE_WORDS) return undefined;
+  if (markOf(words, at) !== 0 || valueWordsOf(words, at) !== RATED_VALUE_WORDS) return undefined;
   const value = valueAt(words, at);
   return [int64At(words, value + INT64_WORDS), int64At(words, value + 2 * INT64_WORDS)];
 }

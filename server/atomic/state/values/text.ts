@@ -1,4 +1,4 @@
-// The operations that a text permits. A text has none of its own; see any-kind.ts.
+// The operations that a text or a hash permits. Neither has any of its own; see any-kind.ts.
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
 import { IF_EXISTS, REPLACE_TTL } from '../../../../common/counters/rows.ts';
@@ -13,5 +13,12 @@ export function acceptsText(row: RowReader): boolean {
   if (type === 'exchange') return row.hasField(EXCHANGE.text) || row.has(IF_EXISTS | REPLACE_TTL);
   if (type === 'compareExchange') return row.hasField(COMPARE_EXCHANGE.expectedText);
   if (type === 'delete') return !row.hasField(DELETE.expectedValue);
-  return type === 'expire' || type === 'count' || type === 'memoryUsage';
+  return type === 'expire' || type === 'count' || type === 'memoryUsage' || type === 'setHash';
+}
+
+/** As `acceptsText`, but a hash cannot be compared with a value. */
+export function acceptsHash(row: RowReader): boolean {
+  const { type } = row.layout;
+  if (type === 'delete') return row.fieldBits === 0;
+  return type !== 'compareExchange' && acceptsText(row);
 }

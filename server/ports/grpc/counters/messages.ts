@@ -63,9 +63,10 @@ export function responseOf(operation: Operation, result: Result): object {
 
 export function listResponseOf({ counters, nextPosition }: CounterPage): api.ListResponse {
   return {
-    counters: counters.map(({ name, value, ttlMs, isText }) => ({
+    counters: counters.map(({ name, value, ttlMs, isText, isHash }) => ({
       name,
       value: isText ? undefined : value,
+      isHash,
       ttl: durationOf(ttlMs),
     })),
     nextPageToken: nextPosition?.toString() ?? '',

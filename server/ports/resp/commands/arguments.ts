@@ -47,7 +47,7 @@ export function setIfText(rows: RowWriter, field: Field, request: Request, index
 
 export function textTooLong(bytes: number): LimitError {
   return new LimitError(
-    `ERR the value has ${bytes} bytes, but the limit is ${TEXT_BYTES_MAX}; store a hash of it, or ` +
+    `ERR the value has ${bytes} bytes, but the limit is ${TEXT_BYTES_MAX}; store a digest of it, or ` +
       'keep it in Redis or Valkey',
   );
 }

@@ -220,13 +220,20 @@ export function keyPositions({ keys }: Pick<Command, 'keys'>, length: number): n
 
 /** Replies with a result's value as text, or with null if it is absent. */
 export function valueReply(results: ResultReader, protocol: Protocol, index = 0): Returned {
+  if (results.foundHash(index)) return WRONG_TYPE;
   return results.exists(index) ? { bulk: results.text(index) } : nil(protocol);
 }
+
+export const WRONG_TYPE_MESSAGE =
+  'WRONGTYPE Operation against a key holding the wrong kind of value';
+/** The reply of a command for strings that has found a hash, or the reverse. The command has no effect. */
+export const WRONG_TYPE = error(WRONG_TYPE_MESSAGE);
 
 /** The reply of a command that needs a counter and has found a text. */
 export const NOT_AN_INTEGER = error('ERR value is not an integer or out of range');
 
 /** Replies with 1 if the operation has succeeded on a key that existed. */
-export function changedReply(results: ResultReader): number {
+export function changedReply(results: ResultReader): Returned {
+  if (results.foundHash()) return WRONG_TYPE;
   return Number(results.isDone() && results.exists());
 }

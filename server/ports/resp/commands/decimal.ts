@@ -10,7 +10,13 @@ import { CommandError, LimitError } from '../protocol/errors.ts';
 import { bulk, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { beginRow, checkValueSize, textTooLong, UPGRADE_PENDING } from './arguments.ts';
-import { WRITES_KEY, type DataCommands, type Leader, type LeaderPart } from './command.ts';
+import {
+  WRITES_KEY,
+  WRONG_TYPE,
+  type DataCommands,
+  type Leader,
+  type LeaderPart,
+} from './command.ts';
 
 /** The number `digits` times 10 to the power of `exponent`. */
 type Decimal = { readonly digits: bigint; readonly exponent: number };
@@ -25,6 +31,7 @@ const IS_HELD: Readonly<Record<KeyDescription['kind'], boolean>> = {
   bucket: false,
   heldBucket: true,
   text: false,
+  hash: false,
 };
 
 /** The new value would replace the counter, and its reservations could no longer correct it. */
@@ -40,8 +47,9 @@ export const DECIMAL_COMMANDS: DataCommands = {
 function increment(request: Request, leader: Leader): Reply {
   const { rows, server } = leader;
   if (!supports(server.format(), 'texts')) throw new LimitError(UPGRADE_PENDING);
-  checkValueSize(request, 2);
-  const amount = decimalOf(request.text(2));
+  // Valkey checks the type before the amount.
+  if (leader.describe(request.text(1))?.kind === 'hash') return WRONG_TYPE;
+  const amount = decimalAt(request, 2);
   const delta = canonicalKey(textOf(amount));
   if (typeof delta === 'bigint') {
     // Unlike an exchange, an add keeps the amounts that reservations hold, and works on a sequence.
@@ -53,7 +61,7 @@ function increment(request: Request, leader: Leader): Reply {
   const before = leader.execute();
   if (IS_HELD[leader.describe(request.text(1))?.kind ?? 'counter']) throw new CommandError(HELD);
   const modifiers = before.exists() ? IF_EXISTS : 0;
-  const sum = textOf(sumOf(decimalOf(before.text()), amount));
+  const sum = sumOf(decimalOf(before.text()), amount);
   if (sum.length > TEXT_BYTES_MAX) throw textTooLong(sum.length);
   const value = canonicalKey(sum);
   beginRow(rows, exchange.layout, request).modify(modifiers);
@@ -63,10 +71,16 @@ function increment(request: Request, leader: Leader): Reply {
   return bulk(sum);
 }
 
+/** Parses an argument. @throws CommandError */
+export function decimalAt(request: Request, index: number): Decimal {
+  checkValueSize(request, index);
+  return decimalOf(request.text(index));
+}
+
 /** Parses a text of at most `TEXT_BYTES_MAX` bytes. @throws CommandError */
-function decimalOf(text: string): Decimal {
+export function decimalOf(text: string, errorMessage = 'ERR value is not a valid float'): Decimal {
   const match = DECIMAL.exec(text);
-  if (match === null) throw new CommandError('ERR value is not a valid float');
+  if (match === null) throw new CommandError(errorMessage);
   const [, sign = '', whole = '', fraction = '', exponent = '0'] = match;
   if (Math.abs(Number(exponent)) > TEXT_BYTES_MAX) {
     throw new LimitError(
@@ -76,10 +90,11 @@ function decimalOf(text: string): Decimal {
   return { digits: BigInt(sign + whole + fraction), exponent: Number(exponent) - fraction.length };
 }
 
-function sumOf(first: Decimal, second: Decimal): Decimal {
+/** Returns the exact sum as text. */
+export function sumOf(first: Decimal, second: Decimal): string {
   const exponent = Math.min(first.exponent, second.exponent);
   const scaled = (term: Decimal): bigint => term.digits * 10n ** BigInt(term.exponent - exponent);
-  return { digits: scaled(first) + scaled(second), exponent };
+  return textOf({ digits: scaled(first) + scaled(second), exponent });
 }
 
 /** Returns the shortest form without an exponent. */

@@ -8,6 +8,7 @@ import { beginRow, integerAt } from './arguments.ts';
 import {
   NOT_AN_INTEGER,
   WRITES_KEY,
+  WRONG_TYPE,
   type DataCommand,
   type DataCommands,
   type RowsReply,
@@ -26,6 +27,7 @@ export const INCREMENT_COMMANDS: DataCommands = {
 
 const sumReply: RowsReply = (results) => {
   if (results.isDone()) return results.value();
+  if (results.foundHash()) return WRONG_TYPE;
   return results.status() === OVERFLOW
     ? error('ERR increment or decrement would overflow')
     : NOT_AN_INTEGER;

@@ -10,6 +10,7 @@ import { beginRow, integerAt } from './arguments.ts';
 import {
   NOT_AN_INTEGER,
   WRITES_KEY,
+  WRONG_TYPE,
   type CommandContext,
   type DataCommands,
   type RowsReply,
@@ -56,6 +57,7 @@ function decodeIncrex(request: Request, context: CommandContext): RowsReply {
 
 /** The value, and the amount by which it has changed. */
 function increxReply(results: ResultReader): Reply {
+  if (results.foundHash()) return WRONG_TYPE;
   if (results.status() === NOT_A_COUNTER) return NOT_AN_INTEGER;
   const row = results.row();
   const saturates = row.hasField(FIELD.saturate);

@@ -11,11 +11,12 @@ import { bulk, encoded, nil, simple, type Protocol, type Reply } from '../protoc
 import type { Request } from '../protocol/request.ts';
 import { beginRow, integerAt, setIfText } from './arguments.ts';
 import {
-  READS_KEY,
-  WRITES_KEY,
-  comparesTextEarly,
   changedReply,
+  comparesTextEarly,
+  READS_KEY,
   valueReply,
+  WRITES_KEY,
+  WRONG_TYPE,
   type CommandContext,
   type DataCommand,
   type DataCommands,
@@ -27,8 +28,8 @@ const ALL_KEYS = { arity: -2, keys: { last: -1, step: 1 } } as const;
 
 export const KEY_COMMANDS: DataCommands = {
   get: readsKey(valueReply),
-  type: readsKey((results) => simple(results.exists() ? 'string' : 'none')),
-  strlen: readsKey((results) => (results.exists() ? results.text().length : 0)),
+  type: readsKey(typeReply),
+  strlen: readsKey(lengthReply),
   getrange: { ...READS_KEY, arity: 4, decode: decodeGetRange },
   getdel: { ...WRITES_KEY, arity: 2, decode: decodeGetAndDelete },
   mget: { ...ALL_KEYS, access: 'read', decode: onEachKey(get.layout, valuesReply) },
@@ -60,9 +61,20 @@ function onEachKey(layout: Layout, reply: RowsReply): DataCommand['decode'] {
   };
 }
 
+function typeReply(results: ResultReader): Reply {
+  if (results.foundHash()) return simple('hash');
+  return simple(results.exists() ? 'string' : 'none');
+}
+
+function lengthReply(results: ResultReader): Reply | number {
+  if (results.foundHash()) return WRONG_TYPE;
+  return results.exists() ? results.text().length : 0;
+}
+
 function valuesReply(results: ResultReader, protocol: Protocol): Reply {
   let reply = `*${results.count}\r\n`;
-  for (let at = 0; at < results.count; at++) reply += encoded(valueReply(results, protocol, at));
+  for (let at = 0; at < results.count; at++)
+    reply += results.foundHash(at) ? nil(protocol) : encoded(valueReply(results, protocol, at));
   return reply;
 }
 
@@ -78,6 +90,7 @@ function decodeGetRange(request: Request, { rows }: CommandContext): RowsReply {
   const end = Number(integerAt(request, 3));
   beginRow(rows, get.layout, request);
   return (results) => {
+    if (results.foundHash()) return WRONG_TYPE;
     if (!results.exists() || (start < 0 && end < start)) return bulk('');
     const text = results.text();
     const offsetOf = (index: number): number =>

@@ -2,6 +2,7 @@ import { supports } from '../../../../common/counters/format.ts';
 import { deletion } from '../../../../common/counters/operations/delete.ts';
 import { exchange } from '../../../../common/counters/operations/exchange.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
+import { setHash } from '../../../../common/counters/operations/set-hash.ts';
 import { setRate } from '../../../../common/counters/operations/set-rate.ts';
 import type { Ticks } from '../../../../common/counters/rate.ts';
 import { REPLACE_TTL } from '../../../../common/counters/rows.ts';
@@ -41,9 +42,16 @@ function move(request: Request, leader: Leader): void {
   beginRow(leader.rows, deletion.layout, request, 1);
   const results = leader.execute();
   const { value, ttlMs } = results.result();
-  const row = beginRow(leader.rows, exchange.layout, request, 2).modify(REPLACE_TTL);
-  row.set(field.value, value).set(field.ttlMs, ttlMs);
-  row.set(field.text, results.isDone() ? undefined : results.text());
+  if (results.foundHash()) {
+    beginRow(leader.rows, setHash.layout, request, 2)
+      .modify(REPLACE_TTL)
+      .set(setHash.layout.field.ttlMs, ttlMs)
+      .set(setHash.layout.field.packed, results.text());
+  } else {
+    const row = beginRow(leader.rows, exchange.layout, request, 2).modify(REPLACE_TTL);
+    row.set(field.value, value).set(field.ttlMs, ttlMs);
+    row.set(field.text, results.isDone() ? undefined : results.text());
+  }
   if (rate !== undefined) {
     const [perMs, perToken] = rate;
     beginRow(leader.rows, setRate.layout, request, 2)
@@ -63,6 +71,7 @@ function movedRate(leader: Leader, key: string): Ticks | undefined {
     case 'held':
     case 'heldBucket':
     case 'text':
+    case 'hash':
       return undefined;
   }
 }

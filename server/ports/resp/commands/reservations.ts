@@ -15,6 +15,7 @@ import type { Request } from '../protocol/request.ts';
 import { dialectOf, integerAt, keyOf } from './arguments.ts';
 import {
   NOT_AN_INTEGER,
+  WRONG_TYPE,
   type CommandContext,
   type DataCommands,
   type RowsReply,
@@ -76,6 +77,7 @@ function decodeReserve(request: Request, { rows }: CommandContext): RowsReply {
 
 /** Whether the reservation was made, and the value of each key. */
 function reserveReply(results: ResultReader): Reply {
+  if (results.foundHash()) return WRONG_TYPE;
   if (results.status() === NOT_A_COUNTER) return NOT_AN_INTEGER;
   const applied = appliedReply(results);
   if (typeof applied === 'string') return applied;

@@ -8,9 +8,10 @@ import { OK, nil } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { beginRow, checkValueSize, setIfText } from './arguments.ts';
 import {
-  WRITES_KEY,
   comparesTextEarly,
   valueReply,
+  WRITES_KEY,
+  WRONG_TYPE,
   type CommandContext,
   type DataCommand,
   type DataCommands,
@@ -24,6 +25,8 @@ const FIELD = exchange.layout.field;
 const WRITES_PAIRS = { arity: -3, access: 'write', keys: { last: -1, step: 2 } } as const;
 
 const setReply: RowsReply = (results, protocol) => (results.isDone() ? OK : nil(protocol));
+const comparisonReply: RowsReply = (results, protocol) =>
+  results.foundHash() ? WRONG_TYPE : setReply(results, protocol);
 const okReply: RowsReply = () => OK;
 const doneReply: RowsReply = (results) => Number(results.isDone());
 
@@ -140,6 +143,7 @@ function decodeSet(request: Request, context: CommandContext): RowsReply | Leade
   if (condition === undefined && keepsTtl)
     writeExchange(rows, request, { keyAt: 1, ifAbsent: true });
   if (returnsOldValue) return valueReply;
+  if (typeof condition === 'number') return comparisonReply;
   return condition === undefined ? okReply : setReply;
 }
 

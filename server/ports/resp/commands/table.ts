@@ -6,6 +6,7 @@ import { hasArity, type Command, type DataCommand } from './command.ts';
 import { DECIMAL_COMMANDS } from './decimal.ts';
 import { EXPIRE_COMMANDS } from './expire.ts';
 import { HANDSHAKE_COMMANDS } from './handshake.ts';
+import { HASH_COMMANDS } from './hashes.ts';
 import { INCREMENT_COMMANDS } from './increment.ts';
 import { INCREX_COMMANDS } from './increx.ts';
 import { KEY_COMMANDS } from './keys.ts';
@@ -30,6 +31,7 @@ export const DATA_COMMANDS: ReadonlyMap<string, DataCommand> = new Map(
     ...RESERVATION_COMMANDS,
     ...LOCK_COMMANDS,
     ...SET_COMMANDS,
+    ...HASH_COMMANDS,
     ...KEY_COMMANDS,
     ...RENAME_COMMANDS,
     ...EXPIRE_COMMANDS,

@@ -9,7 +9,13 @@ import { arityError } from '../protocol/errors.ts';
 import { array, error, integer, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { beginRow, dialectOf, integerAt } from './arguments.ts';
-import { WRITES_KEY, type CommandContext, type DataCommands, type RowsReply } from './command.ts';
+import {
+  WRITES_KEY,
+  WRONG_TYPE,
+  type CommandContext,
+  type DataCommands,
+  type RowsReply,
+} from './command.ts';
 
 const FIELD = throttle.layout.field;
 const MS_PER_SECOND = 1_000;
@@ -51,6 +57,7 @@ function decodeThrottle(request: Request, { rows }: CommandContext): RowsReply {
 
 function throttleReply(results: ResultReader): Reply {
   if (results.status() === MISMATCH) return error(`WRONGTYPE the key ${NOT_A_BUCKET_TEXT}`);
+  if (results.foundHash()) return WRONG_TYPE;
   if (results.status() === NOT_A_COUNTER)
     return error('WRONGTYPE the key holds a text; use another key');
   const row = results.row();

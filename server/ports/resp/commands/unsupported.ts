@@ -22,11 +22,10 @@ const UNSUPPORTED: readonly (readonly [names: string, message: string])[] = [
     'a value can only be replaced as a whole; use GET, GETRANGE, SET and INCRBY',
   ],
   [
-    'hset hsetnx hsetex hget hgetex hgetdel hmset hmget hgetall hdel hexists hincrby hincrbyfloat ' +
-      'hkeys hvals hlen hstrlen hscan hrandfield hexpire hpexpire hexpireat hpexpireat hpersist ' +
-      'httl hpttl',
-    'hashes are not supported; use one counter per field, such as INCRBY key:field',
+    'hsetex hgetex hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime',
+    'the fields of a hash have no TTLs; use EXPIRE on the hash, or one key for each field',
   ],
+  ['hgetdel hstrlen hscan hrandfield', 'this command is not supported; use HGET, HGETALL and HDEL'],
   [
     'lpush rpush lpushx rpushx lpop rpop blpop brpop llen lrange lindex linsert lset lrem ltrim ' +
       'lpos lmove blmove lmpop blmpop rpoplpush brpoplpush sort sadd srem scard smembers sismember ' +

@@ -8,8 +8,10 @@ import {
   hasArity,
   needsUpgrade,
   rejectionMessage,
+  WRONG_TYPE,
   type DataCommand,
   type Leader,
+  type RowsReply,
   type Script,
   type ScriptCall,
 } from '../commands/command.ts';
@@ -191,7 +193,7 @@ export class StepRun implements Leader {
     this.rows.truncate(0);
     try {
       const decoded = command.decode(request, this);
-      if (typeof decoded === 'function') return decoded(this.execute(), protocol);
+      if (typeof decoded === 'function') return this.#runRows(decoded);
       if (typeof decoded === 'string') return decoded;
       if (decoded.type === 'leader') return decoded.run(request, this);
       const name = request.word(0).toUpperCase();
@@ -200,6 +202,15 @@ export class StepRun implements Leader {
       if (!(thrown instanceof CommandError) || thrown instanceof AbortError) throw thrown;
       return this.#errorReply(thrown, request, isInScript);
     }
+  }
+
+  #runRows(replyOf: RowsReply): Returned {
+    const { draft } = this.#deps;
+    const { mark } = draft;
+    const reply = replyOf(this.execute(), this.protocol);
+    // The write of a command such as GETDEL does not depend on what its read has found.
+    if (reply === WRONG_TYPE) draft.rollBack(mark);
+    return reply;
   }
 
   /** @throws AbortError if the rest of a transaction must not be applied without this command. */

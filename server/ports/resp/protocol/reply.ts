@@ -58,7 +58,14 @@ export function bulks(strings: readonly string[]): Reply {
 
 /** RESP2 has no maps, and sends the keys and values as one array. */
 export function map(protocol: Protocol, entries: Readonly<Record<string, Reply>>): Reply {
-  const elements = Object.entries(entries).flatMap(([key, value]) => [bulk(key), value]);
+  return orderedMap(
+    protocol,
+    Object.entries(entries).flatMap(([key, value]) => [bulk(key), value]),
+  );
+}
+
+/** As `map`, given each key followed by its value. An object would reorder numeric keys. */
+export function orderedMap(protocol: Protocol, elements: readonly Reply[]): Reply {
   return protocol === 3 ? `%${elements.length / 2}\r\n${elements.join('')}` : array(elements);
 }
 

@@ -73,7 +73,7 @@ function withAllFields(type: OperationType): Operation {
 describe('the table of operations', () => {
   it('has every definition, under its type', () => {
     const types = Object.keys(OPERATIONS);
-    const own = [...OPERATION_TYPES, 'count', 'setRate', 'memoryUsage'].map((type) =>
+    const own = [...OPERATION_TYPES, 'count', 'setRate', 'setHash', 'memoryUsage'].map((type) =>
       wordsOf(type, '-'),
     );
     const files = [...own, 'reservation-rows', 'define', 'layout', 'table'];

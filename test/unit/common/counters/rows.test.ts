@@ -37,7 +37,10 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 const valid = operation.filter((each) => problemOf(each) === undefined);
 
 function isMemberOnly(row: RowOperation): boolean {
-  if (['count', 'setRate', 'memoryUsage'].includes(row.type) || row.modifiers !== undefined)
+  if (
+    ['count', 'setRate', 'setHash', 'memoryUsage'].includes(row.type) ||
+    row.modifiers !== undefined
+  )
     return true;
   if (row.type === 'compareExchange') return row.ttlMs !== undefined;
   if (row.type === 'expire' && row.marginMs !== undefined) return true;

@@ -48,7 +48,7 @@ describe('a rejected command', () => {
     ['MSETEX 1 k 1', 'use SET in MULTI'],
     ['DELEX k', 'DELIFEQ'],
     ['APPEND k 1', 'use GET, GETRANGE, SET and INCRBY'],
-    ['hincrby k f 1', 'one counter per field'],
+    ['hexpire k 9 FIELDS 1 f', 'one key for each field'],
     ['ZADD k 1 a', 'use INCRBY'],
     ['SET k 2 EX 4000000000', 'at most 100 years'],
     ['PEXPIREAT k 9223372036854775807', 'at most 100 years'],
@@ -60,7 +60,7 @@ describe('a rejected command', () => {
   });
 
   it('aborts a transaction if it is unsupported', () => {
-    expect(run('MULTI', 'INCR k', 'HSET h f 1', 'EXEC')).toMatch(/^-EXECABORT/);
+    expect(run('MULTI', 'INCR k', 'ZADD z 1 m', 'EXEC')).toMatch(/^-EXECABORT/);
     expect(run('EXISTS k')).toBe(':0\r\n');
   });
 

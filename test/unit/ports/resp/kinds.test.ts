@@ -25,6 +25,7 @@ const SAMPLES: Record<Kind, { readonly commands: string[]; readonly value: numbe
   bucket: { commands: [THROTTLE], value: FULL_AT },
   heldBucket: { commands: [THROTTLE, 'DECRBY k 2', HOLD], value: FULL_AT },
   text: { commands: ['SET k 6a EX 60'], value: '6a' },
+  hash: { commands: ['HSET k f 65', 'EXPIRE k 60'], value: 65 },
 };
 const KINDS = Object.keys(SAMPLES) as Kind[];
 
@@ -41,7 +42,12 @@ const all = (...cell: Cell): Cells => ({
   bucket: cell,
   heldBucket: cell,
   text: cell,
+  hash: cell,
 });
+
+const WRONG_TYPE: Cell = ['-WRONGTYPE'];
+const strings = (...cell: Cell): Cells => ({ ...all(...cell), hash: WRONG_TYPE });
+const hashes = (...cell: Cell): Cells => ({ ...all(...WRONG_TYPE), hash: cell });
 
 /** A bucket ends when its TTL no longer matches its value. */
 const changesTtl = (reply: string): Cells => ({
@@ -50,6 +56,7 @@ const changesTtl = (reply: string): Cells => ({
   bucket: [reply, 'counter'],
   heldBucket: [reply, 'held'],
   text: [reply, 'text'],
+  hash: [reply, 'hash'],
 });
 
 /** A bucket's value is rounded up to milliseconds, so the samples only survive a small decrement. */
@@ -59,6 +66,7 @@ const adds = (delta: number, rest = ''): Cells => ({
   bucket: [`${FULL_AT + delta}${rest}`, delta > 0 ? 'counter' : 'bucket'],
   heldBucket: [`${FULL_AT + delta}${rest}`, delta > 0 ? 'held' : 'heldBucket'],
   text: ['-ERR'],
+  hash: WRONG_TYPE,
 });
 
 const moves = (reply: string): Cells => ({
@@ -67,24 +75,28 @@ const moves = (reply: string): Cells => ({
   bucket: [reply, 'bucket'],
   heldBucket: [reply, 'bucket'],
   text: [reply, 'text'],
+  hash: [reply, 'hash'],
 });
 
 const TABLE: Readonly<Record<string, Cells>> = {
-  'GET k': all('V'),
-  'MGET k j': all('V nil'),
+  'GET k': strings('V'),
+  'MGET k j': { ...all('V nil'), hash: ['nil nil'] },
   'EXISTS k': all('1'),
-  'TYPE k': all('string'),
-  'STRLEN k': { ...all('2'), bucket: ['11'], heldBucket: ['11'] },
-  'GETRANGE k 0 0': all('6'),
+  'TYPE k': { ...all('string'), hash: ['hash'] },
+  'STRLEN k': { ...strings('2'), bucket: ['11'], heldBucket: ['11'] },
+  'GETRANGE k 0 0': strings('6'),
   'MEMORY USAGE k': {
     counter: ['68'],
     held: ['86'],
     bucket: ['92'],
     heldBucket: ['86'],
     text: ['68'],
+    hash: ['68'],
   },
   DBSIZE: all('1'),
   'SCAN 0': all('0 k'),
+  'SCAN 0 TYPE string': { ...all('0 k'), hash: ['0'] },
+  'SCAN 0 TYPE hash': { ...all('0'), hash: ['0 k'] },
   'WATCH k': all('OK'),
   'TTL k': all('60'),
   'PTTL k': all('60000'),
@@ -96,33 +108,33 @@ const TABLE: Readonly<Record<string, Cells>> = {
   'DECR k': adds(-1),
   'DECRBY k 3': adds(-3),
   'INCREX k BYINT 3': adds(3, ' 3'),
-  'INCREX k UBOUND 1': { ...all('V 0'), text: ['-ERR'] },
+  'INCREX k UBOUND 1': { ...strings('V 0'), text: ['-ERR'] },
   'INCRBYFLOAT k 3': adds(3),
-  'INCRBYFLOAT k 0.5': { ...all('-ERR'), counter: ['V.5', 'text'], bucket: ['V.5', 'text'] },
+  'INCRBYFLOAT k 0.5': { ...strings('-ERR'), counter: ['V.5', 'text'], bucket: ['V.5', 'text'] },
 
   'SET k 1': all('OK', 'counter'),
   'SET k a': all('OK', 'text'),
   'SET k 1 NX': all('nil'),
-  'SET k 1 XX KEEPTTL GET': all('V', 'counter'),
+  'SET k 1 XX KEEPTTL GET': strings('V', 'counter'),
   'SET k 1 KEEPTTL': all('OK', 'counter'),
-  'SET k a IFEQ V': all('OK', 'text'),
-  'SET k 1 IFEQ 0': all('nil'),
+  'SET k a IFEQ V': strings('OK', 'text'),
+  'SET k 1 IFEQ 0': strings('nil'),
   'SETEX k 9 1': all('OK', 'counter'),
   'PSETEX k 9 a': all('OK', 'text'),
   'SETNX k 1': all('0'),
   'MSET k 1': all('OK', 'counter'),
   'MSETNX j 1 k 1': all('0'),
-  'GETSET k 1': all('V', 'counter'),
+  'GETSET k 1': strings('V', 'counter'),
   'RENAME k j': moves('OK'),
   'RENAME k k': all('OK'),
   'RENAMENX k j': moves('1'),
 
   'DEL k': all('1', 'absent'),
   'UNLINK k': all('1', 'absent'),
-  'GETDEL k': all('V', 'absent'),
-  'DELIFEQ k V': all('1', 'absent'),
-  'DELIFEQ k 0': all('0'),
-  'DELIFEQ k other': all('0'),
+  'GETDEL k': strings('V', 'absent'),
+  'DELIFEQ k V': strings('1', 'absent'),
+  'DELIFEQ k 0': strings('0'),
+  'DELIFEQ k other': strings('0'),
 
   'EXPIRE k 9': changesTtl('1'),
   'EXPIRE k 9 NX': all('0'),
@@ -131,7 +143,23 @@ const TABLE: Readonly<Record<string, Cells>> = {
   [`EXPIREAT k ${NOW + 9}`]: changesTtl('1'),
   [`PEXPIREAT k ${NOW_MS + 9}`]: changesTtl('1'),
   'PERSIST k': changesTtl('1'),
-  'GETEX k EX 9': changesTtl('V'),
+  'GETEX k EX 9': { ...changesTtl('V'), hash: WRONG_TYPE },
+
+  'HGET k f': hashes('V'),
+  'HMGET k f g': hashes('V nil'),
+  'HGETALL k': hashes('f V'),
+  'HEXISTS k f': hashes('1'),
+  'HLEN k': hashes('1'),
+  'HKEYS k': hashes('f'),
+  'HVALS k': hashes('V'),
+  'HSET k f 1 g 2': hashes('1', 'hash'),
+  'HMSET k f 1': hashes('OK', 'hash'),
+  'HSETNX k f 1': hashes('0'),
+  'HSETNX k g 1': hashes('1', 'hash'),
+  'HINCRBY k f 3': hashes('68', 'hash'),
+  'HINCRBYFLOAT k f 0.5': hashes('V.5', 'hash'),
+  'HDEL k g': hashes('0'),
+  'HDEL k f g': hashes('1', 'absent'),
 
   [THROTTLE]: { ...all('-WRONGTYPE'), bucket: ['0 10 8 -1 120', 'bucket'] },
   [`ATOMIC.RESERVE s 9000 KEEP k 1 ${2 * FULL_AT}`]: {
@@ -139,6 +167,7 @@ const TABLE: Readonly<Record<string, Cells>> = {
     bucket: [`1 ${FULL_AT + 1}`, 'held'],
     heldBucket: [`1 ${FULL_AT + 1}`, 'held'],
     text: ['-ERR'],
+    hash: WRONG_TYPE,
   },
   'ATOMIC.SETTLE r 2': { ...all('0'), held: ['1', 'counter'], heldBucket: ['1', 'bucket'] },
   'ATOMIC.EXTEND r 99': { ...all('0'), held: ['1', 'held'], heldBucket: ['1', 'heldBucket'] },
@@ -217,12 +246,19 @@ describe.each(KINDS)('the kind %s', (kind) => {
     },
   );
 
+  it('is replaced by a renamed hash, which has no TTL', () => {
+    const session = sessionWith(kind);
+    call(session, 'HSET j a 1', 'RENAME j k', 'ATOMIC.SETTLE r 0');
+    expect([call(session, 'HGETALL k'), call(session, 'TTL k')]).toEqual(['a 1', '-1']);
+  });
+
   it('is raised only if it counts something', () => {
     const values: Cells = { ...all('V'), counter: ['75'], held: ['75'] };
     const [value] = values[kind];
     const session = sessionWith(kind);
     raiseCounters(session.state, [{ keyspace: DEFAULT_KEYSPACE, prefix: 'k', amount: '10' }]);
-    expect([call(session, 'GET k'), ...kindsIn(session)]).toEqual([withValue(value), kind]);
+    const read = kind === 'hash' ? 'HGET k f' : 'GET k';
+    expect([call(session, read), ...kindsIn(session)]).toEqual([withValue(value), kind]);
   });
 });
 

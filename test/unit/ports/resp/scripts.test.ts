@@ -102,7 +102,7 @@ describe('a script', () => {
   });
 
   it.each([
-    ['"HSET", "h", "f", 1', 'hset'],
+    ['"ZADD", "z", 1, "m"', 'zadd'],
     ['"SET", "s", ("x"):rep(1025)', 'set'],
     ['"ECHO", cjson.encode(1)', 'eval'],
   ])('has no effect when it stops at the unsupported %s', (command, label) => {

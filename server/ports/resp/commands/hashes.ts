@@ -1,0 +1,175 @@
+// The commands on hashes. The leader reads the whole hash, and logs the whole new one.
+import { supports } from '../../../../common/counters/format.ts';
+import {
+  FIELD_OVERHEAD_BYTES,
+  packedHashBytes,
+  packHash,
+  unpackHash,
+} from '../../../../common/counters/hashes.ts';
+import {
+  canonicalKey,
+  INT64_MAX,
+  INT64_MIN,
+  TEXT_BYTES_MAX,
+} from '../../../../common/counters/operation.ts';
+import { deletion } from '../../../../common/counters/operations/delete.ts';
+import { get } from '../../../../common/counters/operations/get.ts';
+import { setHash } from '../../../../common/counters/operations/set-hash.ts';
+import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
+import { arityError, CommandError, LimitError } from '../protocol/errors.ts';
+import {
+  array,
+  bulk,
+  bulks,
+  nil,
+  OK,
+  orderedMap,
+  type Protocol,
+  type Reply,
+  type Returned,
+} from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
+import { beginRow, integerAt } from './arguments.ts';
+import {
+  READS_KEY,
+  WRITES_KEY,
+  WRONG_TYPE_MESSAGE,
+  type DataCommand,
+  type DataCommands,
+  type Leader,
+  type LeaderPart,
+} from './command.ts';
+import { decimalAt, decimalOf, sumOf } from './decimal.ts';
+
+/** An absent key has no fields. */
+type Hash = Map<string, string>;
+
+const FIELDS_MAX = TEXT_BYTES_MAX / FIELD_OVERHEAD_BYTES;
+const TOO_LARGE =
+  `ERR the hash would exceed the limit of ${TEXT_BYTES_MAX} bytes, which counts its fields, their values ` +
+  `and ${FIELD_OVERHEAD_BYTES} bytes per field; use one key for each field, or keep it in Redis or Valkey`;
+const HASHES_PENDING =
+  'ERR hashes are enabled once all members run version 0.4.0 or later; finish the upgrade';
+
+export const HASH_COMMANDS: DataCommands = {
+  hget: reads(3, (hash, request, protocol) => fieldReply(hash, request.text(2), protocol)),
+  hmget: reads(-3, fieldsReply),
+  hgetall: reads(2, hashReply),
+  hexists: reads(3, (hash, request) => Number(hash.has(request.text(2)))),
+  hlen: reads(2, (hash) => hash.size),
+  hkeys: reads(2, (hash) => bulks([...hash.keys()])),
+  hvals: reads(2, (hash) => bulks([...hash.values()])),
+  hset: writes(-4, setFields),
+  hmset: writes(-4, (request, leader) => {
+    setFields(request, leader);
+    return OK;
+  }),
+  hsetnx: writes(4, setIfAbsent),
+  hincrby: writes(4, addInteger),
+  hincrbyfloat: writes(4, addDecimal),
+  hdel: writes(-3, deleteFields),
+};
+
+function reads(
+  arity: number,
+  reply: (hash: Hash, request: Request, protocol: Protocol) => Returned,
+): DataCommand {
+  const part: LeaderPart = {
+    type: 'leader',
+    run: (request, leader) => reply(load(request, leader), request, leader.protocol),
+  };
+  return { ...READS_KEY, arity, decode: () => part };
+}
+
+function writes(arity: number, run: LeaderPart['run']): DataCommand {
+  const part: LeaderPart = { type: 'leader', run };
+  return { ...WRITES_KEY, arity, decode: () => part };
+}
+
+/** @throws CommandError if the key holds another type, or if the group has no hashes yet. */
+function load(request: Request, leader: Leader): Hash {
+  if (!supports(leader.server.format(), 'hashes')) throw new LimitError(HASHES_PENDING);
+  beginRow(leader.rows, get.layout, request);
+  const results = leader.execute();
+  if (results.foundHash()) return unpackHash(results.text());
+  if (results.exists()) throw new CommandError(WRONG_TYPE_MESSAGE);
+  return new Map();
+}
+
+/** Keeps the TTL, or deletes a hash without fields. @throws LimitError if the hash is too large. */
+function store(request: Request, leader: Leader, hash: Hash): void {
+  if (packedHashBytes(hash) > TEXT_BYTES_MAX) throw new LimitError(TOO_LARGE);
+  const { rows } = leader;
+  if (hash.size === 0) beginRow(rows, deletion.layout, request);
+  else beginRow(rows, setHash.layout, request).set(setHash.layout.field.packed, packHash(hash));
+  leader.execute();
+}
+
+function fieldReply(hash: Hash, field: string, protocol: Protocol): Reply {
+  const value = hash.get(field);
+  return value === undefined ? nil(protocol) : bulk(value);
+}
+
+function fieldsReply(hash: Hash, request: Request, protocol: Protocol): Reply {
+  const reply = array(request.texts(2).map((field) => fieldReply(hash, field, protocol)));
+  // A script can name one long field thousands of times, which counts as one operation.
+  if (reply.length > REPLY_BYTES_MAX) throw replyTooLarge();
+  return reply;
+}
+
+function hashReply(hash: Hash, _request: Request, protocol: Protocol): Reply {
+  const elements: Reply[] = [];
+  for (const [field, value] of hash) elements.push(bulk(field), bulk(value));
+  return orderedMap(protocol, elements);
+}
+
+/** Returns the number of new fields. */
+function setFields(request: Request, leader: Leader): number {
+  if (request.length % 2 !== 0) throw arityError(request.word(0));
+  const hash = load(request, leader);
+  const { size } = hash;
+  for (let at = 2; at < request.length; at += 2) {
+    hash.set(request.text(at), request.text(at + 1));
+    if (hash.size > FIELDS_MAX) throw new LimitError(TOO_LARGE);
+  }
+  store(request, leader, hash);
+  return hash.size - size;
+}
+
+function setIfAbsent(request: Request, leader: Leader): number {
+  const hash = load(request, leader);
+  const field = request.text(2);
+  if (hash.has(field)) return 0;
+  store(request, leader, hash.set(field, request.text(3)));
+  return 1;
+}
+
+function addInteger(request: Request, leader: Leader): bigint {
+  const amount = BigInt(integerAt(request, 3));
+  const hash = load(request, leader);
+  const field = request.text(2);
+  const value = canonicalKey(hash.get(field) ?? '0');
+  if (typeof value !== 'bigint') throw new CommandError('ERR hash value is not an integer');
+  const sum = value + amount;
+  if (sum < INT64_MIN || sum > INT64_MAX)
+    throw new CommandError('ERR increment or decrement would overflow');
+  store(request, leader, hash.set(field, String(sum)));
+  return sum;
+}
+
+function addDecimal(request: Request, leader: Leader): Reply {
+  const amount = decimalAt(request, 3);
+  const hash = load(request, leader);
+  const field = request.text(2);
+  const sum = sumOf(decimalOf(hash.get(field) ?? '0', 'ERR hash value is not a float'), amount);
+  store(request, leader, hash.set(field, sum));
+  return bulk(sum);
+}
+
+function deleteFields(request: Request, leader: Leader): number {
+  const hash = load(request, leader);
+  const { size } = hash;
+  for (let at = 2; at < request.length; at++) hash.delete(request.text(at));
+  if (hash.size < size) store(request, leader, hash);
+  return size - hash.size;
+}
