@@ -154,7 +154,7 @@ export type Counter = {
   readonly value: bigint;
   /** Remaining time to live in milliseconds. It may be up to about a second too long. */
   readonly ttlMs: number | undefined;
-  /** Set if the key holds a text, which only the Redis protocol port can read. `value` is then 0. */
+  /** Set if the key holds a text or a hash, which only the Redis protocol port can read. `value` is then 0. */
   readonly isText?: true;
 };
 

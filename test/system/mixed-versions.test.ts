@@ -26,6 +26,7 @@ import {
   overRedis,
   overUnaryCalls,
 } from '../support/mixed-versions/load.ts';
+import { runHashCases } from '../support/mixed-versions/hash-cases.ts';
 import { runLockCases } from '../support/mixed-versions/lock-cases.ts';
 import {
   GROUP,
@@ -340,6 +341,7 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
     for (const target of targets) {
       await runTextCases(target);
       await runCorrectionCases(target);
+      await runHashCases(target, builds.old.client);
       await runLockCases(target, builds.old.client);
       if (hasSequences) await sequenceCases.run(target, atLeader);
       await runSnapshotCases(target);

@@ -19,7 +19,7 @@ import {
   UNARY_ATTEMPTS,
 } from '../support/permissions/grpc-methods.ts';
 import { PARENT_COMMANDS, REDIS_COMMANDS } from '../support/permissions/redis-commands.ts';
-import { HELD_KEY, ID, KEY, SCRIPT, SEED, VALUE } from '../support/permissions/victim.ts';
+import { HASH_KEY, HELD_KEY, ID, KEY, SCRIPT, SEED, VALUE } from '../support/permissions/victim.ts';
 import { RawClient, elementsOf } from '../support/resp/raw-client.ts';
 import { loadLua } from '../support/resp/retried-calls.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
@@ -70,16 +70,17 @@ async function victimsData(): Promise<unknown> {
     const administrator = { [SECRET_METADATA]: SECRET, [KEYSPACE_METADATA]: keyspace };
     const listed = await grpc('leader', COUNTERS.listReservations.path, NO_BYTES, administrator);
     const { reservations } = api.ListReservationsResponse.decode(listed.response);
-    const [count, values, ttl = '', script] = await redis(
+    const [count, values, fields, ttl = '', script] = await redis(
       'leader',
       keyspace,
       ['DBSIZE'],
       ['MGET', KEY, String(ID), HELD_KEY],
+      ['HGETALL', HASH_KEY],
       ['TTL', KEY],
       ['SCRIPT', 'EXISTS', digestOf(SCRIPT)],
     );
     const held = reservations.map(({ holds, ttl }) => [holds, (ttl?.seconds ?? 0n) > 90_000n]);
-    return { count, values, script, held, hasTtl: /^:(?:9\d{4}|100000)\r/.test(ttl) };
+    return { count, values, fields, script, held, hasTtl: /^:(?:9\d{4}|100000)\r/.test(ttl) };
   });
   return Promise.all(data);
 }
@@ -100,7 +101,7 @@ beforeAll(async () => {
   await loadLua(client);
   for (const victim of VICTIMS) await redis('follower', victim, ...SEED);
   seeded = await victimsData();
-  const intact = { count: ':3\r\n', values: expect.stringContaining(String(VALUE)), hasTtl: true };
+  const intact = { count: ':4\r\n', values: expect.stringContaining(String(VALUE)), hasTtl: true };
   expect(seeded).toMatchObject(
     VICTIMS.map(() => ({ ...intact, held: [[expect.anything(), true]] })),
   );

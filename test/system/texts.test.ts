@@ -13,7 +13,7 @@ import { isRetryable } from '../support/resp/retried-calls.ts';
 const UNARY = api.AtomicServiceService;
 const HOUR_MS = 3_600_000;
 const HOUR = { seconds: 3_600n, nanos: 0 };
-const HOLDS_TEXT = /the key holds a text, which gRPC can only list, expire and delete/;
+const HOLDS_TEXT = /the key holds a (?:text|hash), which gRPC can only list, expire and delete/;
 
 // An election would fail commands that these tests do not repeat.
 const cluster = new ClusterProcess({ size: 3, resp: true, electionTimeoutMs: 3_000 });
@@ -46,102 +46,114 @@ async function unary<Request, Response>(
 
 const REJECTED = { code: status.INVALID_ARGUMENT, details: expect.stringMatching(HOLDS_TEXT) };
 
+/** gRPC treats both alike. */
+const KINDS = [
+  { kind: 'text', write: 'SET $ token', read: 'GET $' },
+  { kind: 'hash', write: 'HSET $ f token', read: 'HGET $ f' },
+];
+
 describe.each(['leader', 'follower'])('at the %s', (role) => {
   const member = (): ServerProcess => (role === 'leader' ? leader : follower);
 
-  it('our client can only list, expire and delete a text', async () => {
-    const key = `client/${role}`;
-    await redis(`SET ${key} token`);
-    await using client = clientAt(member());
-    const holds = ['untouched', key].map((each) => ({ key: each, amount: 1, max: 9 }));
-    const calls = [
-      () => client.get(key),
-      () => client.lookup(key),
-      () => client.add(key),
-      () => client.exchange(key, 1n),
-      () => client.create(key, 1n),
-      () => client.compareExchange(key, { expectedValue: 0n, newValue: 1n }),
-      () => client.delete(key, { expectedValue: 0n }),
-      () => client.throttle(key, { count: 1, periodMs: HOUR_MS }),
-      () => client.reserve(holds, { ttlMs: HOUR_MS }),
-      () =>
-        client.transaction([
-          { type: 'add', key: 'untouched' },
-          { type: 'get', key },
+  it.each(KINDS)(
+    'our client can only list, expire and delete a $kind',
+    async ({ kind, write, read }) => {
+      const key = `client/${role}/${kind}`;
+      await redis(write.replace('$', key));
+      await using client = clientAt(member());
+      const holds = ['untouched', key].map((each) => ({ key: each, amount: 1, max: 9 }));
+      const calls = [
+        () => client.get(key),
+        () => client.lookup(key),
+        () => client.add(key),
+        () => client.exchange(key, 1n),
+        () => client.create(key, 1n),
+        () => client.compareExchange(key, { expectedValue: 0n, newValue: 1n }),
+        () => client.delete(key, { expectedValue: 0n }),
+        () => client.throttle(key, { count: 1, periodMs: HOUR_MS }),
+        () => client.reserve(holds, { ttlMs: HOUR_MS }),
+        () =>
+          client.transaction([
+            { type: 'add', key: 'untouched' },
+            { type: 'get', key },
+          ]),
+        () =>
+          client.transaction([
+            { type: 'add', key: 'untouched' },
+            { type: 'add', key },
+          ]),
+      ];
+      // These share batches, and a rejection must not affect its neighbours.
+      await Promise.all(
+        calls.flatMap((call) => [
+          expect(call()).rejects.toMatchObject({
+            reason: 'NOT_A_COUNTER',
+            outcome: 'notProposed',
+            message: expect.stringMatching(HOLDS_TEXT),
+          }),
+          client.add(`beside/${key}`),
         ]),
-      () =>
-        client.transaction([
-          { type: 'add', key: 'untouched' },
-          { type: 'add', key },
-        ]),
-    ];
-    // These share batches, and a rejection must not affect its neighbours.
-    await Promise.all(
-      calls.flatMap((call) => [
-        expect(call()).rejects.toMatchObject({
-          reason: 'NOT_A_COUNTER',
-          outcome: 'notProposed',
-          message: expect.stringMatching(HOLDS_TEXT),
-        }),
-        client.add(`beside/${role}`),
-      ]),
-    );
-    expect(await client.get(`beside/${role}`)).toBe(BigInt(calls.length));
-    await expect(client.reserve(holds, { ttlMs: HOUR_MS })).rejects.toThrow(/^holds\[1\]: /);
-    expect(await client.expire(key, HOUR_MS)).toMatchObject({ exists: true });
-    expect((await client.listPage({ prefix: key })).counters).toEqual([
-      { name: key, value: 0n, ttlMs: expect.any(Number), isText: true },
-    ]);
-    expect(await redis(`MGET ${key} untouched`)).toEqual(['*2 $5 token $-1']);
-    expect(await client.delete(key)).toMatchObject({ applied: true, existed: true });
-    expect(await redis(`EXISTS ${key}`)).toEqual([':0']);
-  });
+      );
+      expect(await client.get(`beside/${key}`)).toBe(BigInt(calls.length));
+      await expect(client.reserve(holds, { ttlMs: HOUR_MS })).rejects.toThrow(/^holds\[1\]: /);
+      expect(await client.expire(key, HOUR_MS)).toMatchObject({ exists: true });
+      expect((await client.listPage({ prefix: key })).counters).toEqual([
+        { name: key, value: 0n, ttlMs: expect.any(Number), isText: true },
+      ]);
+      expect(await redis(read.replace('$', key), 'GET untouched')).toEqual(['$5 token', '$-1']);
+      expect(await client.delete(key)).toMatchObject({ applied: true, existed: true });
+      expect(await redis(`EXISTS ${key}`)).toEqual([':0']);
+    },
+  );
 
-  it('a stock gRPC client can only list, expire and delete a text', async () => {
-    const name = `unary/${role}`;
-    await redis(`SET ${name} token`);
-    const add = { name: 'untouched', delta: 1n };
-    const operations = [
-      { request: { $case: 'add', add } },
-      { request: { $case: 'get', get: { name } } },
-    ] as const;
-    const holds = ['untouched', name].map((each) => ({ name: each, amount: 1n, max: 9n }));
-    const compare = { name, expectedValue: 0n, newValue: 1n };
-    const responses = await Promise.all([
-      unary(member(), UNARY.get, api.GetRequest.create({ name })),
-      unary(member(), UNARY.add, api.AddRequest.create({ ...add, name })),
-      unary(member(), UNARY.exchange, api.ExchangeRequest.create({ name, value: 1n })),
-      unary(member(), UNARY.compareExchange, api.CompareExchangeRequest.create(compare)),
-      unary(member(), UNARY.delete, api.DeleteRequest.create({ name, expectedValue: 0n })),
-      unary(
-        member(),
-        UNARY.throttle,
-        api.ThrottleRequest.create({ name, count: 1n, period: HOUR }),
-      ),
-      unary(
-        member(),
-        UNARY.transaction,
-        api.TransactionRequest.create({ operations: [...operations] }),
-      ),
-      unary(
-        member(),
-        UNARY.reserve,
-        api.ReserveRequest.create({ reservationId: 'r', ttl: HOUR, holds }),
-      ),
-    ]);
-    expect(responses).toEqual(responses.map(() => REJECTED));
-    expect(responses.at(-1)).toMatchObject({ details: expect.stringMatching(/^holds\[1\]: /) });
-    const expire = api.ExpireRequest.create({ name, ttl: HOUR });
-    expect(await unary(member(), UNARY.expire, expire)).toMatchObject({ exists: true });
-    expect(
-      await unary(member(), UNARY.list, api.ListRequest.create({ prefix: name })),
-    ).toMatchObject({
-      counters: [{ name, value: undefined, ttl: expect.anything() }],
-    });
-    expect(await redis(`MGET ${name} untouched`)).toEqual(['*2 $5 token $-1']);
-    await unary(member(), UNARY.delete, api.DeleteRequest.create({ name }));
-    expect(await redis(`EXISTS ${name}`)).toEqual([':0']);
-  });
+  it.each(KINDS)(
+    'a stock gRPC client can only list, expire and delete a $kind',
+    async ({ kind, write, read }) => {
+      const name = `unary/${role}/${kind}`;
+      await redis(write.replace('$', name));
+      const add = { name: 'untouched', delta: 1n };
+      const operations = [
+        { request: { $case: 'add', add } },
+        { request: { $case: 'get', get: { name } } },
+      ] as const;
+      const holds = ['untouched', name].map((each) => ({ name: each, amount: 1n, max: 9n }));
+      const compare = { name, expectedValue: 0n, newValue: 1n };
+      const responses = await Promise.all([
+        unary(member(), UNARY.get, api.GetRequest.create({ name })),
+        unary(member(), UNARY.add, api.AddRequest.create({ ...add, name })),
+        unary(member(), UNARY.exchange, api.ExchangeRequest.create({ name, value: 1n })),
+        unary(member(), UNARY.compareExchange, api.CompareExchangeRequest.create(compare)),
+        unary(member(), UNARY.delete, api.DeleteRequest.create({ name, expectedValue: 0n })),
+        unary(
+          member(),
+          UNARY.throttle,
+          api.ThrottleRequest.create({ name, count: 1n, period: HOUR }),
+        ),
+        unary(
+          member(),
+          UNARY.transaction,
+          api.TransactionRequest.create({ operations: [...operations] }),
+        ),
+        unary(
+          member(),
+          UNARY.reserve,
+          api.ReserveRequest.create({ reservationId: 'r', ttl: HOUR, holds }),
+        ),
+      ]);
+      expect(responses).toEqual(responses.map(() => REJECTED));
+      expect(responses.at(-1)).toMatchObject({ details: expect.stringMatching(/^holds\[1\]: /) });
+      const expire = api.ExpireRequest.create({ name, ttl: HOUR });
+      expect(await unary(member(), UNARY.expire, expire)).toMatchObject({ exists: true });
+      expect(
+        await unary(member(), UNARY.list, api.ListRequest.create({ prefix: name })),
+      ).toMatchObject({
+        counters: [{ name, value: undefined, ttl: expect.anything() }],
+      });
+      expect(await redis(read.replace('$', name), 'GET untouched')).toEqual(['$5 token', '$-1']);
+      await unary(member(), UNARY.delete, api.DeleteRequest.create({ name }));
+      expect(await redis(`EXISTS ${name}`)).toEqual([':0']);
+    },
+  );
 
   it('a pipeline that mixes writes with reads of texts applies each write once', async () => {
     // The rounds fill several batches. A pipeline shares one deadline, so a busy machine gets fewer.

@@ -128,6 +128,34 @@ const TEXT_CASES = [
   redis('incrbyfloat', () => [['INCRBYFLOAT', 'sum', `${'7'.repeat(1_000)}e-500`]]),
 ];
 
+/** Nearly the most fields that a hash holds. */
+const FIELDS = times(200, (n) => String.fromCharCode(n));
+const HAS_HASHES: RedisOptions = {
+  seed: () => [
+    ['HSET', 'hash', ...FIELDS.flatMap((field) => [field, ''])],
+    ['HSET', 'long', 'f', 'x'.repeat(1_000)],
+  ],
+  reply: /^[+:$*]|the reply has more|ran for more than/,
+};
+
+const HASH_CASES = [
+  ...['HGETALL', 'HKEYS', 'HVALS', 'HLEN'].map((name) => fixed([name, 'hash'], HAS_HASHES)),
+  ...['HGET', 'HEXISTS'].map((name) => fixed([name, 'hash', 'f'], HAS_HASHES)),
+  ...['HSETNX', 'HINCRBY'].map((name) => fixed([name, 'hash', 'new', '1'], HAS_HASHES)),
+  ...['HSET', 'HMSET', 'HDEL'].map((name) =>
+    redis(name.toLowerCase(), (_, width) => [[name, 'hash', ...fill(width, 'f', '1')]], HAS_HASHES),
+  ),
+  redis('hmget', (_, width) => [['HMGET', 'long', ...fill(width, 'f')]], HAS_HASHES),
+  redis(
+    'hset too many fields',
+    (_, width) => [['HSET', 'new', ...pairs(times(width / 2, String))]],
+    {
+      reply: /would exceed the limit/,
+    },
+  ),
+  redis('hincrbyfloat', () => [['HINCRBYFLOAT', 'sums', 'f', `${'7'.repeat(1_000)}e-500`]]),
+];
+
 const MANY_KEY_CASES = [
   ...['MGET', 'EXISTS', 'DEL', 'UNLINK'].flatMap((name) => [
     redis(`${name.toLowerCase()} long keys`, (_, width) => [[name, ...longKeys(width)]], LONG_KEYS),
@@ -338,6 +366,7 @@ const CONNECTION_CASES = [
 export const REDIS_CASES: readonly Case[] = [
   KEY_CASES,
   TEXT_CASES,
+  HASH_CASES,
   MANY_KEY_CASES,
   RESERVATION_CASES,
   LOCK_CASES,

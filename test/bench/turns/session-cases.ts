@@ -89,6 +89,10 @@ const ROW_CASES = [
     result: /code 14 is unknown/,
     shapes: ['batch'],
   }),
+  operations('setHash', () => [{ type: 'setHash', key: 0n, packed: '' }], {
+    result: /code 17 is unknown/,
+    shapes: ['batch'],
+  }),
   operations('memoryUsage', () => [{ type: 'memoryUsage', key: 0n }], {
     result: /code 15 is unknown/,
     shapes: ['batch'],

@@ -3,6 +3,7 @@ import { expect } from '@jest/globals';
 import { createHash } from 'node:crypto';
 import type { VersionNumber } from '../releases/releases.ts';
 import { encodeRequest } from '../resp/raw-client.ts';
+import { HASHES_SINCE } from './hash-cases.ts';
 import { logIn, PASSWORD } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
 
@@ -133,7 +134,10 @@ const CASES: Readonly<Record<string, readonly Exchange[]>> = {
     [['EVAL_RO', WRITE, '1', 'f', '1'], /^-ERR Write commands are not allowed/],
     [['EVAL', 'return (', '0'], /^-ERR Error compiling script/],
     [['EVAL', "redis.call('INCR', 'f') error('late')", '0'], /^-ERR .*late/],
-    [['EVAL', "redis.call('INCR', 'f') redis.call('HSET', 'h', 'a', 1)", '0'], /^-ERR hashes/],
+    [
+      ['EVAL', "redis.call('INCR', 'f') redis.call('ZADD', 'z', 1, 'a')", '0'],
+      /^-ERR .*other data types/,
+    ],
     ['GET f', '$1 1'],
   ],
   'the script cache': [
@@ -186,6 +190,12 @@ type AddedCommand = {
   readonly exchange: Exchange;
 };
 
+const onHash = (...exchange: Exchange): AddedCommand => ({
+  since: HASHES_SINCE,
+  needs: ['groupHas'],
+  exchange,
+});
+
 /** The later commands, as COMMAND LIST names them. They use what `CASES` have written. */
 export const ADDED_COMMANDS: Readonly<Record<string, AddedCommand>> = {
   'atomic.holders': { since: '0.3.0', needs: ['memberHas'], exchange: ['ATOMIC.HOLDERS a', /^\*/] },
@@ -200,6 +210,19 @@ export const ADDED_COMMANDS: Readonly<Record<string, AddedCommand>> = {
     exchange: ['ATOMIC.UNLOCK t', /^:[01]$/],
   },
   getrange: { since: '0.3.0', needs: ['memberHas'], exchange: ['GETRANGE n 1 1', '$1 0'] },
+  hset: onHash('HSET h a 1', ':1'),
+  hmset: onHash('HMSET h b 2', '+OK'),
+  hsetnx: onHash('HSETNX h a 9', ':0'),
+  hincrby: onHash('HINCRBY h a 2', ':3'),
+  hincrbyfloat: onHash('HINCRBYFLOAT h b 0.5', '$3 2.5'),
+  hdel: onHash('HDEL h b', ':1'),
+  hget: onHash('HGET h a', '$1 3'),
+  hmget: onHash('HMGET h a b', '*2 $1 3 $-1'),
+  hgetall: onHash('HGETALL h', '*2 $1 a $1 3'),
+  hexists: onHash('HEXISTS h a', ':1'),
+  hlen: onHash('HLEN h', ':1'),
+  hkeys: onHash('HKEYS h', '*1 $1 a'),
+  hvals: onHash('HVALS h', '*1 $1 3'),
   incrbyfloat: { since: '0.3.0', needs: ['groupHas'], exchange: ['INCRBYFLOAT a 0.5', '$3 1.5'] },
   'script|show': {
     since: '0.3.0',

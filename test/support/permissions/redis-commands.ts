@@ -1,6 +1,6 @@
 // The class of every Redis command. It is written by hand, independently of the server's table.
 import { digestOf } from '../../../server/ports/resp/commands/script-cache.ts';
-import { HELD_KEY, KEY, RESERVATION, SCRIPT, VALUE } from './victim.ts';
+import { HASH_KEY, HELD_KEY, KEY, RESERVATION, SCRIPT, VALUE } from './victim.ts';
 
 /** Each request is valid, and aims at the victim's data if the command can. */
 export type ClassifiedCommand = { readonly name: string; readonly request: readonly string[] } & (
@@ -11,6 +11,7 @@ export type ClassifiedCommand = { readonly name: string; readonly request: reado
 
 const NIL = /^\$-1\r\n$/;
 const ZERO = /^:0\r\n$/;
+const EMPTY = /^\*0\r\n$/;
 const NO_TTL = /^:-2\r\n$/;
 const EMPTY_PAGE = /^\*2\r\n\$1\r\n0\r\n\*0\r\n$/;
 const NO_SCRIPT = /^-NOSCRIPT/;
@@ -49,6 +50,10 @@ const WRITES = [
   `pexpireat ${KEY} ${LATER_S}000`,
   `persist ${KEY}`,
   `getex ${KEY} PERSIST`,
+  ...['hset', 'hmset', 'hsetnx', 'hincrby', 'hincrbyfloat'].map(
+    (name) => `${name} ${HASH_KEY} g 1`,
+  ),
+  `hdel ${HASH_KEY} f`,
   'script|flush',
 ];
 
@@ -60,6 +65,13 @@ const READS: readonly (readonly [string | readonly string[], RegExp])[] = [
   [`memory|usage ${KEY}`, NIL],
   [`mget ${KEY}`, /^\*1\r\n\$-1\r\n$/],
   [`exists ${KEY}`, ZERO],
+  [`hget ${HASH_KEY} f`, NIL],
+  [`hmget ${HASH_KEY} f`, /^\*1\r\n\$-1\r\n$/],
+  [`hexists ${HASH_KEY} f`, ZERO],
+  [`hlen ${HASH_KEY}`, ZERO],
+  [`hgetall ${HASH_KEY}`, EMPTY],
+  [`hkeys ${HASH_KEY}`, EMPTY],
+  [`hvals ${HASH_KEY}`, EMPTY],
   ['dbsize', ZERO],
   [`ttl ${KEY}`, NO_TTL],
   [`pttl ${KEY}`, NO_TTL],

@@ -7,12 +7,15 @@ export const VALUE = 424_242n;
 export const RESERVATION = 'held';
 /** The key that the reservation holds. */
 export const HELD_KEY = 'stock';
+/** A hash, whose field `f` has the value. */
+export const HASH_KEY = 'fields';
 export const SCRIPT = `return redis.call('GET', '${KEY}')`;
 
 /** The Redis commands that create the data. */
 export const SEED: readonly (readonly string[])[] = [
   ['SET', KEY, String(VALUE), 'EX', '100000'],
   ['SET', String(ID), String(VALUE)],
+  ['HSET', HASH_KEY, 'f', String(VALUE)],
   ['ATOMIC.RESERVE', RESERVATION, '100000000', 'RELEASE', HELD_KEY, '5', '10'],
   ['SCRIPT', 'LOAD', SCRIPT],
 ];

@@ -128,6 +128,7 @@ describe('rows', () => {
 describe('member-only rows', () => {
   // Members of different builds must agree on these bytes.
   it.each<[keyof typeof MEMBER_ONLY_ROWS, string]>([
+    ['setHash', '11 0100 02 010061 0600 010066 010031'],
     ['count', '07 0000 00 0000000000000000'],
     ['exchange if it exists', '02 0300 01 010061 0200000000000000'],
     ['exchange that replaces the TTL', '02 4100 01 010061 0200000000000000'],

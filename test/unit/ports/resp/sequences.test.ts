@@ -7,6 +7,7 @@ const PREFIX = { keyspace: 'default', prefix: 'k' };
 const REJECTED = /^-.*the key is a sequence/;
 const HUGE = `SET k ${2n ** 62n + 1n}`;
 const LOCK = 'SET k token NX EX 60';
+const HASH = 'HSET k f 1';
 const BUCKET = 'CL.THROTTLE k 9 1 60';
 
 /** Returns a session in which an open rule was added after a command. */
@@ -43,6 +44,8 @@ describe.each<[string, (command: string) => string]>([
     'SET k 0 IFEQ 3',
     'SET k 5000 IFEQ 3',
     'SETNX k:new 5000',
+    'HSET k:new f 1',
+    'HINCRBY k:new f 1',
     'MSETNX k:a 0 k:b 5000',
     'RENAME k other',
   ])('is rejected without an effect: %s', (command) => {
@@ -71,6 +74,8 @@ describe.each<[string, (command: string) => string]>([
     [LOCK, 'DELIFEQ k token', ':1', 1],
     [LOCK, 'EXPIRE k 0', ':1', 1],
     ['SET k text', 'RENAME k other', '+OK', 1],
+    [HASH, 'HDEL k f', ':1', 1],
+    [HASH, 'RENAME k other', '+OK', 1],
     [BUCKET, 'DEL k', ':1', 1],
     [HUGE, 'DEL k', ':1', 1],
   ])('after %s and a new rule, %s returns %s', (before, command, reply, next) => {
@@ -79,7 +84,7 @@ describe.each<[string, (command: string) => string]>([
     expect(session.state.sequences.demands).toMatchObject([{ highest: BigInt(next) }]);
   });
 
-  it.each([LOCK, BUCKET, HUGE])('does not make a sequence of the key of %s', (before) => {
+  it.each([LOCK, HASH, BUCKET, HUGE])('does not make a sequence of the key of %s', (before) => {
     const session = sessionAfter(before);
     for (const command of ['INCR k', 'SET k 0', before])
       expect(call(session, command)).toMatch(REJECTED);
