@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
+import { unlockOperations } from '../common/counters/locks.ts';
 import type { RowOperation } from '../common/counters/operation.ts';
 import { CLIENT_OPERATIONS, isRead } from '../common/counters/operations/table.ts';
 import {
@@ -441,7 +442,7 @@ export class AtomicClient implements AsyncDisposable {
    * @returns false if the token holds no lock. A repeat within the request window returns true again.
    */
   unlock(token: string, options: WriteOptions = NO_OPTIONS): Promise<boolean> {
-    return this.settle(token, 0n, options);
+    return this.#change(() => unlockOperations(token, DIALECT), options);
   }
 
   /**

@@ -2,6 +2,7 @@
 // `extend` renews it and `settle` releases it. See docs/design/locks.md.
 import { invalid, notProposed, REJECTIONS, type Failure } from './failure.ts';
 import { TTL_MS_MAX, type RowOperation } from './operation.ts';
+import { settleOperations } from './reservations.ts';
 import { MISMATCH, NOT_A_COUNTER, OVERFLOW, RANGE_EXHAUSTED } from './results.ts';
 import { DATABASE_SHIFT } from './rows.ts';
 import { checkKey, operationOf, typeName, type Dialect } from './validation.ts';
@@ -116,6 +117,11 @@ export function lockOperations(request: LockRequest): RowOperation[] {
     { type: 'lock', key: request.token, parts: 1n, ttlMs: request.ttlMs, modifiers },
     { type: 'hold', key: request.name, amount: BigInt(amount), max: BigInt(max), modifiers },
   ];
+}
+
+/** @throws the dialect's error if the token is invalid. */
+export function unlockOperations(token: string, { error }: Dialect): RowOperation[] {
+  return settleOperations(token, [0n], { error, nameOf: () => 'token' });
 }
 
 function checkName(text: unknown): string | undefined {

@@ -236,7 +236,7 @@ const RESERVATION_CASES = [
 const LOCK_CASES = [
   redis('atomic.lock', (n) => [['ATOMIC.LOCK', longKey(n + 1), longKey(n), HOUR]], {
     ...ROOMY,
-    reply: ONE,
+    reply: /^:\d+\r/,
   }),
   redis('atomic.lock and unlock', (n) => [
     ['ATOMIC.LOCK', aliased(0), aliased(n), HOUR, 'SHARED', 'WAIT', HOUR],

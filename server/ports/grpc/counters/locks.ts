@@ -3,10 +3,10 @@ import { STOPPING, type Failure } from '../../../../common/counters/failure.ts';
 import {
   lockFailureOf,
   lockRequestOf,
+  unlockOperations,
   type LockResult,
 } from '../../../../common/counters/locks.ts';
 import type { RowOperation } from '../../../../common/counters/operation.ts';
-import { settleOperations } from '../../../../common/counters/reservations.ts';
 import { DONE } from '../../../../common/counters/results.ts';
 import type { CounterService } from '../../../../common/counters/service.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
@@ -48,7 +48,7 @@ export function lock(message: api.LockRequest, service: CounterService, call: Ca
 
 /** @throws ArgumentError */
 export function unlockOperationsOf({ token }: api.UnlockRequest): RowOperation[] {
-  return settleOperations(token, [0n], { ...DIALECT, nameOf: () => 'token' });
+  return unlockOperations(token, DIALECT);
 }
 
 function waitMsOf({ wait }: api.LockRequest): number {

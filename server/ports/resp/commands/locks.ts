@@ -6,9 +6,9 @@ import {
   lockOperations,
   lockRequestOf,
   LOCKS_PENDING,
+  unlockOperations,
   type LockResult,
 } from '../../../../common/counters/locks.ts';
-import { settleOperations } from '../../../../common/counters/reservations.ts';
 import { DONE, isRejection } from '../../../../common/counters/results.ts';
 import { CommandError, LimitError } from '../protocol/errors.ts';
 import { error, integer, nil, type Protocol, type Reply } from '../protocol/reply.ts';
@@ -26,7 +26,6 @@ import { idOf } from './reservations.ts';
 const OPTIONS_AT = 4;
 
 const DIALECT = dialectOf({
-  id: 'token',
   ttlMs: 'ttl-ms',
   waitMs: 'WAIT',
   permits: 'PERMITS',
@@ -56,7 +55,7 @@ export const LOCK_COMMANDS: DataCommands = {
     arity: 2,
     access: 'write',
     decode: (request, { rows }) => {
-      for (const row of settleOperations(idOf(request), [0n], DIALECT)) rows.write(row);
+      for (const row of unlockOperations(idOf(request), DIALECT)) rows.write(row);
       return (results) => Number(results.isDone());
     },
   },
