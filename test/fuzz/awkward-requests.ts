@@ -5,7 +5,7 @@ import { awkwardBytes, awkwardInteger, awkwardText } from './awkward-values.ts';
 import { commandSequences } from './resp-samples.ts';
 
 const OPTIONS = (
-  'NX XX GT LT GET EX PX EXAT PXAT KEEPTTL IFEQ MATCH COUNT TYPE AUTH SETNAME LIB-NAME LIB-VER ' +
+  'NX XX GT LT GET EX PX EXAT PXAT KEEPTTL IFEQ IFNE MATCH COUNT TYPE AUTH SETNAME LIB-NAME LIB-VER ' +
   'SHARED PERMITS default stock 2 3'
 ).split(' ');
 /** Commands that are not in the table, with their arity. */

@@ -10,6 +10,7 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { DIFFERENCES, firstMismatch, signaturesOf } from '../support/resp/differences.ts';
 import {
+  comparingSequences,
   DATABASES,
   hashSequences,
   increxSequences,
@@ -161,6 +162,11 @@ describe('random command sequences', () => {
     await using redis = await ReferenceServer.start('redis');
     await compare(redis.port, increxSequences, budget({ short: 50, long: 150 }));
   });
+
+  requires('redis')('with DELEX and IFNE get the replies of Redis', async () => {
+    await using redis = await ReferenceServer.start('redis');
+    await compare(redis.port, comparingSequences, budget({ short: 50, long: 150 }));
+  });
 });
 
 requires('valkey')('a full SCAN returns the same keys as in Valkey', async () => {
@@ -243,7 +249,7 @@ requires('valkey')('COMMAND gives the arity and key positions that Valkey gives'
   expect(await ours.call('COMMAND', 'COUNT')).toBe(`:${all.length}\r\n`);
   const names = all.map((command) => contentOf(elementsOf(command)[0] ?? ''));
   expect(names).toEqual(expect.arrayContaining(['get', 'evalsha', 'script', 'watch', 'exec']));
-  const shared = names.filter((name) => !/^(increx$|cl\.|atomic\.)/.test(name));
+  const shared = names.filter((name) => !/^(increx$|delex$|cl\.|atomic\.)/.test(name));
   const request = ['COMMAND', 'INFO', ...shared];
   expect(signaturesOf(await ours.call(...request))).toEqual(
     signaturesOf(await theirs.call(...request)),

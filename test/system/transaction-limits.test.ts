@@ -52,7 +52,7 @@ describe('a transaction', () => {
     ['SET bob 1 EX 4000000000', '100 years'],
     ['EXPIREAT alice 9000000000000', '100 years'],
     ['INCREX bob BYFLOAT 1.5', 'BYINT'],
-    ['SCAN 0', 'inside MULTI'],
+    ['SCAN 0', 'inside a transaction'],
     [`SCAN 0 MATCH ${'?'.repeat(1_025)}`, 'pattern is too long'],
   ])('is discarded if it exceeds a limit: case %#', async (command, cause) => {
     expect(await exec('DECRBY alice 30', command)).toMatch(

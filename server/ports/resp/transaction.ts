@@ -7,6 +7,7 @@ import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts
 import { compactKey, UPGRADE_PENDING } from './commands/arguments.ts';
 import { rejectionMessage, keyPositions, type Client, type Command } from './commands/command.ts';
 import { labelOf } from './commands/table.ts';
+import { abortMessage } from './commands/unsupported.ts';
 import { CommandStep, type PendingStep } from './procedures/pending-step.ts';
 import { CommandError, LimitError } from './protocol/errors.ts';
 import { array, error, nilArray, simple, type Reply } from './protocol/reply.ts';
@@ -184,7 +185,11 @@ function stepOf(decoded: Decoded<Part>, watched: string[]): PendingStep {
       if (status === 'changed') return nilArray(protocol);
       const [cause = ''] = replies;
       if (status !== 'done')
-        return discarded(needsProbe && cause.includes("'getrange'") ? UPGRADE_PENDING : cause);
+        return discarded(
+          needsProbe && cause.includes("'getrange'")
+            ? `ERR ${UPGRADE_PENDING}`
+            : abortMessage(cause, requests),
+        );
       apply(client, settings);
       let at = 0;
       return array(parts.map((part) => (isReply(part) ? part : part.receive(replies[at++] ?? ''))));
@@ -218,8 +223,10 @@ function decodeQueued(command: Command, request: Request, client: Client): Part 
   try {
     const part = decodeCommand(command, request, client);
     if (typeof part === 'string' || part.type === 'rows' || part.type === 'step') return part;
-    const name = part.type === 'scan' ? request.word(0).toUpperCase() : 'AUTH';
-    throw new LimitError(`ERR ${name} is not supported inside MULTI; send it on its own`);
+    const name = part.type === 'scan' ? request.word(0) : 'auth';
+    throw new LimitError(
+      `ERR Command '${name}' not allowed inside a transaction (send it on its own)`,
+    );
   } catch (thrown) {
     if (!(thrown instanceof CommandError)) throw thrown;
     if (!(thrown instanceof LimitError)) return error(thrown.message);

@@ -90,6 +90,7 @@ const KEY_CASES = [
   fixed(['DBSIZE'], LONG_KEYS),
   restored(['GETDEL', KEY], /^\$1\r/),
   restored(['DELIFEQ', KEY, '1']),
+  restored(['DELEX', KEY, 'IFNE', '2']),
   restored(['PERSIST', KEY]),
   redis('set new keys', (n) => [['SET', longKey(n + 1), '1', 'GET', 'EXAT', LATER]], ROOMY),
   redis('setnx', (n) => [['SETNX', longKey(n + 1), '1']], { reply: ONE }),
@@ -114,6 +115,7 @@ const HAS_TEXT: RedisOptions = { seed: () => [['SET', 'text', LONGEST_TEXT]] };
 const TEXT_CASES = [
   redis('set new texts', (n) => [['SET', longKey(n + 1), LONGEST_TEXT, 'GET']], ROOMY),
   redis('set ifeq', () => [['SET', 'text', LONGEST_TEXT, 'IFEQ', LONGEST_TEXT]], HAS_TEXT),
+  redis('set ifne', () => [['SET', 'text', LONGEST_TEXT, 'IFNE', 'other']], HAS_TEXT),
   redis('pexpire of a text', () => [['PEXPIRE', 'text', HOUR]], HAS_TEXT),
   redis('getrange', () => [['GETRANGE', 'text', '1', '-1']], {
     ...HAS_TEXT,

@@ -17,6 +17,7 @@ const LATER_S = 4_000_000_000;
 const NUMBER = /^:[1-9]\d*$/;
 const LIST = /^\*[1-9]/;
 const REJECTED = /^-ERR (?!not applied|outcome unknown)/;
+const UNKNOWN_COMMAND = /^-ERR unknown command '[A-Z.]+', with args beginning with: .*upgrade/;
 const READ = "return redis.call('GET', KEYS[1])";
 const WRITE = "return redis.call('INCRBY', KEYS[1], ARGV[1])";
 const RELAY = 'return redis.call(unpack(ARGV))';
@@ -188,6 +189,8 @@ type AddedCommand = {
   /** Which members must have that version. The command is rejected otherwise. */
   readonly needs: readonly ('memberHas' | 'leaderHas' | 'groupHas')[];
   readonly exchange: Exchange;
+  /** The error at a member of 0.4.0 or later, if it is not that of an unknown command. */
+  readonly rejection?: RegExp;
 };
 
 const onHash = (...exchange: Exchange): AddedCommand => ({
@@ -196,7 +199,7 @@ const onHash = (...exchange: Exchange): AddedCommand => ({
   exchange,
 });
 
-/** The later commands, as COMMAND LIST names them. They use what `CASES` have written. */
+/** The later commands, as COMMAND LIST names them, and options. They use what `CASES` have written. */
 export const ADDED_COMMANDS: Readonly<Record<string, AddedCommand>> = {
   'atomic.holders': { since: '0.3.0', needs: ['memberHas'], exchange: ['ATOMIC.HOLDERS a', /^\*/] },
   'atomic.lock': {
@@ -208,6 +211,18 @@ export const ADDED_COMMANDS: Readonly<Record<string, AddedCommand>> = {
     since: '0.4.0',
     needs: ['memberHas'],
     exchange: ['ATOMIC.UNLOCK t', /^:[01]$/],
+  },
+  delex: { since: '0.4.0', needs: ['memberHas'], exchange: ['DELEX n IFEQ 9', ':0'] },
+  'delex ifne': {
+    since: '0.4.0',
+    needs: ['memberHas', 'leaderHas'],
+    exchange: ['DELEX b IFNE 9', ':1'],
+  },
+  'set ifne': {
+    since: '0.4.0',
+    needs: ['memberHas', 'leaderHas'],
+    exchange: ['SET b 2 IFNE 9', '+OK'],
+    rejection: /^-ERR syntax error/,
   },
   getrange: { since: '0.3.0', needs: ['memberHas'], exchange: ['GETRANGE n 1 1', '$1 0'] },
   hset: onHash('HSET h a 1', ':1'),
@@ -265,9 +280,11 @@ export async function runRedisCases(target: Target): Promise<void> {
     other: connections.use(await logIn(member.server, OTHER_USER)),
     atLeader: connections.use(await logIn(leader, keyspace)),
   };
-  const added = Object.values(ADDED_COMMANDS).map(({ since, needs, exchange }): Exchange =>
-    needs.every((has) => target[has](since)) ? exchange : [requestOf(exchange), REJECTED],
-  );
+  const added = Object.values(ADDED_COMMANDS).map((command): Exchange => {
+    const { since, needs, exchange, rejection = UNKNOWN_COMMAND } = command;
+    if (needs.every((has) => target[has](since))) return exchange;
+    return [requestOf(exchange), target.memberHas('0.4.0') ? rejection : REJECTED];
+  });
   const cases = {
     ...CASES,
     'added commands': added,

@@ -42,6 +42,7 @@ const WRITES = [
   `del ${KEY}`,
   `unlink ${KEY}`,
   `delifeq ${KEY} ${VALUE}`,
+  `delex ${KEY} ifne other`,
   `rename ${KEY} new`,
   `renamenx ${KEY} new`,
   `expire ${KEY} 0`,

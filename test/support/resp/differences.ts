@@ -24,7 +24,7 @@ export const DIFFERENCES: readonly Difference[] = [
   { example: 'SET "" 1; SCAN 0' },
   { example: 'SET k 1 EX 4000000000' },
   { example: 'APPEND k 1' },
-  { example: 'INCREX k' },
+  { example: 'INCREX k; SET k 2 IFNE 0; DELEX k' },
   {
     example: 'MSET a 1 b 1 c 1 d 1 e 1 f 1 g 1 h 1; SCAN 0 COUNT 1',
     tolerances: { scan: both(/^\*2\r\n\$/) },

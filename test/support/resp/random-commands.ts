@@ -305,7 +305,7 @@ const watchedTransaction = fc
   .tuple(watch, fc.array(valkeyCommand, { maxLength: 2 }), valkeyTransaction)
   .map(([first, between, transaction]) => [first, ...between, ...transaction]);
 
-/** Sequences of all supported commands, except INCREX and QUIT. */
+/** Sequences of all supported commands, except QUIT and those that only Redis has. */
 export const valkeySequences = sequencesOf(
   valkeyCommand,
   valkeyTransaction,
@@ -331,6 +331,16 @@ export const hashSequences = fc
     ]),
   );
 
+const delex = words('delex', key, upTo(1, words('ifeq ifeq ifne ifne foo', value)));
+const otherSetOptions = upTo(
+  1,
+  expiry,
+  keyword('get keepttl'),
+  keyword('get nx xx'),
+  words('ifne ifeq', value),
+);
+const setIfDifferent = words('set', key, value, otherSetOptions, 'ifne', value, otherSetOptions);
+
 const increxCommand = fc.oneof(
   { weight: 5, arbitrary: withAnyArity(increx) },
   words('set', key, value, upTo(1, expiry)),
@@ -342,4 +352,18 @@ export const increxSequences = sequencesOf(
   increxCommand,
   // An invalid DISCARD would leave the transaction open, and the two differ on a nested MULTI.
   transactionsOf(increxCommand, transactionEnd),
+);
+
+const comparingCommand = fc.oneof(
+  withAnyArity(delex),
+  withAnyArity(setIfDifferent),
+  words('set', key, value, upTo(1, expiry)),
+  words('get pttl', key),
+  words('hset', key, oneOf('a'), counter),
+);
+
+/** The same for DELEX and SET with IFNE. */
+export const comparingSequences = sequencesOf(
+  comparingCommand,
+  transactionsOf(comparingCommand, transactionEnd),
 );

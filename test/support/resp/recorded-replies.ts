@@ -9,18 +9,18 @@ export type Step = { readonly command: string; readonly expected: string | undef
 /** The pseudo-command after which the key `k` has expired. */
 export const SLEEP = 'sleep';
 
-const UNSUPPORTED = /^(INCRBYFLOAT|MSETEX|DELEX|DIGEST|EXPIRETIME|WATCH|EVALSHA) /;
+const UNSUPPORTED = /^(INCRBYFLOAT|MSETEX|DIGEST|EXPIRETIME|WATCH|EVALSHA) /;
 /** The reply of an EXEC that WATCH has cancelled. */
 const CANCELLED = '*-1\r\n';
 
 /**
  * Returns the sequences that were recorded from Valkey 9.1.0 and Redis 8.8.0, each from an empty
- * database. The expected replies are Valkey's, or Redis's for a sequence with INCREX.
+ * database. The expected replies are Valkey's, or Redis's for a sequence with INCREX or DELEX.
  */
 export function recordedSequences(protocol: Protocol): Step[][] {
   const text = readFileSync(new URL('../../fixtures/resp-replies.json', import.meta.url), 'utf8');
   return (JSON.parse(text) as readonly (readonly Recorded[])[]).map((sequence) => {
-    const server = sequence.some(({ command }) => command.startsWith('INCREX'))
+    const server = sequence.some(({ command }) => /^(INCREX|DELEX) /.test(command))
       ? 'redis'
       : 'valkey';
     return sequence.map((step, at) => {

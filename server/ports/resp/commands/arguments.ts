@@ -54,7 +54,7 @@ export function textTooLong(bytes: number): LimitError {
 
 /** The cause and the remedy if a command needs a feature of 0.3.0, and the group does not have it. */
 export const UPGRADE_PENDING =
-  'ERR texts, INCRBYFLOAT, databases other than 0, refunds and debt are enabled once all members ' +
+  'texts, INCRBYFLOAT, databases other than 0, refunds and debt are enabled once all members ' +
   'run version 0.3.0 or later; finish the upgrade';
 
 /** Begins a row for the key that is an argument of a request. */

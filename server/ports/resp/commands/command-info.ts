@@ -1,5 +1,5 @@
 // COMMAND, by which clients and exporters find the arity and the key positions of commands.
-import { CommandError } from '../protocol/errors.ts';
+import { CommandError, syntaxError } from '../protocol/errors.ts';
 import {
   array,
   bulk,
@@ -14,6 +14,7 @@ import {
 import { requestOf } from '../protocol/request-parser.ts';
 import { hasArity, keyPositions, type Command, type Commands } from './command.ts';
 import { FIRST_KEY_AT, keysEndOf } from './scripts.ts';
+import { unsupportedOptionError } from './unsupported.ts';
 
 /** What COMMAND reports of a command. */
 export type CommandTraits = Omit<Command, 'decode'>;
@@ -31,7 +32,14 @@ export function commandInfoCommands(described: () => ReadonlyMap<string, Command
   return {
     command: { arity: -1, decode: (_request, { protocol }) => infoOf(parents(), protocol) },
     'command|count': { arity: 2, decode: () => integer(parents().length) },
-    'command|list': { arity: 2, decode: () => bulks(names()) },
+    'command|list': {
+      arity: -2,
+      decode: (request) => {
+        if (request.length === 2) return bulks(names());
+        if (request.word(2) !== 'filterby') throw syntaxError();
+        throw unsupportedOptionError('filterby', 'use COMMAND INFO, or filter the whole list');
+      },
+    },
     'command|info': {
       arity: -2,
       decode: (request, { protocol }) =>

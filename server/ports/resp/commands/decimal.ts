@@ -17,6 +17,7 @@ import {
   type Leader,
   type LeaderPart,
 } from './command.ts';
+import { UnknownCommandError } from './unsupported.ts';
 
 /** The number `digits` times 10 to the power of `exponent`. */
 type Decimal = { readonly digits: bigint; readonly exponent: number };
@@ -46,7 +47,7 @@ export const DECIMAL_COMMANDS: DataCommands = {
 
 function increment(request: Request, leader: Leader): Reply {
   const { rows, server } = leader;
-  if (!supports(server.format(), 'texts')) throw new LimitError(UPGRADE_PENDING);
+  if (!supports(server.format(), 'texts')) throw new UnknownCommandError(request, UPGRADE_PENDING);
   // Valkey checks the type before the amount.
   if (leader.describe(request.text(1))?.kind === 'hash') return WRONG_TYPE;
   const amount = decimalAt(request, 2);

@@ -40,6 +40,7 @@ import {
   type LeaderPart,
 } from './command.ts';
 import { decimalAt, decimalOf, sumOf } from './decimal.ts';
+import { UnknownCommandError } from './unsupported.ts';
 
 /** An absent key has no fields. */
 type Hash = Map<string, string>;
@@ -49,7 +50,7 @@ const TOO_LARGE =
   `ERR the hash would exceed the limit of ${TEXT_BYTES_MAX} bytes, which counts its fields, their values ` +
   `and ${FIELD_OVERHEAD_BYTES} bytes per field; use one key for each field, or keep it in Redis or Valkey`;
 const HASHES_PENDING =
-  'ERR hashes are enabled once all members run version 0.4.0 or later; finish the upgrade';
+  'hashes are enabled once all members run version 0.4.0 or later; finish the upgrade';
 
 export const HASH_COMMANDS: DataCommands = {
   hget: reads(3, (hash, request, protocol) => fieldReply(hash, request.text(2), protocol)),
@@ -88,7 +89,8 @@ function writes(arity: number, run: LeaderPart['run']): DataCommand {
 
 /** @throws CommandError if the key holds another type, or if the group has no hashes yet. */
 function load(request: Request, leader: Leader): Hash {
-  if (!supports(leader.server.format(), 'hashes')) throw new LimitError(HASHES_PENDING);
+  if (!supports(leader.server.format(), 'hashes'))
+    throw new UnknownCommandError(request, HASHES_PENDING);
   beginRow(leader.rows, get.layout, request);
   const results = leader.execute();
   if (results.foundHash()) return unpackHash(results.text());

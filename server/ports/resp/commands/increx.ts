@@ -3,7 +3,7 @@ import type { ResultReader } from '../../../../common/counters/result-reader.ts'
 import { add, saturatedSum } from '../../../../common/counters/operations/add.ts';
 import { NOT_A_COUNTER, OVERFLOW } from '../../../../common/counters/results.ts';
 import { REPLACE_TTL } from '../../../../common/counters/rows.ts';
-import { CommandError, LimitError, syntaxError } from '../protocol/errors.ts';
+import { CommandError, syntaxError } from '../protocol/errors.ts';
 import { array, error, integer, type Int64, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { beginRow, integerAt } from './arguments.ts';
@@ -16,6 +16,7 @@ import {
   type RowsReply,
 } from './command.ts';
 import { isTimeUnit, optionExpiryOf, type ExpiryTime } from './expiry-time.ts';
+import { unsupportedOptionError } from './unsupported.ts';
 
 export const INCREX_COMMANDS: DataCommands = {
   increx: { ...WRITES_KEY, arity: -2, decode: decodeIncrex },
@@ -29,8 +30,7 @@ type Options = {
 };
 
 const FIELD = add.layout.field;
-const NO_FLOATS =
-  'ERR BYFLOAT is not supported; count in a smaller unit with BYINT, or use INCRBYFLOAT';
+const INSTEAD_OF_FLOATS = 'count in a smaller unit with BYINT, or use INCRBYFLOAT';
 const FLAGS: ReadonlySet<string> = new Set(['saturate', 'persist', 'enx']);
 
 function decodeIncrex(request: Request, context: CommandContext): RowsReply {
@@ -85,7 +85,7 @@ function parseOptions(request: Request): Options {
     if (++at === request.length) throw syntaxError();
     if (isTimeUnit(option)) options.time = { unit: option, at };
     else if (option === 'byint') options.delta = integerAt(request, at, 'Increment');
-    else if (option === 'byfloat') throw new LimitError(NO_FLOATS);
+    else if (option === 'byfloat') throw unsupportedOptionError(option, INSTEAD_OF_FLOATS);
     else if (option !== 'lbound' && option !== 'ubound') throw syntaxError();
   }
   return options;

@@ -6,10 +6,10 @@ import { deletion } from '../../../../common/counters/operations/delete.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
 import type { Layout } from '../../../../common/counters/operations/layout.ts';
 import { memoryUsage } from '../../../../common/counters/operations/memory-usage.ts';
-import { syntaxError } from '../protocol/errors.ts';
-import { bulk, encoded, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
+import { CommandError, arityError, syntaxError } from '../protocol/errors.ts';
+import { bulk, encoded, error, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
-import { beginRow, integerAt, setIfText } from './arguments.ts';
+import { beginRow, checkValueSize, integerAt, setIfText } from './arguments.ts';
 import {
   changedReply,
   comparesTextEarly,
@@ -23,6 +23,7 @@ import {
   type LeaderPart,
   type RowsReply,
 } from './command.ts';
+import { rejectDigestOption } from './unsupported.ts';
 
 const ALL_KEYS = { arity: -2, keys: { last: -1, step: 1 } } as const;
 
@@ -37,6 +38,7 @@ export const KEY_COMMANDS: DataCommands = {
   del: { ...ALL_KEYS, access: 'write', decode: onEachKey(deletion.layout, countExisting) },
   unlink: { ...ALL_KEYS, access: 'write', decode: onEachKey(deletion.layout, countExisting) },
   delifeq: { ...WRITES_KEY, arity: 3, decode: decodeDeleteIfEqual },
+  delex: { ...WRITES_KEY, arity: -2, decode: decodeDelex },
   dbsize: { arity: 1, access: 'read', decode: decodeSize },
   'memory|usage': {
     arity: -3,
@@ -107,13 +109,55 @@ function decodeGetAndDelete(request: Request, { rows }: CommandContext): RowsRep
 
 const NOT_EQUAL: LeaderPart = { type: 'leader', run: () => 0 };
 
-function decodeDeleteIfEqual(request: Request, context: CommandContext): RowsReply | LeaderPart {
-  if (comparesTextEarly(request, 2, context)) return NOT_EQUAL;
+/** The expected value is the last argument. */
+function decodeDeleteIfEqual(
+  request: Request,
+  context: CommandContext,
+  reply: RowsReply = changedReply,
+): RowsReply | LeaderPart {
+  const at = request.length - 1;
+  if (comparesTextEarly(request, at, context)) return NOT_EQUAL;
   const { rows } = context;
   const { field } = deletion.layout;
-  beginRow(rows, deletion.layout, request).set(field.expectedValue, request.integer(2));
-  setIfText(rows, field.expectedText, request, 2);
-  return changedReply;
+  beginRow(rows, deletion.layout, request).set(field.expectedValue, request.integer(at));
+  setIfText(rows, field.expectedText, request, at);
+  return reply;
+}
+
+const NOT_A_STRING = error('ERR Key should be of string type if conditions are specified');
+
+const delexReply: RowsReply = (results) =>
+  results.foundHash() ? NOT_A_STRING : changedReply(results);
+
+/** As in Redis, an unknown condition is an error only if the key exists. */
+const DELETE_IF_DIFFERENT: LeaderPart = {
+  type: 'leader',
+  run: (request, leader) => {
+    beginRow(leader.rows, get.layout, request);
+    const before = leader.execute();
+    if (before.foundHash()) return NOT_A_STRING;
+    if (!before.exists()) return 0;
+    if (request.word(2) !== 'ifne')
+      throw new CommandError('ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE');
+    if (before.text() === request.text(3)) return 0;
+    beginRow(leader.rows, deletion.layout, request);
+    return changedReply(leader.execute());
+  },
+};
+
+/** DELEX key [IFEQ value | IFNE value], as in Redis 8.8. */
+function decodeDelex(request: Request, context: CommandContext): RowsReply | LeaderPart {
+  if (request.length === 2) {
+    beginRow(context.rows, deletion.layout, request);
+    return countExisting;
+  }
+  if (request.length !== 4) throw arityError('delex');
+  const condition = request.word(2);
+  rejectDigestOption(condition);
+  checkValueSize(request, 3);
+  return condition === 'ifeq'
+    ? decodeDeleteIfEqual(request, context, delexReply)
+    : DELETE_IF_DIFFERENT;
 }
 
 const sizeReply: RowsReply = (results) => results.value();

@@ -1,4 +1,5 @@
 // ATOMIC.LOCK name token ttl-ms [WAIT ms] [SHARED | PERMITS n], and ATOMIC.UNLOCK token.
+import type { Failure } from '../../../../common/counters/failure.ts';
 import { supports } from '../../../../common/counters/format.ts';
 import {
   checkWaitMs,
@@ -10,8 +11,9 @@ import {
   type LockResult,
 } from '../../../../common/counters/locks.ts';
 import { DONE, isRejection } from '../../../../common/counters/results.ts';
-import { CommandError, LimitError } from '../protocol/errors.ts';
-import { error, integer, nil, type Protocol, type Reply } from '../protocol/reply.ts';
+import { CommandError } from '../protocol/errors.ts';
+import { error, integer, nil, utf8Bytes, type Protocol, type Reply } from '../protocol/reply.ts';
+import { requestOf } from '../protocol/request-parser.ts';
 import type { Request } from '../protocol/request.ts';
 import { dialectOf, integerAt, keyOf } from './arguments.ts';
 import {
@@ -22,6 +24,7 @@ import {
   type PendingLock,
 } from './command.ts';
 import { idOf } from './reservations.ts';
+import { UnknownCommandError } from './unsupported.ts';
 
 const OPTIONS_AT = 4;
 
@@ -39,7 +42,7 @@ export const LOCK_COMMANDS: DataCommands = {
     decode: (request, context) => {
       const { lock } = parse(request, context);
       if (!supports(context.server.format(), 'locks'))
-        throw new LimitError(`ERR ${LOCKS_PENDING.message}`);
+        throw new UnknownCommandError(request, LOCKS_PENDING.message);
       for (const row of lockOperations(lock)) context.rows.write(row);
       return (results, protocol) => replyOf(results.result(), protocol);
     },
@@ -60,6 +63,12 @@ export const LOCK_COMMANDS: DataCommands = {
     },
   },
 };
+
+/** Returns the reply to a wait that has failed because the group has no locks yet, and otherwise undefined. */
+export function upgradePendingReply({ outcome, reason, message }: Failure): Reply | undefined {
+  if (reason !== 'UPGRADE_PENDING' || outcome === 'unknown') return undefined;
+  return error(new UnknownCommandError(requestOf(['ATOMIC.LOCK']), utf8Bytes(message)).message);
+}
 
 /** @throws CommandError */
 function parse(request: Request, { rows }: CommandContext): Pick<PendingLock, 'lock' | 'waitMs'> {

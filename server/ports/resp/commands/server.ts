@@ -40,11 +40,13 @@ export const SERVER_COMMANDS: Commands = {
   waitaof: { arity: 4, decode: waitForSync },
 };
 
+const NO_SUCH_DATABASE = 'ERR DB index is out of range';
+
 const REJECT_DATABASE: LeaderPart = {
   type: 'leader',
   run: (_request, { rows }) => {
     rows.database = 0;
-    throw new LimitError(UPGRADE_PENDING);
+    throw new LimitError(`${NO_SUCH_DATABASE} (${UPGRADE_PENDING})`);
   },
 };
 
@@ -65,7 +67,7 @@ function select(request: Request, { rows, server }: CommandContext): Reply | Lea
 export function selectedBy(request: Request): number {
   const database = integerBetween(request, 1, -(2 ** 31), 2 ** 31 - 1);
   if (database >= 0 && database < DATABASES) return database;
-  throw new CommandError('ERR DB index is out of range');
+  throw new CommandError(NO_SUCH_DATABASE);
 }
 
 /** Seconds and microseconds. */

@@ -18,8 +18,15 @@ import {
   type LeaderPart,
   type RowsReply,
 } from './command.ts';
-import { isTimeUnit, optionExpiryOf, type ExpiryTime, type TimeUnit } from './expiry-time.ts';
+import {
+  isTimeUnit,
+  optionExpiryOf,
+  type ExpiryTime,
+  type RowExpiry,
+  type TimeUnit,
+} from './expiry-time.ts';
 import { countExisting } from './keys.ts';
+import { rejectDigestOption } from './unsupported.ts';
 
 const FIELD = exchange.layout.field;
 const WRITES_PAIRS = { arity: -3, access: 'write', keys: { last: -1, step: 2 } } as const;
@@ -75,6 +82,8 @@ export const SET_COMMANDS: DataCommands = {
 type Options = {
   /** For IFEQ, the position of the expected value. */
   condition?: 'nx' | 'xx' | number;
+  /** The position of the value of IFNE. */
+  unwantedAt?: number;
   expiry?: 'keepttl' | ExpiryTime;
   returnsOldValue: boolean;
 };
@@ -129,10 +138,35 @@ const NOT_EQUAL: LeaderPart = {
 };
 
 function decodeSet(request: Request, context: CommandContext): RowsReply | LeaderPart {
-  const { rows } = context;
-  const { condition, expiry, returnsOldValue } = parseOptions(request);
-  const { ttlMs, modifiers } = optionExpiryOf(request, expiry, context);
-  if (onlyComparesText(request, condition, context)) return NOT_EQUAL;
+  const options = parseOptions(request);
+  const rowExpiry = optionExpiryOf(request, options.expiry, context);
+  if (onlyComparesText(request, options.condition, context)) return NOT_EQUAL;
+  const { unwantedAt } = options;
+  if (unwantedAt === undefined) return writeSet(context.rows, request, options, rowExpiry);
+  checkValueSize(request, 2);
+  checkValueSize(request, unwantedAt);
+  return {
+    type: 'leader',
+    run: (_request, leader) => {
+      const { rows, protocol } = leader;
+      beginRow(rows, get.layout, request);
+      const before = leader.execute();
+      if (before.foundHash() && options.condition !== 'nx') return WRONG_TYPE;
+      if (before.exists() && before.text() === request.text(unwantedAt))
+        return options.returnsOldValue ? valueReply(before, protocol) : nil(protocol);
+      const reply = writeSet(rows, request, options, rowExpiry);
+      return reply(leader.execute(), protocol);
+    },
+  };
+}
+
+/** Writes the rows for all options except IFNE, which no row can express. */
+function writeSet(
+  rows: RowWriter,
+  request: Request,
+  { condition, expiry, returnsOldValue }: Options,
+  { ttlMs, modifiers }: RowExpiry,
+): RowsReply {
   const keepsTtl = expiry === 'keepttl';
   if (returnsOldValue) beginRow(rows, get.layout, request);
   if (typeof condition === 'number') writeComparison(rows, request, condition, ttlMs);
@@ -162,10 +196,12 @@ function parseOptions(request: Request): Options {
   let at = 3;
   for (; at < request.length; at++) {
     const option = request.word(at);
+    rejectDigestOption(option);
     if (conflicts(option, options)) throw syntaxError();
     if (option === 'get') options.returnsOldValue = true;
     else if (option === 'nx' || option === 'xx') options.condition = option;
     else if (option === 'ifeq') options.condition = ++at;
+    else if (option === 'ifne') options.unwantedAt = ++at;
     else if (option === 'keepttl') options.expiry = option;
     else if (isTimeUnit(option)) options.expiry = { unit: option, at: ++at };
     else throw syntaxError();
@@ -174,9 +210,10 @@ function parseOptions(request: Request): Options {
   return options;
 }
 
-/** Every option except IFEQ may be repeated. */
-function conflicts(option: string, { condition, expiry }: Options): boolean {
+/** Every option except IFEQ may be repeated. As in Redis, NX and XX may follow IFNE, but not precede it. */
+function conflicts(option: string, { condition, unwantedAt, expiry }: Options): boolean {
   if (option === 'get') return false;
+  if (option === 'ifeq' && unwantedAt !== undefined) return true;
   const expiryOption = typeof expiry === 'object' ? expiry.unit : expiry;
   const previous = option === 'keepttl' || isTimeUnit(option) ? expiryOption : condition;
   return previous !== undefined && previous !== option;

@@ -1,5 +1,5 @@
 import { permits, type Grant } from '../../access/identity.ts';
-import { arityError } from '../protocol/errors.ts';
+import { arityError, type CommandError } from '../protocol/errors.ts';
 import type { Request } from '../protocol/request.ts';
 import { commandInfoCommands, type CommandTraits } from './command-info.ts';
 import { hasArity, type Command, type DataCommand } from './command.ts';
@@ -93,7 +93,7 @@ export function checkPermission(
 }
 
 /** Whether a connection can use a command with this lowercase name. */
-export function isSupported(name: string): boolean {
+function isSupported(name: string): boolean {
   return !name.includes('|') && DESCRIBED.has(name);
 }
 
@@ -110,7 +110,11 @@ export function labelOf(name: string): string {
 export function findCommand(name: string, request: Request): Command {
   const command = commandOf(name, request);
   if (command !== undefined && hasArity(command, request)) return command;
-  if (command !== undefined) throw arityError(fullNameOf(name, request));
-  if (!PARENTS.has(name)) throw unsupportedError(request);
-  throw request.length === 1 ? arityError(name) : unknownSubcommandError(name, request.text(1));
+  throw checkKnown(name, request) ?? arityError(fullNameOf(name, request));
+}
+
+/** Returns an error if this server lacks the command or the subcommand of a request. */
+export function checkKnown(name: string, request: Request): CommandError | undefined {
+  if (DESCRIBED.has(fullNameOf(name, request))) return undefined;
+  return PARENTS.has(name) ? unknownSubcommandError(request) : unsupportedError(request);
 }

@@ -1,5 +1,6 @@
 import { NONE } from '../../resources/short-list.ts';
 import type { Client, LeaderPart } from '../commands/command.ts';
+import { abortMessage } from '../commands/unsupported.ts';
 import { error, type Reply } from '../protocol/reply.ts';
 import { requestOf } from '../protocol/request-parser.ts';
 import type { Request } from '../protocol/request.ts';
@@ -46,7 +47,7 @@ export class CommandStep implements PendingStep {
 
   reply({ status, unsupported, replies: [reply = ''] }: Outcome): Reply {
     if (unsupported !== '') this.#client.sentUnsupported(unsupported);
-    return status === 'done' ? this.receive(reply) : error(reply);
+    return status === 'done' ? this.receive(reply) : error(abortMessage(reply, this.requests));
   }
 
   /** Returns the leader's reply to the command, after it has had its effect at this member. */

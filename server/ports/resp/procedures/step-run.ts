@@ -16,8 +16,8 @@ import {
   type ScriptCall,
 } from '../commands/command.ts';
 import { NO_SCRIPT, type ScriptCache } from '../commands/script-cache.ts';
-import { checkPermission, dataCommandOf, isSupported, labelOf } from '../commands/table.ts';
-import { isKnownUnsupported, unsupportedError } from '../commands/unsupported.ts';
+import { checkKnown, checkPermission, dataCommandOf, labelOf } from '../commands/table.ts';
+import { isKnownUnsupported } from '../commands/unsupported.ts';
 import { hasChanged } from '../commands/watch.ts';
 import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
 import type { LuaEngine } from '../lua/engine.ts';
@@ -29,6 +29,8 @@ import type { TimeLimit } from './time-limit.ts';
 
 /** Bounds the size of a script's log entry. Most commands take one operation for each of their keys. */
 const OPERATIONS_MAX = 8_192;
+
+const NOT_IN_SCRIPTS = 'ERR This Valkey command is not allowed from script';
 
 const ROWS = new RowWriter();
 
@@ -97,7 +99,7 @@ export class StepRun implements Leader {
     }
     const { rows } = this;
     const { buffer, count } = rows;
-    if (needsUpgrade(this)) throw new LimitError(UPGRADE_PENDING);
+    if (needsUpgrade(this)) throw new LimitError(`ERR ${UPGRADE_PENDING}`);
     this.#operations += count;
     const results = new ResultReader(buffer, this.#deps.draft.execute(rows), 0).next(count);
     rows.truncate(0);
@@ -149,6 +151,7 @@ export class StepRun implements Leader {
       const name = request.word(0);
       const command = dataCommandOf(name, request);
       if (command === undefined) {
+        // Later versions recognize this wording; see `abortMessage`.
         throw new AbortError(`ERR the leader does not know '${labelOf(name)}'; upgrade it`);
       }
       this.rows.database = databaseAt(modes, at);
@@ -162,13 +165,11 @@ export class StepRun implements Leader {
   readonly #callFromScript = (request: Request, protocol: Protocol): Returned => {
     const name = request.word(0);
     const command = dataCommandOf(name, request);
-    if (command === undefined && !isSupported(name)) return this.#rejectUnknown(name, request);
-    if (command !== undefined && !hasArity(command, request)) {
+    if (command === undefined) return this.#rejectInScript(name, request);
+    if (!hasArity(command, request)) {
       return error('ERR Wrong number of args calling command from script');
     }
-    if (command === undefined || command.isDeniedInScripts === true) {
-      return error('ERR This Valkey command is not allowed from script');
-    }
+    if (command.isDeniedInScripts === true) return error(NOT_IN_SCRIPTS);
     const denial = checkPermission(this.#caller, command, request);
     if (denial !== undefined) return error(`ERR ACL failure in script: ${denial}`);
     if (this.#isReadOnlyScript && command.access === 'write') {
@@ -181,11 +182,12 @@ export class StepRun implements Leader {
     );
   };
 
-  #rejectUnknown(name: string, request: Request): Reply {
+  #rejectInScript(name: string, request: Request): Reply {
+    const unknown = checkKnown(name, request);
+    if (unknown === undefined) return error(NOT_IN_SCRIPTS);
     this.#unsupported = labelOf(name);
-    if (!isKnownUnsupported(name)) return error('ERR Unknown command called from script');
-    this.#limitsHit++;
-    return error(unsupportedError(request).message);
+    if (isKnownUnsupported(name)) this.#limitsHit++;
+    return error(unknown.messageInScript);
   }
 
   #run(command: DataCommand, request: Request, protocol: Protocol, isInScript = false): Returned {
@@ -197,7 +199,7 @@ export class StepRun implements Leader {
       if (typeof decoded === 'string') return decoded;
       if (decoded.type === 'leader') return decoded.run(request, this);
       const name = request.word(0).toUpperCase();
-      throw new LimitError(`ERR ${name} is not supported in scripts; send it on its own`);
+      throw new LimitError(`${NOT_IN_SCRIPTS} (send ${name} on its own)`);
     } catch (thrown) {
       if (!(thrown instanceof CommandError) || thrown instanceof AbortError) throw thrown;
       return this.#errorReply(thrown, request, isInScript);
@@ -222,6 +224,6 @@ export class StepRun implements Leader {
       this.#limitsHit++;
       if (this.#isTransaction && !isInScript) throw new AbortError(thrown.message);
     }
-    return error(thrown.message);
+    return error(isInScript ? thrown.messageInScript : thrown.message);
   }
 }

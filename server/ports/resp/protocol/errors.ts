@@ -6,6 +6,8 @@ export class ProtocolError extends Error {
 /** A command is rejected. The message is the error reply, including its code. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
+  /** The error reply if a script has sent the command. */
+  readonly messageInScript: string = this.message;
 
   /** Records no stack trace, which nothing reads and which costs more than executing a command. */
   constructor(message: string) {

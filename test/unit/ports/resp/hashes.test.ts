@@ -126,7 +126,7 @@ describe.each([
 
   it.each([OLDEST_FORMAT, FORMAT_OF.texts])('has no effect in format %i', (format) => {
     session.state.sequences.format = format;
-    expectRejected(command, /ERR hashes are enabled once all members run/);
+    expectRejected(command, /ERR [uU]nknown command .*hashes are enabled once all members run/);
   });
 
   it('works at a member that does not know yet that the group is upgraded', () => {

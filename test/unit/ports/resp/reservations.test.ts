@@ -101,7 +101,7 @@ describe('ATOMIC.HOLDERS', () => {
   it('is rejected in MULTI and in a script', () => {
     expect(run('MULTI', 'ATOMIC.HOLDERS k', 'EXEC')).toMatch(/^-EXECABORT .*ATOMIC.HOLDERS is not/);
     const reply = session.call('EVAL', "return redis.call('ATOMIC.HOLDERS', 'k')", '0');
-    expect(reply).toMatch(/^-ERR .*(?:not supported in scripts|not allowed from script)/);
+    expect(reply).toMatch(/^-ERR This Valkey command is not allowed from script/);
   });
 });
 

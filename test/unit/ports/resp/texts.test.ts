@@ -248,6 +248,15 @@ describe('before the last member is upgraded', () => {
     expect(session.counters.size).toBe(0);
   });
 
+  it.each([
+    ['SELECT 1', 'DB index is out of range'],
+    ['INCRBYFLOAT k 1', "unknown command 'INCRBYFLOAT', with args beginning with: 'k' '1'"],
+    [`EVAL "redis.call('INCRBYFLOAT', 'k', 1)" 0`, 'Unknown command called from script'],
+    [`EVAL "redis.call('ATOMIC.LOCK', 'k', 't', 9000)" 0`, 'Unknown command called from script'],
+  ])('the error of %s begins as on a server that lacks it', (command, start) => {
+    expect(run(command)).toMatch(new RegExp(`^-ERR ${start} .*finish the upgrade`));
+  });
+
   it('a transaction with a text is discarded', () => {
     expect(run('MULTI', 'INCR j', 'SET k a', 'EXEC')).toMatch(/^-EXECABORT .*finish the upgrade/);
     expect(session.counters.size).toBe(0);
@@ -269,6 +278,7 @@ describe('before the last member is upgraded', () => {
 
   it.each([
     ['DELIFEQ k a', ':0\r\n'],
+    ['DELEX k IFEQ a', ':0\r\n'],
     ['SET k 2 IFEQ a', '$-1\r\n'],
     ['SET k 2 IFEQ 01 GET', bulk('1')],
     ["EVAL \"return redis.call('DELIFEQ', 'k', 'a')\" 0", ':0\r\n'],
