@@ -47,12 +47,13 @@ install_strict_python() {
     micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge python=3.13 pip
 }
 
-# Puts Go, Python and grpcurl on the PATH, from conda-forge if the machine lacks them.
+# Puts Go, Python, grpcurl and Traefik on the PATH, from conda-forge if the machine lacks them.
 install_language_tools() {
   local prefix=$PWD/.cache/language-tools packages=()
   PATH=$PATH:$prefix/bin
   command -v go >/dev/null || packages+=(go-nocgo=1.26)
   command -v grpcurl >/dev/null || packages+=(grpcurl=1.9.3)
+  command -v traefik >/dev/null || packages+=(traefik=3.7.1)
   scripts/install-packages.sh haproxy || return
   if ! python3 -c 'import ensurepip, pip' 2>/dev/null; then
     PATH=$prefix/bin:$PATH

@@ -30,6 +30,7 @@ export type Facility =
   | 'ruby'
   | 'strace'
   | 'strictPython'
+  | 'traefik'
   | 'valkey'
   | 'weed';
 
@@ -100,6 +101,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => strictPython() !== undefined,
     remedy: 'install Python 3.13 or newer as python3, or name it in STRICT_PYTHON',
   },
+  traefik: { isMet: () => isOnPath('traefik'), remedy: 'install traefik 3.7.1 from conda-forge' },
   valkey: referenceRequirement('valkey'),
   weed: { isMet: () => isOnPath('weed'), remedy: 'install seaweedfs 4.18 from conda-forge' },
 };

@@ -1,6 +1,7 @@
 // Applications that use the limiter libraries unmodified. Ours take the arguments
 // `[LIBRARY] REDIS_PORT PORT`, and respond to `GET /?key=K&limit=N&seconds=S` with 200 if the
 // library allows the request, 429 if it blocks it, and 500 if it fails.
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Facility } from '../../support/requires.ts';
 import {
   envoyRateLimitService,
@@ -11,6 +12,7 @@ import {
   type Command,
 } from '../programs.ts';
 import type { Program } from './deployment.ts';
+import { TRAEFIK_WINDOWS, askTraefik, traefikCommand } from './traefik.ts';
 
 /** Allows `limit` requests for `key` in a window of `seconds`. */
 export type Rule = { readonly key: string; readonly limit: number; readonly seconds: number };
@@ -75,6 +77,22 @@ const java = (library: string) => async (): Promise<Command> => [
 
 const go = (library: string) => async (): Promise<Command> => [await goLimiters(), library];
 
+function laravel(limiter: 'throttle' | 'funnel'): Application {
+  return {
+    ...OUR_REQUESTS,
+    name: `Laravel's Redis::${limiter}`,
+    facilities: ['php'],
+    counts: 'none',
+    command: phpServer('test/languages/limiters/php/laravel.php'),
+    request: async (url, rule) => {
+      // On any server, a throttle starts again if a request from the second before its window arrives late.
+      const leftMs = 1_000 - (Date.now() % 1_000);
+      if (limiter === 'throttle' && leftMs < 500) await pause(leftMs + 10);
+      return OUR_REQUESTS.request(`${url}/${limiter}`, rule);
+    },
+  };
+}
+
 /** Asks Envoy's rate limit service about one request, with the JSON form of Envoy's gRPC call. */
 export function askEnvoyService(
   url: string,
@@ -133,6 +151,15 @@ export const APPLICATIONS: readonly Application[] = [
   ours('ulule/limiter', ['go'], 'all', go('ulule')),
   ours('redis_rate', ['go'], 'none', go('redis_rate')),
   ENVOY_SERVICE,
+  ours('a token-bucket script on a hash', [], 'none', node('token-bucket')),
+  {
+    name: 'Traefik',
+    facilities: ['traefik'],
+    counts: 'none',
+    command: traefikCommand,
+    request: askTraefik,
+    shortWindows: TRAEFIK_WINDOWS,
+  },
 ];
 
 export const LONG_APPLICATIONS: readonly Application[] = [
@@ -140,6 +167,8 @@ export const LONG_APPLICATIONS: readonly Application[] = [
   ours("Redisson's RAtomicLong", ['java'], 'allowed', java('redisson')),
   ours("Spring Data's RedisAtomicLong", ['java'], 'allowed', java('spring-data')),
   ours('bucket4j', ['java'], 'none', java('bucket4j')),
+  laravel('throttle'),
+  laravel('funnel'),
   {
     name: "Symfony's RateLimiter",
     facilities: ['php'],

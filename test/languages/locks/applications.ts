@@ -1,4 +1,4 @@
-// Applications that use the lock libraries unmodified. They take the arguments `REDIS_PORT PORT`, and
+// Applications that use the lock libraries unmodified. They take the arguments `[LIBRARY] REDIS_PORT PORT`, and
 // serve `GET /ACTION?key=K&seconds=S&owner=O` for the actions `acquire`, `extend` and `release`. The
 // status is 200 if the action succeeds, 409 if the library denies it, and 500 if it fails. An
 // application that keeps nothing between requests returns the `owner` as the body of `acquire`.
@@ -50,9 +50,15 @@ export const LONG_LOCK_APPLICATIONS: readonly LockApplication[] = [
     ...ours('ShedLock', ['java'], async () => [
       ...(await javaWithLibraries()),
       `${LOCKS}/java/main.java`,
+      'shedlock',
     ]),
     checksOwner: false,
   },
+  ours("Spring Integration's RedisLockRegistry", ['java'], async () => [
+    ...(await javaWithLibraries()),
+    `${LOCKS}/java/main.java`,
+    'spring-integration',
+  ]),
   {
     name: "Laravel's Cache::lock",
     facilities: ['php'],

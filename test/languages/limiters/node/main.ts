@@ -44,6 +44,26 @@ function expressRateLimit({ key, limit, seconds }: Rule): RequestHandler {
   });
 }
 
+/** The usual hand-written limiter. It regains one token in a window, and its key then expires. */
+const TOKEN_BUCKET = `
+redis.replicate_commands()
+local capacity, seconds = tonumber(ARGV[1]), tonumber(ARGV[2])
+local time = redis.call('TIME')
+local now = time[1] + time[2] / 1e6
+local stored, updated = unpack(redis.call('HMGET', KEYS[1], 'tokens', 'updated'))
+local tokens = stored and math.min(capacity, stored + (now - updated) / seconds) or capacity
+local taken = tokens >= 1 and 1 or 0
+redis.call('HMSET', KEYS[1], 'tokens', tokens - taken, 'updated', now)
+redis.call('EXPIRE', KEYS[1], seconds)
+return taken`;
+
+function tokenBucket({ key, limit, seconds }: Rule): RequestHandler {
+  return async (_request, response) => {
+    const taken = await redis.eval(TOKEN_BUCKET, 1, key, limit, seconds);
+    response.status(taken === 1 ? 200 : 429).end();
+  };
+}
+
 /** These libraries fix the window when a limiter is created, so each rule gets its own. */
 function serveExpress(limiterOf: (rule: Rule) => RequestHandler): void {
   const limiters = new Map<string, RequestHandler>();
@@ -71,4 +91,5 @@ async function serveFastify(): Promise<void> {
 
 if (library === 'rate-limiter-flexible' || library === 'database-1') serveExpress(flexible);
 else if (library === 'rate-limit-redis') serveExpress(expressRateLimit);
+else if (library === 'token-bucket') serveExpress(tokenBucket);
 else await serveFastify();

@@ -99,7 +99,9 @@ describe('ATOMIC.HOLDERS', () => {
   });
 
   it('is rejected in MULTI and in a script', () => {
-    expect(run('MULTI', 'ATOMIC.HOLDERS k', 'EXEC')).toMatch(/^-EXECABORT .*ATOMIC.HOLDERS is not/);
+    expect(run('MULTI', 'ATOMIC.HOLDERS k', 'EXEC')).toMatch(
+      /^-EXECABORT .*'atomic.holders' not allowed/,
+    );
     const reply = session.call('EVAL', "return redis.call('ATOMIC.HOLDERS', 'k')", '0');
     expect(reply).toMatch(/^-ERR This Valkey command is not allowed from script/);
   });
