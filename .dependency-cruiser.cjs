@@ -348,6 +348,7 @@ module.exports = {
       ...COMPOSITION,
     ]),
     onlyIn('@aws-sdk', ['^server/cli/backup/s3-']),
+    onlyIn('ioredis', ['^server/cli/copy/connection']),
     onlyIn('winston', [PROCESS, ...COMPOSITION]),
     onlyIn('prom-client', ['^server/ports/http/', '^operator/', ...COMPOSITION]),
     onlyIn('@kubernetes/client-node', ['^operator/']),

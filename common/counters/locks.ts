@@ -9,6 +9,8 @@ import { checkKey, operationOf, typeName, type Dialect } from './validation.ts';
 
 /** The counter in database 0 from which all locks of a keyspace draw their fencing numbers. */
 export const FENCE_KEY = 'fence:atomic.lock';
+/** Applications may raise the counter up to here. Its numbers then stay exact in Lua and JavaScript. */
+export const FENCE_RAISED_MAX = 2n ** 52n;
 
 /** The permits of a shared lock. An exclusive holder takes this amount, and any other holder 1. */
 export const PERMITS_MAX = 1_000_000;

@@ -5,6 +5,7 @@ import { packageVersion } from '../../common/process/version.ts';
 import { adminCommand } from './commands/admin.ts';
 import { argumentsOf } from './commands/arguments.ts';
 import { benchCommand } from './commands/bench.ts';
+import { copyCommand } from './commands/copy.ts';
 import { countCommand } from './commands/count.ts';
 import { dataCommands } from './commands/data.ts';
 import { lockCommand, unlockCommand } from './commands/lock.ts';
@@ -54,6 +55,7 @@ function programOf(terminal: Terminal, argv: readonly string[]): Command {
   for (const command of reservationCommands(terminal)) program.addCommand(command);
   program.addCommand(lockCommand(terminal, argv));
   program.addCommand(unlockCommand(terminal));
+  program.addCommand(copyCommand(terminal));
   program.addCommand(countCommand(terminal));
   program.addCommand(benchCommand(terminal));
   program.addCommand(statusCommand(terminal));

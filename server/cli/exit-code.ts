@@ -39,7 +39,7 @@ Exit codes:
   125  asking for the lock failed (lock)
   126  the command cannot be run (lock)
   127  the command was not found (lock)
-  130  interrupted (list), or interrupted twice
+  130  interrupted (list, copy), or interrupted twice
   255  failed or invalid arguments (admin, test); unexpected counter value (count)
 `;
 

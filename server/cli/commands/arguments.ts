@@ -14,6 +14,9 @@ const SWITCHES: ReadonlySet<string> = new Set([
   'allow-stale',
   'yes',
   'shared',
+  'dry-run',
+  'replace',
+  'skip-unsupported',
   ...LAYOUTS.flatMap(({ clientFields }) => clientFields)
     .filter(({ kind }) => kind === 'boolean')
     .map(({ name }) => flagOf(name)),
@@ -37,10 +40,13 @@ export function argumentsOf(argv: readonly string[]): string[] {
 
 /** Anywhere else, an error message could quote the URL's password, or it could become a key. */
 function checkUrlPositions(argv: readonly string[]): void {
+  const names = argv[0] === 'copy' ? ['from', 'to', 'url'] : ['url'];
+  const flag = new RegExp(`^--?(${names.join('|')})$`);
   for (const [index, argument] of argv.entries()) {
-    const isUrlFlag = /^--?url=/.test(argument) || /^--?url$/.test(argv[index - 1] ?? '');
+    const isUrlFlag = flag.test(argument.split('=')[0] ?? '') || flag.test(argv[index - 1] ?? '');
     if (isUrlFlag || !URL_WITH_PASSWORD.test(argument)) continue;
-    throw new InvalidArgumentError(`argument ${index + 1} is a URL, which belongs in --url`);
+    const places = names.map((name) => `--${name}`).join(' or ');
+    throw new InvalidArgumentError(`argument ${index + 1} is a URL, which belongs in ${places}`);
   }
 }
 

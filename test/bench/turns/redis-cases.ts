@@ -100,6 +100,8 @@ const KEY_CASES = [
       [name, longKey(1), KEY],
     ]),
   ),
+  redis('atomic.describe', (n) => [['ATOMIC.DESCRIBE', aliased(n)]]),
+  redis('atomic.keyspace', () => [['ATOMIC.KEYSPACE']], NOT_IN_MULTI),
   redis('incr of a short key', () => [['INCR', 'k']], ALSO_CONNECTIONS),
   redis('incr of a 1 MiB key', () => [['INCR', huge('\xff')]]),
   redis('incrby 1 MiB of digits', () => [['INCRBY', 'k', huge('9')]], { reply: /not an integer/ }),

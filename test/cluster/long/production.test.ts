@@ -4,6 +4,8 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parse } from 'yaml';
 import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
+import { requires } from '../../support/requires.ts';
+import { startRedis } from '../../support/resp/copy-sides.ts';
 import {
   applyCredentials,
   createNamespace,
@@ -15,11 +17,14 @@ import {
   storage,
   storedKeys,
 } from '../support/backup-fixture.ts';
+import { program, runInCluster } from '../support/cluster-access.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';
 import { RedisClient } from '../support/redis-client.ts';
+import { S3Gateway } from '../support/s3-gateway.ts';
 
 const EXAMPLE = resolve(import.meta.dirname, '../../../deploy/examples/production.yaml');
+const GUIDE = resolve(import.meta.dirname, '../../../docs/guides/migration.md');
 
 const cluster = new ClusterUnderTest('production-test');
 const shop = new RedisClient(cluster, 'shop');
@@ -78,5 +83,32 @@ describe('the production example', () => {
       expect(await storedKeys('production')).toContainEqual(expect.stringContaining('manifest'));
     },
     10 * MINUTES,
+  );
+
+  requires('expendableNodes', 'weed', 'valkey')(
+    "takes keys from Valkey and returns them, with the migration guide's commands",
+    async () => {
+      await using resources = new AsyncDisposableStack();
+      const old = await startRedis(resources, ['--requirepass', 'PASSWORD']);
+      // The gateway forwards any TCP protocol.
+      const { host } = new URL(resources.use(await S3Gateway.start(old.port)).endpoint);
+      await old.call('AUTH PASSWORD', 'MSET orders:moved 4711 moved 7');
+      const blocks = readFileSync(GUIDE, 'utf8').match(/(?<=```sh\n)[^`]*kubectl exec[^`]*/g) ?? [];
+      expect(blocks).toHaveLength(2);
+      const [moveIn = '', moveBack = ''] = blocks;
+      const script = [
+        `kubectl() { command '${program('kubectl')}' -n ${cluster.namespace} "$@"; }`,
+        moveIn.replace('@redis:6379', `@${host}`),
+        'kubectl exec counters-0 -- atomic add orders:moved --keyspace=shop --timeout-ms=60000',
+        moveBack,
+      ];
+      await cluster.conditionIs('SequencesReady', 'True/Protected');
+      await runInCluster(['bash', '-ec', script.join('\n')]);
+      expect(await as('shop', 'get', 'moved')).toBe('7');
+      const issued = await as('shop', 'get', 'orders:moved');
+      expect(Number(issued)).toBeGreaterThan(4_711);
+      expect(await old.call('AUTH PASSWORD', 'GET orders:moved')).toBe(issued);
+    },
+    5 * MINUTES,
   );
 });

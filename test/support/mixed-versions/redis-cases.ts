@@ -201,6 +201,16 @@ const onHash = (...exchange: Exchange): AddedCommand => ({
 
 /** The later commands, as COMMAND LIST names them, and options. They use what `CASES` have written. */
 export const ADDED_COMMANDS: Readonly<Record<string, AddedCommand>> = {
+  'atomic.describe': {
+    since: '0.4.0',
+    needs: ['memberHas', 'leaderHas'],
+    exchange: ['ATOMIC.DESCRIBE a', /^\*4 \$7 counter /],
+  },
+  'atomic.keyspace': {
+    since: '0.4.0',
+    needs: ['memberHas', 'leaderHas'],
+    exchange: ['ATOMIC.KEYSPACE', /^\*5 /],
+  },
   'atomic.holders': { since: '0.3.0', needs: ['memberHas'], exchange: ['ATOMIC.HOLDERS a', /^\*/] },
   'atomic.lock': {
     since: '0.4.0',

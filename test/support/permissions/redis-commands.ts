@@ -80,6 +80,7 @@ const READS: readonly (readonly [string | readonly string[], RegExp])[] = [
   [`pexpiretime ${KEY}`, NO_TTL],
   ['scan 0 COUNT 1000', EMPTY_PAGE],
   [`atomic.holders ${HELD_KEY}`, EMPTY_PAGE],
+  [`atomic.describe ${KEY}`, /^\*4\r\n\$4\r\nnone/],
   ['info keyspace', /# Keyspace\r\n\r\n$/],
   [['eval', SCRIPT, '0'], NIL],
   [['eval_ro', SCRIPT, '0'], NIL],
@@ -95,7 +96,7 @@ const CONNECTION = [
   ...['script|load return(1)', 'script|kill', 'script|help', 'hello 2', 'readonly', 'readwrite'],
   ...['client|help', 'client|id', 'client|getname', 'client|setname a', 'client|setinfo lib-ver 1'],
   ...['wait 0 0', 'waitaof 0 0 0', 'command', 'command|count', 'command|list', 'command|info get'],
-  ...['command|docs', 'command|getkeys get a'],
+  ...['command|docs', 'command|getkeys get a', 'atomic.keyspace'],
 ];
 
 /** They need no identity. */

@@ -16,9 +16,13 @@ export class ReferenceServer implements AsyncDisposable {
   }
 
   /** @throws Error with the server's log if it exits before it accepts connections. */
-  static async start(reference: Reference, port = leasePort()): Promise<ReferenceServer> {
+  static async start(
+    reference: Reference,
+    port = leasePort(),
+    extraFlags: readonly string[] = [],
+  ): Promise<ReferenceServer> {
     const program = join(referenceFolder(reference) ?? '', REFERENCES[reference].program);
-    const flags = ['--bind', '127.0.0.1', '--port', String(port), '--save', ''];
+    const flags = ['--bind', '127.0.0.1', '--port', String(port), '--save', '', ...extraFlags];
     const child = spawn(program, flags, { cwd: tmpdir(), stdio: ['ignore', 'pipe', 'inherit'] });
     await new Promise<void>((resolve, reject) => {
       let log = '';

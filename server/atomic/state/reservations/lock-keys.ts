@@ -1,6 +1,6 @@
 // The keys that locks use: one for each held lock, and the counter of fencing numbers.
 import { supports } from '../../../../common/counters/format.ts';
-import { FENCE_KEY } from '../../../../common/counters/locks.ts';
+import { FENCE_KEY, FENCE_RAISED_MAX } from '../../../../common/counters/locks.ts';
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import {
   DONE,
@@ -30,9 +30,6 @@ const ADD = OPERATIONS.add.layout.field;
 const EXCHANGE = OPERATIONS.exchange.layout.field;
 const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
 const DELETE = OPERATIONS.delete.layout.field;
-
-/** Applications may raise the counter up to here. Its numbers then stay exact in Lua and JavaScript. */
-const RAISED_MAX = 2n ** 52n;
 
 const FENCE_RECORD = new Int32Array(KEY_AT + keyWords(FENCE_KEY.length));
 setHeader(FENCE_RECORD, FENCE_KEY.length, INT64_WORDS);
@@ -88,5 +85,5 @@ function raises({ value }: CounterCursor, row: RowReader): boolean {
   if (row.layout.type !== 'add' || row.ttlMs !== undefined || row.hasField(ADD.saturate))
     return false;
   const delta = row.int64(ADD.delta) ?? 0n;
-  return delta > 0n && value + delta <= RAISED_MAX;
+  return delta > 0n && value + delta <= FENCE_RAISED_MAX;
 }

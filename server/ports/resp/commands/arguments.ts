@@ -82,6 +82,11 @@ export function keyOf(bytes: string): string {
   return `${prefix}#sha256:${hash('sha256', buffer)}`;
 }
 
+/** Whether a name has the form of an alias. */
+export function isAlias(name: string): boolean {
+  return /#sha256:[0-9a-f]{64}$/.test(name);
+}
+
 /** Returns a key of at most 512 bytes that names the same counter. */
 export function compactKey(bytes: string): string {
   return bytes.length <= NAME_BYTES_MAX ? bytes : utf8Bytes(keyOf(bytes));

@@ -4,7 +4,7 @@ import { NEWEST_FORMAT, supports } from '../../../../common/counters/format.ts';
 import type { LockRequest, LockResult } from '../../../../common/counters/locks.ts';
 import { joinRows, type RowWriter } from '../../../../common/counters/row-writer.ts';
 import type { CounterPage, ListQuery } from '../../../../common/counters/service.ts';
-import type { KeyDescription } from '../../../atomic/service/draft.ts';
+import type { KeyDescription, KeyspaceDescription } from '../../../atomic/service/draft.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import type { Identity } from '../../access/identity.ts';
 import { error, nil, type Protocol, type Reply, type Returned } from '../protocol/reply.ts';
@@ -117,6 +117,8 @@ export type ScriptCall = {
 
 /** What a command can use at the leader. Time stands still, and no other command runs meanwhile. */
 export type Leader = CommandContext & {
+  /** Group time. */
+  readonly timeMs: number;
   /**
    * Executes and removes `rows`. The results are valid until the next call.
    *
@@ -127,6 +129,7 @@ export type Leader = CommandContext & {
   versionOf(key: string): string;
   /** Describes a key of the selected database, unless it is absent. Execute a row with that key first. */
   describe(key: string): KeyDescription | undefined;
+  describeKeyspace(): KeyspaceDescription & { readonly name: string };
   /** @throws CommandError if the script does not compile. */
   compile(script: Script): void;
   /** @throws AbortError if the script exceeds a limit. */

@@ -4,6 +4,7 @@ import type { Request } from '../protocol/request.ts';
 import { commandInfoCommands, type CommandTraits } from './command-info.ts';
 import { hasArity, type Command, type DataCommand } from './command.ts';
 import { DECIMAL_COMMANDS } from './decimal.ts';
+import { DESCRIBE_COMMANDS } from './describe.ts';
 import { EXPIRE_COMMANDS } from './expire.ts';
 import { HANDSHAKE_COMMANDS } from './handshake.ts';
 import { HASH_COMMANDS } from './hashes.ts';
@@ -36,6 +37,7 @@ export const DATA_COMMANDS: ReadonlyMap<string, DataCommand> = new Map(
     ...RENAME_COMMANDS,
     ...EXPIRE_COMMANDS,
     ...SCAN_COMMANDS,
+    ...DESCRIBE_COMMANDS,
     ...SCRIPT_COMMANDS,
     ...WATCH_COMMANDS,
     ...STATELESS_COMMANDS,

@@ -1,7 +1,7 @@
 import { get } from '../../../../common/counters/operations/get.ts';
 import { ResultReader } from '../../../../common/counters/result-reader.ts';
 import { RowWriter } from '../../../../common/counters/row-writer.ts';
-import type { Draft, KeyDescription } from '../../../atomic/service/draft.ts';
+import type { Draft, KeyDescription, KeyspaceDescription } from '../../../atomic/service/draft.ts';
 import { permits } from '../../access/identity.ts';
 import { keyOf, UPGRADE_PENDING } from '../commands/arguments.ts';
 import {
@@ -72,6 +72,10 @@ export class StepRun implements Leader {
     };
   }
 
+  get timeMs(): number {
+    return this.#deps.draft.timeMs;
+  }
+
   /** The caller rolls the draft back unless the status is `done`. */
   evaluate(step: Step, now: number): Outcome {
     this.#caller = step.caller;
@@ -115,6 +119,10 @@ export class StepRun implements Leader {
 
   describe(key: string): KeyDescription | undefined {
     return this.#deps.draft.describe(keyOf(key), this.rows.database);
+  }
+
+  describeKeyspace(): KeyspaceDescription & { readonly name: string } {
+    return { ...this.#deps.draft.describeKeyspace(), name: this.#deps.keyspace };
   }
 
   compile(script: Script): void {

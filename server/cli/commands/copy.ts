@@ -1,0 +1,57 @@
+import { Command, Option } from 'commander';
+import { endpointOf } from '../copy/endpoint.ts';
+import type { Terminal } from '../terminal.ts';
+import { withAccessFlags } from './access-flags.ts';
+import { groupOption, wholeNumber, type GroupFlags } from './arguments.ts';
+import { groupClientOf } from './keyspaces.ts';
+
+type Side = 'from' | 'to';
+
+type CopyFlags = Omit<GroupFlags, 'conf'> &
+  Readonly<Record<Side | 'match', string>> &
+  Readonly<Partial<Record<`${Side}Tls${'Path' | 'CaFile'}` | 'conf', string>>> &
+  Readonly<Record<'dryRun' | 'replace' | 'skipUnsupported', boolean>>;
+
+/** Outlasts a failover, and the time that a Service needs to drop the failed member. */
+const TIMEOUT_MS = 60_000;
+
+const HELP = `
+A URL is redis[s]://[USER:PASSWORD@]HOST[:PORT][/DATABASE]. Without a database, all are copied.
+ATOMIC_FROM_PASSWORD and ATOMIC_TO_PASSWORD supply a password that the URL lacks.
+--url, --conf and the flags beside them are the administrator's connection, which sequences need.`;
+
+/** Creates `atomic copy`. */
+export function copyCommand(terminal: Terminal): Command {
+  const command = new Command('copy')
+    .summary('Copy keys from or to Redis or Valkey.')
+    .description('Copy keys from or to Redis or Valkey, and verify them. Stop their writers first.')
+    .addHelpText('after', HELP);
+  addSideFlags(command, 'from', 'source');
+  addSideFlags(command, 'to', 'target');
+  command
+    .option('--match <pattern>', 'copy only these keys, as in SCAN', '*')
+    .option('--dry-run', 'report what would happen, and write nothing', false)
+    .option('--replace', 'replace different values at the target, but lower no sequence', false)
+    .option('--skip-unsupported', 'leave out the keys that cannot be copied', false)
+    .option('--timeout-ms <ms>', 'how long to retry each request', wholeNumber(1), TIMEOUT_MS);
+  withAccessFlags(command).addOption(groupOption());
+  return command.action(async () => {
+    const flags = command.opts<CopyFlags>();
+    const { conf } = flags;
+    const endpoint = (side: Side) =>
+      endpointOf(side, flags[side], flags[`${side}TlsPath`], flags[`${side}TlsCaFile`]);
+    const ends = { from: endpoint('from'), to: endpoint('to') };
+    await using admin = conf === undefined ? undefined : groupClientOf({ ...flags, conf });
+    // No other command loads the Redis client.
+    const { copyKeys } = await import('../copy/copy.ts');
+    await copyKeys({ ...flags, ...ends, admin, signal: terminal.stopSignal() }, terminal);
+  });
+}
+
+function addSideFlags(command: Command, side: Side, role: string): void {
+  const url = new Option(`--${side} <url>`, `the Redis port of the ${role}`);
+  command
+    .addOption(url.env(`ATOMIC_${side.toUpperCase()}`).makeOptionMandatory())
+    .option(`--${side}-tls-ca-file <file>`, `CAs to trust for the ${role}`)
+    .option(`--${side}-tls-path <folder>`, 'directory with tls.crt, tls.key and ca.crt');
+}

@@ -1,0 +1,247 @@
+// A copy scans its source three times: to find all obstacles, to write, and to verify. It keeps no list
+// of keys. See docs/guides/migration.md.
+import { performance } from 'node:perf_hooks';
+import type { MembershipClient } from '../../../client/admin/membership-client.ts';
+import { ruleText } from '../../../common/counters/sequences.ts';
+import { messageOf } from '../../../common/model/error.ts';
+import { keyOf } from '../../ports/resp/commands/arguments.ts';
+import { EXIT, ExitError } from '../exit-code.ts';
+import type { Terminal } from '../terminal.ts';
+import { AtomicraftStore } from './atomicraft-store.ts';
+import { bytesOf, Connection, infoOf } from './connection.ts';
+import type { Address, Endpoint } from './endpoint.ts';
+import { clusterViewOf } from './redis-cluster.ts';
+import { RedisStore } from './redis-store.ts';
+import type { RetryLimits } from './retry.ts';
+import { prefixesFor, RuleAdmin } from './rules.ts';
+import { Scan, type ScanOptions, type Side } from './scan.ts';
+import type { Survey } from './store.ts';
+import type { Tally } from './tally.ts';
+import { requestOf, type Write } from './writes.ts';
+
+/** The flags of `atomic copy`. */
+export type CopyOptions = RetryLimits & {
+  readonly from: Endpoint;
+  readonly to: Endpoint;
+  readonly admin: MembershipClient | undefined;
+  readonly match: string;
+  readonly dryRun: boolean;
+  readonly replace: boolean;
+  readonly skipUnsupported: boolean;
+};
+
+/** A failover or a slow write shifts TTLs, which a further round of writing and verifying corrects. */
+const ROUNDS_MAX = 4;
+const PROGRESS_INTERVAL_MS = 2_000;
+
+/**
+ * Copies and verifies the selected keys, or only reports on them in a dry run.
+ *
+ * @throws ExitError, whose code says whether the target may have been written.
+ */
+export async function copyKeys(options: CopyOptions, terminal: Terminal): Promise<void> {
+  const { from, to, signal } = options;
+  if (from.database === undefined && to.database !== undefined)
+    throw new ExitError('only --to names a database; name one in --from too', EXIT.badInput);
+  using connections = new DisposableStack();
+  let copy: Copy | undefined;
+  try {
+    const source = await openSide(from, options, connections);
+    const target = await openSide(
+      { ...to, database: to.database ?? from.database },
+      options,
+      connections,
+    );
+    checkSides(source, target);
+    copy = new Copy(source, target, options, terminal);
+    await copy.run();
+  } catch (error) {
+    if (signal.aborted) throw new ExitError('interrupted; repeat the copy', EXIT.interrupted);
+    if (copy?.hasWritten !== true)
+      throw new ExitError(`${messageOf(error)}. Nothing was written`, EXIT.failed);
+    const state = 'The copy is incomplete; repeat it before you use the target';
+    throw new ExitError(`${messageOf(error)}. ${state}`, EXIT.unknownOutcome);
+  }
+}
+
+async function openSide(
+  endpoint: Endpoint,
+  limits: RetryLimits,
+  connections: DisposableStack,
+): Promise<Side> {
+  const connect = (address: Address): Connection =>
+    connections.use(new Connection(endpoint, limits, address));
+  const seed = connect(endpoint);
+  const info = infoOf(await seed.call('INFO'));
+  const cluster = info.get('cluster_enabled') === '1' ? await clusterViewOf(seed) : undefined;
+  const store = info.has('atomicraft_version')
+    ? new AtomicraftStore(seed)
+    : new RedisStore(endpoint, cluster, connect);
+  return { store, survey: await store.survey(), database: endpoint.database };
+}
+
+function checkSides(source: Side, target: Side): void {
+  const [from, to] = [source.survey.keyspace, target.survey.keyspace];
+  if (from === undefined && to === undefined)
+    throw new Error('neither side is an Atomicraft server; check --from and --to');
+  if (
+    from?.leaderId === to?.leaderId &&
+    from?.name === to?.name &&
+    source.database === target.database
+  )
+    throw new Error('the source and the target are the same; check --from and --to');
+}
+
+class Copy {
+  hasWritten = false;
+  readonly #source: Side;
+  readonly #target: Side;
+  readonly #options: CopyOptions;
+  readonly #terminal: Terminal;
+  readonly #admin: RuleAdmin;
+  #firstScan: Scan | undefined;
+
+  constructor(source: Side, target: Side, options: CopyOptions, terminal: Terminal) {
+    this.#source = source;
+    this.#target = target;
+    this.#options = options;
+    this.#terminal = terminal;
+    this.#admin = new RuleAdmin(options.admin, options);
+  }
+
+  async run(): Promise<void> {
+    await this.#warnOfRisks();
+    const plan = await this.#plan();
+    if (this.#options.dryRun) {
+      this.#terminal.print(`Dry run: ${plan.pending} to copy, ${plan.counts.unsupported} to skip`);
+      return;
+    }
+    let tally = plan;
+    for (let round = 0; round < ROUNDS_MAX; round++) {
+      if (tally.pending > 0) await this.#scan('Copying', { write: this.#write });
+      tally = await this.#scan('Verifying');
+      // Another writer is using the target. Its values must not be replaced again.
+      if (tally.pending === 0 || tally.counts.different > 0) break;
+    }
+    const { equal, higher, unsupported } = tally.counts;
+    if (tally.pending > 0 || (unsupported > 0 && !this.#options.skipUnsupported)) {
+      this.#terminal.print(tally.report());
+      throw new Error('the verification failed; stop all writers and evictions on both sides');
+    }
+    for (const rule of (await this.#targetRules(tally)).values()) {
+      if (rule.highest <= rule.ceiling) continue;
+      this.#warn(`keys under ${ruleText(rule)} wait for its next range; see list_sequences`);
+    }
+    this.#terminal.print(
+      `Done: ${plan.pending} copied, ${unsupported} skipped, ${equal + higher} verified`,
+    );
+  }
+
+  async #warnOfRisks(): Promise<void> {
+    for (const warning of [...this.#source.survey.warnings, ...this.#target.survey.warnings])
+      this.#warn(warning);
+    for (const rule of (await this.#sourceRules()).values()) {
+      if (rule.floor === 0n) continue;
+      this.#warn(
+        `keys under ${ruleText(rule)} continue above ${rule.floor}; if a restore or a recovery ` +
+          'has lost one that the target lacks too, set it to that number there',
+      );
+    }
+  }
+
+  /** @throws Error with all that would keep the copy from succeeding. */
+  async #plan(): Promise<Tally> {
+    const { freeBytes } = this.#target.survey;
+    const tally = await this.#scan('Checking');
+    const { counts } = tally;
+    const neededBytes = Math.max(0, tally.neededBytes);
+    const room = freeBytes === Infinity ? 'no limit' : `${freeBytes} free`;
+    const fit = neededBytes > freeBytes ? 'does not fit' : 'fits';
+    this.#terminal.print(tally.report());
+    this.#terminal.print(`Memory: about ${neededBytes} bytes, which ${fit} (${room})`);
+    if (tally.keys === 0) this.#warn('no key is selected; check --from, its user and --match');
+    const problems: string[] = [];
+    if (counts.unsupported > 0 && !this.#options.skipUnsupported)
+      problems.push('some keys cannot be copied; narrow --match, or add --skip-unsupported');
+    if (counts.different > 0 && !this.#options.replace)
+      problems.push('some keys are different at the target; add --replace to overwrite them');
+    if (neededBytes > freeBytes)
+      problems.push("the keys do not fit; raise the target's memory limit");
+    await this.#targetRules(tally).catch((error: unknown) => problems.push(messageOf(error)));
+    if (problems.length > 0) throw new Error(problems.join('\natomic: '));
+    return tally;
+  }
+
+  /** @throws Error if the scan may have missed keys, or has found others than the first. */
+  async #scan(title: string, writer: Pick<ScanOptions, 'write'> = {}): Promise<Tally> {
+    let shownAt = performance.now();
+    const onProgress = (keys: number): void => {
+      if (performance.now() - shownAt < PROGRESS_INTERVAL_MS) return;
+      shownAt = performance.now();
+      const total = this.#firstScan === undefined ? '' : ` of ${this.#firstScan.tally.keys}`;
+      this.#terminal.warn(`${title}: ${keys}${total} keys`);
+    };
+    this.#terminal.warn(`${title}...`);
+    const scan = new Scan({
+      source: this.#source,
+      target: this.#target,
+      pattern: bytesOf(this.#options.match),
+      rules: await this.#sourceRules(),
+      onProgress,
+      ...writer,
+    });
+    await scan.run();
+    const { times } = await surveyAgain(this.#source, 'source');
+    await surveyAgain(this.#target, 'target');
+    const first = (this.#firstScan ??= scan);
+    if (times.every((now, at) => scan.digests[at]?.after(now) === first.digests[at]?.after(now)))
+      return scan.tally;
+    throw new Error('the source changed during the copy; stop its writers, and add --replace');
+  }
+
+  readonly #write = async (
+    node: Connection,
+    database: number,
+    needed: readonly Write[],
+  ): Promise<void> => {
+    const { store, survey } = this.#target;
+    const writes = needed.filter(({ verdict }) => verdict !== 'different' || this.#options.replace);
+    this.hasWritten ||= writes.length > 0;
+    const requests = writes
+      .filter(({ guard }) => guard !== 'rule')
+      // Our servers need a round trip to the leader whenever a script follows a plain command.
+      .sort(
+        (first, second) =>
+          Number(second.source.type === 'string') - Number(first.source.type === 'string'),
+      )
+      .map((write) => requestOf(store.nameOf(write.key), write));
+    await node.send(database, requests);
+    const sequences = writes
+      .filter(({ guard }) => guard === 'rule')
+      .map(({ key, source }) => ({ key: keyOf(key), value: BigInt(source.bytes) }));
+    await this.#admin.raise(survey, database, sequences);
+  };
+
+  /** A closed rule does not know which numbers it has issued, even if it has no key left. */
+  #sourceRules(): Promise<ScanOptions['rules']> {
+    const { survey } = this.#source;
+    const prefixes = prefixesFor(survey, bytesOf(this.#options.match));
+    return this.#admin.rulesOf(survey, prefixes, ['open', 'pending']);
+  }
+
+  #targetRules({ prefixes }: Tally): Promise<ScanOptions['rules']> {
+    return this.#admin.rulesOf(this.#target.survey, [...prefixes], ['open']);
+  }
+
+  #warn(text: string): void {
+    this.#terminal.warn(`atomic: warning: ${text}`);
+  }
+}
+
+async function surveyAgain({ store, survey }: Side, role: Endpoint['role']): Promise<Survey> {
+  const current = await store.survey();
+  if (current.topology === survey.topology) return current;
+  const event =
+    survey.keyspace === undefined ? 'evicted keys or restarted' : 'changed or closed its rules';
+  throw new Error(`the ${role} has ${event} during the copy; wait until it is stable`);
+}

@@ -1,0 +1,36 @@
+import { performance } from 'node:perf_hooks';
+import { unpackHash } from '../../../common/counters/hashes.ts';
+import type { Request } from './connection.ts';
+import { counterOf } from './store.ts';
+import { bytesToWrite, type Pair, type Verdict } from './verdict.ts';
+
+export type Write = Pair & { readonly verdict: Verdict };
+
+/** Hashes have no command like SET with NX and PX. */
+const SET_HASH = `
+if ARGV[1] == 'missing' and redis.call('EXISTS', KEYS[1]) == 1 then return end
+redis.call('DEL', KEYS[1])
+redis.call('HSET', KEYS[1], unpack(ARGV, 3))
+if ARGV[2] ~= '' then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end`;
+
+/**
+ * Returns the request that writes a key that no rule covers. It is atomic, so a killed run leaves no
+ * key without its TTL. A repeated one can only delay the expiry or skip fencing numbers.
+ */
+export function requestOf(name: string, write: Write): Request {
+  const { source, target, guard, verdict } = write;
+  const { type, bytes, expiry } = source;
+  if (guard === 'fence') return ['INCRBY', name, String(BigInt(bytes) - (counterOf(target) ?? 0n))];
+  const ttlMs = expiry && Math.max(1, Math.ceil(expiry.latest - performance.now()));
+  if (verdict === 'drifted' && ttlMs !== undefined) return ['PEXPIRE', name, ttlMs];
+  if (type === 'hash')
+    return ['EVAL', SET_HASH, 1, name, verdict, ttlMs ?? '', ...[...unpackHash(bytes)].flat()];
+  const condition = verdict === 'missing' ? ['NX'] : [];
+  return [
+    'SET',
+    name,
+    bytesToWrite(write),
+    ...condition,
+    ...(ttlMs === undefined ? [] : ['PX', ttlMs]),
+  ];
+}
