@@ -18,7 +18,7 @@ import {
 
 /** Offsets within the value. */
 export const FINGERPRINT_AT = 0;
-export const FENCE_AT = FINGERPRINT_AT;
+export const FENCE_AT = 0;
 export const MODE_AT = 2;
 export const HOLDS_AT = 3;
 

@@ -24,6 +24,7 @@ const ACCEPTS_RATE: Readonly<Record<Kind, boolean>> = {
   bucket: true,
   heldBucket: false,
   text: false,
+  hash: false,
 };
 
 /** Executes a throttle on the current key, and returns its status. */
