@@ -15,8 +15,13 @@ import {
 import { deletion } from '../../../../common/counters/operations/delete.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
 import { setHash } from '../../../../common/counters/operations/set-hash.ts';
-import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
-import { arityError, CommandError, LimitError } from '../protocol/errors.ts';
+import {
+  arityError,
+  CommandError,
+  LimitError,
+  REPLY_BYTES_MAX,
+  replyTooLarge,
+} from '../protocol/errors.ts';
 import {
   array,
   bulk,

@@ -19,9 +19,14 @@ import { NO_SCRIPT, type ScriptCache } from '../commands/script-cache.ts';
 import { checkKnown, checkPermission, dataCommandOf, labelOf } from '../commands/table.ts';
 import { isKnownUnsupported } from '../commands/unsupported.ts';
 import { hasChanged } from '../commands/watch.ts';
-import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
 import type { LuaEngine } from '../lua/engine.ts';
-import { AbortError, CommandError, LimitError } from '../protocol/errors.ts';
+import {
+  AbortError,
+  CommandError,
+  LimitError,
+  REPLY_BYTES_MAX,
+  replyTooLarge,
+} from '../protocol/errors.ts';
 import { encoded, error, type Protocol, type Reply, type Returned } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { databaseAt, protocolAt, type Outcome, type Step } from './step.ts';

@@ -31,3 +31,10 @@ export function syntaxError(): CommandError {
 export function arityError(command: string): CommandError {
   return new CommandError(`ERR wrong number of arguments for '${command}' command`);
 }
+
+/** The largest reply of a step that the leader evaluates. */
+export const REPLY_BYTES_MAX = 1 << 20;
+
+export function replyTooLarge(): AbortError {
+  return new AbortError(`ERR the reply has more than ${REPLY_BYTES_MAX} bytes; return less`);
+}
