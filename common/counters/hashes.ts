@@ -1,12 +1,14 @@
 // A hash is stored as one value of at most `TEXT_BYTES_MAX` bytes: each field and then its value, in the
 // order of insertion, each after its length (2 bytes, little-endian). Logs and snapshots contain this
 // encoding, so it must never change. All strings have one character for each byte.
+import { TEXT_BYTES_MAX } from './operation.ts';
 
 type Fields = Iterable<readonly [field: string, value: string]>;
 
 const LENGTH_BYTES = 2;
 /** What a field takes besides its name and its value. A hash has at least one field. */
 export const FIELD_OVERHEAD_BYTES = 2 * LENGTH_BYTES;
+export const FIELDS_MAX = TEXT_BYTES_MAX / FIELD_OVERHEAD_BYTES;
 
 /** Returns the size of `packHash(fields)`. */
 export function packedHashBytes(fields: Fields): number {

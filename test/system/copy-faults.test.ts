@@ -112,6 +112,27 @@ it('does not take expiry for a change, in either direction', async () => {
   }
 });
 
+it('accepts keys that keep expiring slightly earlier at the target, as after a failover', async () => {
+  await using resources = new AsyncDisposableStack();
+  const { old, group } = await startSides(resources);
+  const expiringFrom = (timeMs: number): string[] =>
+    KEYS.map((key, n) => `SET ${key} 1 PXAT ${timeMs + 10 * n}`);
+  const now = Date.now();
+  await group.call(...expiringFrom(now + 800));
+  await old.call(...expiringFrom(now));
+  await copy(0, group.url, old.url);
+});
+
+it('needs a database in the URL if the source does not list them', async () => {
+  await using resources = new AsyncDisposableStack();
+  const { old, group, proxy } = await startSides(resources);
+  await old.call('SET a 1', 'SELECT 1', 'SET b 1');
+  proxy.targetPort = old.port;
+  proxy.rewrite = (bytes) => bytes.replace('keyspace', 'withheld');
+  expect(await copy(3, proxy.url, group.url)).toContain('does not list its databases');
+  expect(await copy(0, `${proxy.url}/1`, group.url)).toContain('1 verified');
+});
+
 it('completes a copy that was killed', async () => {
   await using resources = new AsyncDisposableStack();
   const { old, group, proxy } = await startSides(resources);

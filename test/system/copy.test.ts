@@ -55,7 +55,7 @@ it('replaces a different value only on request, and selects by pattern and datab
   );
   await group.call('SET a 5', `SET c 1 PX ${2 * DAY_MS}`, 'HSET d g 1');
   const selection = [`${old.url}/0`, group.url, '--match=[a-d]'] as const;
-  expect(await copy(3, ...selection)).toContain('Different at the target: 2');
+  expect(await copy(3, ...selection)).toMatch(/Different at the target: 2.*repeats numbers/s);
   expect(await group.call('MGET a b')).toBe('5 nil');
   await copy(0, ...selection, '--replace');
   expect(await group.call('MGET a b other')).toBe('1 2 nil');
@@ -110,6 +110,18 @@ it('fails before it writes for keys that cannot be copied, unless they are skipp
   await back.call(`SET ${FENCE_KEY} 70`);
   await copy(0, back.url, group.url, '--replace');
   expect(await group.call('ATOMIC.LOCK next bob 9000')).toBe('71');
+});
+
+it('copies from a server that has disabled its administration commands', async () => {
+  await using resources = new AsyncDisposableStack();
+  const disabled = ['CONFIG', 'MEMORY', 'CLIENT', 'CLUSTER'];
+  const flags = disabled.flatMap((name) => ['--rename-command', name, `hidden-${name}`]);
+  const [old, group] = [await startRedis(resources, flags), await startGroup(resources)];
+  await old.call('HSET small f 1', `EVAL "redis.call('HSET', 'deep', 'f', ('x'):rep(5e6))" 0`);
+  expect(await copy(0, old.url, group.url, '--skip-unsupported')).toContain('1 copied, 1 skipped');
+  expect(await group.call('HGETALL small')).toBe('f 1');
+  const sentBytes = /total_net_output_bytes:(\d+)/.exec(await old.call('INFO stats'))?.[1];
+  expect(Number(sentBytes)).toBeLessThan(1_000_000);
 });
 
 it('copies sequences only as the administrator of their group, and never lowers one', async () => {

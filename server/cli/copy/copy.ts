@@ -6,7 +6,7 @@ import { ruleText } from '../../../common/counters/sequences.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { keyOf } from '../../ports/resp/commands/arguments.ts';
 import { EXIT, ExitError } from '../exit-code.ts';
-import type { Terminal } from '../terminal.ts';
+import { pauseFor, type Terminal } from '../terminal.ts';
 import { AtomicraftStore } from './atomicraft-store.ts';
 import { bytesOf, Connection, infoOf } from './connection.ts';
 import type { Address, Endpoint } from './endpoint.ts';
@@ -17,6 +17,7 @@ import { prefixesFor, RuleAdmin } from './rules.ts';
 import { Scan, type ScanOptions, type Side } from './scan.ts';
 import type { Survey } from './store.ts';
 import type { Tally } from './tally.ts';
+import { EXPIRY_TOLERANCE_MS } from './verdict.ts';
 import { requestOf, type Write } from './writes.ts';
 
 /** The flags of `atomic copy`. */
@@ -33,6 +34,9 @@ export type CopyOptions = RetryLimits & {
 /** A failover or a slow write shifts TTLs, which a further round of writing and verifying corrects. */
 const ROUNDS_MAX = 4;
 const PROGRESS_INTERVAL_MS = 2_000;
+const DIFFERENT_KEYS =
+  'some keys are different at the target; add --replace to overwrite them, unless applications ' +
+  'have moved there already: a lowered counter repeats numbers';
 
 /**
  * Copies and verifies the selected keys, or only reports on them in a dry run.
@@ -128,6 +132,9 @@ class Copy {
       this.#terminal.print(tally.report());
       throw new Error('the verification failed; stop all writers and evictions on both sides');
     }
+    // At the exit, the source must have no key that the target lacks.
+    if (tally.counts.expiring > 0) await pauseFor(EXPIRY_TOLERANCE_MS, this.#options.signal);
+    this.#options.signal.throwIfAborted();
     for (const rule of (await this.#targetRules(tally)).values()) {
       if (rule.highest <= rule.ceiling) continue;
       this.#warn(`keys under ${ruleText(rule)} wait for its next range; see list_sequences`);
@@ -163,8 +170,7 @@ class Copy {
     const problems: string[] = [];
     if (counts.unsupported > 0 && !this.#options.skipUnsupported)
       problems.push('some keys cannot be copied; narrow --match, or add --skip-unsupported');
-    if (counts.different > 0 && !this.#options.replace)
-      problems.push('some keys are different at the target; add --replace to overwrite them');
+    if (counts.different > 0 && !this.#options.replace) problems.push(DIFFERENT_KEYS);
     if (neededBytes > freeBytes)
       problems.push("the keys do not fit; raise the target's memory limit");
     await this.#targetRules(tally).catch((error: unknown) => problems.push(messageOf(error)));
@@ -241,7 +247,9 @@ class Copy {
 async function surveyAgain({ store, survey }: Side, role: Endpoint['role']): Promise<Survey> {
   const current = await store.survey();
   if (current.topology === survey.topology) return current;
-  const event =
-    survey.keyspace === undefined ? 'evicted keys or restarted' : 'changed or closed its rules';
-  throw new Error(`the ${role} has ${event} during the copy; wait until it is stable`);
+  const [event, remedy] =
+    survey.keyspace === undefined
+      ? ['evicted keys or restarted', 'check that it has all its keys, and raise its maxmemory']
+      : ['changed or closed its rules', 'wait until it is stable'];
+  throw new Error(`the ${role} has ${event} during the copy; ${remedy}`);
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { infoOf, slotOf, type Connection, type Info } from './connection.ts';
+import { infoOf, numberOf, slotOf, type Connection, type Info } from './connection.ts';
 import type { Address, Endpoint } from './endpoint.ts';
 import { keyPages } from './key-pages.ts';
 import { clusterViewOf, type ClusterView } from './redis-cluster.ts';
@@ -73,8 +73,11 @@ export class RedisStore implements Store {
     const listed = fields
       .filter((name) => /^db\d+$/.test(name))
       .map((name) => Number(name.slice(2)));
-    // Some hosted services leave this section empty.
-    return [...new Set([0, ...listed])];
+    if (listed.length > 0) return listed;
+    // A hosted service may leave this section empty, which would hide its other databases.
+    const [size] = await node.send(0, [['DBSIZE']]);
+    if (numberOf(size) === 0) return [];
+    throw new Error(`${node.name} does not list its databases; name one in --from, such as /0`);
   }
 
   read(node: Connection, database: number, keys: readonly string[]): Promise<Map<string, Entry>> {

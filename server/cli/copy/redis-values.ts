@@ -1,6 +1,6 @@
 // Reads keys of Redis or Valkey. It uses no script, which the source's user may not be allowed to run.
 import { performance } from 'node:perf_hooks';
-import { FIELD_OVERHEAD_BYTES, unpackHash } from '../../../common/counters/hashes.ts';
+import { FIELDS_MAX, unpackHash } from '../../../common/counters/hashes.ts';
 import { TEXT_BYTES_MAX } from '../../../common/counters/operation.ts';
 import { printableName } from '../terminal.ts';
 import { listOf, numberOf, textOf, unlessRejected, type Request } from './connection.ts';
@@ -9,7 +9,6 @@ import { entryOf, expiryOf, TOO_LARGE, unsupported, type Entry, type Expiry } fr
 /** Sends a pipeline to one database. */
 type Send = (requests: readonly Request[]) => Promise<unknown[]>;
 
-const FIELDS_MAX = TEXT_BYTES_MAX / FIELD_OVERHEAD_BYTES;
 /** No encoding needs this much memory for a hash that fits in a value. */
 const HASH_MEMORY_BYTES_MAX = 32 * TEXT_BYTES_MAX;
 const EXPIRY_ATTEMPTS_MAX = 100;
@@ -55,8 +54,21 @@ function notLoaded(type: string): Entry {
 async function smallHashes(send: Send, keys: readonly string[]): Promise<string[]> {
   const lengths = await send(keys.map((key) => ['HLEN', key]));
   const short = keys.filter((_, at) => numberOf(lengths[at]) <= FIELDS_MAX);
-  const sizes = await send(short.map((key) => ['MEMORY', 'USAGE', key, 'SAMPLES', 0]));
+  const measuring = send(short.map((key) => ['MEMORY', 'USAGE', key, 'SAMPLES', 0]));
+  const sizes =
+    (await unlessRejected(/rejected MEMORY/, measuring)) ?? (await contentSizes(send, short));
   return short.filter((_, at) => numberOf(sizes[at] ?? 0) <= HASH_MEMORY_BYTES_MAX);
+}
+
+/** Measures hashes on a server that has disabled MEMORY. It holds the field names of one at a time. */
+async function contentSizes(send: Send, keys: readonly string[]): Promise<number[]> {
+  const sizes: number[] = [];
+  for (const key of keys) {
+    const fields = listOf((await send([['HKEYS', key]]))[0]).map(textOf);
+    const values = await send(fields.map((field) => ['HSTRLEN', key, field]));
+    sizes.push(fields.reduce((sum, field, at) => sum + field.length + numberOf(values[at]), 0));
+  }
+  return sizes;
 }
 
 async function markExpiringFields(send: Send, entries: Map<string, Entry>): Promise<void> {

@@ -1,5 +1,5 @@
 import { packHash, packedHashBytes, unpackHash } from '../../../common/counters/hashes.ts';
-import { TEXT_BYTES_MAX } from '../../../common/counters/operation.ts';
+import { canonicalKey, TEXT_BYTES_MAX } from '../../../common/counters/operation.ts';
 import { listOf, textOf, type Connection } from './connection.ts';
 
 /** All times are in milliseconds. */
@@ -97,9 +97,8 @@ export function counterOf(entry: Entry | undefined): bigint | undefined {
 }
 
 export function int64Of(bytes: string): bigint | undefined {
-  if (!/^(0|-?[1-9]\d{0,18})$/.test(bytes)) return undefined;
-  const value = BigInt(bytes);
-  return BigInt.asIntN(64, value) === value ? value : undefined;
+  const value = canonicalKey(bytes);
+  return typeof value === 'bigint' ? value : undefined;
 }
 
 /** Converts a reply of PTTL at the server's time `timeMs`, given the local times around its request. */

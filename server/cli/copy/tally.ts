@@ -8,7 +8,7 @@ const NAMES_MAX = 20;
 
 const FINDINGS: Readonly<Record<Verdict, string | undefined>> = {
   equal: undefined,
-  expired: undefined,
+  expiring: undefined,
   missing: 'Not at the target yet',
   different: 'Different at the target',
   drifted: 'Same value, but another TTL at the target',
@@ -20,7 +20,7 @@ export class Tally {
   keys = 0;
   readonly counts: Record<Verdict | 'unsupported', number> = {
     equal: 0,
-    expired: 0,
+    expiring: 0,
     missing: 0,
     different: 0,
     drifted: 0,

@@ -25,7 +25,8 @@ export type Pair = {
 
 export type Verdict =
   | 'equal'
-  | 'expired'
+  /** The target lacks it, and its TTL at the source is within the tolerance. */
+  | 'expiring'
   | 'missing'
   | 'different'
   /** A sequence that is further at the target. */
@@ -34,7 +35,7 @@ export type Verdict =
   | 'drifted';
 
 /** Covers the time that a write takes to arrive. */
-const EXPIRY_TOLERANCE_MS = 1_000;
+export const EXPIRY_TOLERANCE_MS = 1_000;
 
 const RANGES = { rule: [0n, SEQUENCE_SET_MAX], fence: [1n, FENCE_RAISED_MAX] } as const;
 
@@ -58,7 +59,7 @@ export function obstacleOf({ source, target, guard }: Pair, now: number): Unsupp
 export function verdictOf({ source, target, isSequence, guard }: Pair, now: number): Verdict {
   const { expiry } = source;
   if (target === undefined)
-    return expiry !== undefined && expiry.earliest <= now ? 'expired' : 'missing';
+    return (expiry?.latest ?? Infinity) - now <= EXPIRY_TOLERANCE_MS ? 'expiring' : 'missing';
   if (target.type === 'unsupported') return 'different';
   if (isSequence || guard !== undefined) {
     const reached = counterOf(target);

@@ -7,6 +7,8 @@ import { leasePort } from '../network/port-lease.ts';
 export class PausingProxy implements Disposable {
   /** Where new connections go, as behind a Service. */
   targetPort: number;
+  /** Changes the bytes of requests. */
+  rewrite = (bytes: string): string => bytes;
   readonly #port = leasePort();
   readonly url = `redis://127.0.0.1:${this.#port}`;
   readonly #sockets: Socket[] = [];
@@ -47,7 +49,7 @@ export class PausingProxy implements Disposable {
     const gate = new Transform({
       transform: (chunk: Buffer, _encoding, pass) => {
         this.#wait(chunk).then(() => {
-          pass(null, chunk);
+          pass(null, Buffer.from(this.rewrite(chunk.toString('latin1')), 'latin1'));
         }, pass);
       },
     });

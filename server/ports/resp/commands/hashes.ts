@@ -2,6 +2,7 @@
 import { supports } from '../../../../common/counters/format.ts';
 import {
   FIELD_OVERHEAD_BYTES,
+  FIELDS_MAX,
   packedHashBytes,
   packHash,
   unpackHash,
@@ -50,7 +51,6 @@ import { UnknownCommandError } from './unsupported.ts';
 /** An absent key has no fields. */
 type Hash = Map<string, string>;
 
-const FIELDS_MAX = TEXT_BYTES_MAX / FIELD_OVERHEAD_BYTES;
 const TOO_LARGE =
   `ERR the hash would exceed the limit of ${TEXT_BYTES_MAX} bytes, which counts its fields, their values ` +
   `and ${FIELD_OVERHEAD_BYTES} bytes per field; use one key for each field, or keep it in Redis or Valkey`;
