@@ -30,7 +30,7 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
     await programOf(terminal, argv).parseAsync(argumentsOf(argv), { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError) {
-      if (error.exitCode !== 0) terminal.warn(usageErrorText(error));
+      if (error.exitCode !== 0) terminal.warn(usageErrorText(error, argv));
       terminal.setExitCode(error.exitCode === 0 ? EXIT.done : badInput);
       return;
     }
@@ -71,9 +71,15 @@ function throwOnError(command: Command): Command {
   return command;
 }
 
-function usageErrorText(error: CommanderError): string {
+function usageErrorText(error: CommanderError, argv: readonly string[]): string {
   if (error.code === 'commander.help') return 'atomic: missing command; see --help';
-  return `atomic: ${usageText(error)}; see --help`;
+  // A flag that lacks its value takes the next argument, which may be a URL with a password.
+  const logins = argv.flatMap((argument) => /:\/\/.*@/s.exec(argument) ?? []);
+  const text = logins.reduce(
+    (shown, login) => shown.replaceAll(login, '://***@'),
+    usageText(error),
+  );
+  return `atomic: ${text}; see --help`;
 }
 
 function processTerminal(): Terminal {

@@ -213,6 +213,8 @@ describe('the command line', () => {
     [2, 'hosts are not valid', ['get', 'a', '--url=atomicraft://shop:hunter2']],
     [2, 'belongs in --url', ['get', 'a', '--conf', 'atomicraft://shop:hunter2@a:1']],
     [2, 'belongs in --url', ['atomicraft://shop:hunter2@a:1', 'get', 'a']],
+    [2, 'belongs in --from', ['copy', 'valkey://:hunter2@a']],
+    [2, 'redis://***@a', ['copy', '--timeout-ms', '--to=redis://:hunter2@a']],
     [2, 'a URL is not a peer id', ['get', 'a', '--conf=shop:hunter2@a:1']],
     [2, "unknown option '--password'", ['get', 'a', '--password=hunter2']],
     [255, 'takes no arguments', ['admin', 'hash_password', 'hunter2']],

@@ -22,7 +22,7 @@ const SWITCHES: ReadonlySet<string> = new Set([
     .map(({ name }) => flagOf(name)),
 ]);
 
-const URL_WITH_PASSWORD = /(atomicraft|redis)s?:\/.*@/is;
+const URL_WITH_PASSWORD = /(atomicraft|redis|valkey)s?:\/.*@/is;
 
 /** Addresses of the servers that `npm start` runs. */
 export const LOCAL_SERVERS = '127.0.0.1:8300,127.0.0.1:8301,127.0.0.1:8302';
