@@ -22,7 +22,10 @@ const REMEDIES: readonly (readonly [reply: RegExp, remedy: string])[] = [
   [/^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN)/, 'wait until the cluster is stable'],
   [/^OOM/, 'raise the memory limit'],
   [/^WRONGTYPE/, 'a key has changed, so stop its writers'],
-  [/unknown command 'atomic\.|leader does not know/i, 'upgrade all members beyond version 0.3.0'],
+  [
+    /unknown command 'atomic\.|leader does not know|are enabled once/i,
+    'upgrade all members beyond version 0.3.0',
+  ],
   [/(unknown|unsupported) command/, 'connect without a proxy, and enable this command'],
 ];
 

@@ -1,5 +1,6 @@
 // A copy scans its source three times: to find all obstacles, to write, and to verify. It keeps no list
 // of keys. See docs/guides/migration.md.
+import { randomUUID } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { ruleText } from '../../../common/counters/sequences.ts';
@@ -174,8 +175,16 @@ class Copy {
     if (neededBytes > freeBytes)
       problems.push("the keys do not fit; raise the target's memory limit");
     await this.#targetRules(tally).catch((error: unknown) => problems.push(messageOf(error)));
+    await this.#checkHashes(tally).catch((error: unknown) => problems.push(messageOf(error)));
     if (problems.length > 0) throw new Error(problems.join('\natomic: '));
     return tally;
+  }
+
+  /** @throws Error if the target is a group that rejects hashes until its upgrade is finished. */
+  async #checkHashes({ hasHashes }: Tally): Promise<void> {
+    const { store, survey } = this.#target;
+    if (hasHashes && survey.keyspace !== undefined)
+      await store.nodeOf('').call('HLEN', randomUUID());
   }
 
   /** @throws Error if the scan may have missed keys, or has found others than the first. */

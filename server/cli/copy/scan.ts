@@ -135,6 +135,7 @@ export class Scan {
     const now = performance.now();
     const verdict = obstacleOf(pair, now) ?? verdictOf(pair, now);
     if (typeof verdict !== 'string') return verdict;
+    this.tally.hasHashes ||= pair.source.type === 'hash';
     if (pair.guard === 'rule') this.tally.prefixes.add(prefixOver(survey, pair.key) ?? '');
     if (NEEDS_WRITE.has(verdict)) this.tally.neededBytes += growthOf(store, pair);
     return verdict;

@@ -29,6 +29,7 @@ export class Tally {
   };
   /** By how much the writes would grow the target. */
   neededBytes = 0;
+  hasHashes = false;
   /** The prefixes of the target's rules that cover a selected key. */
   readonly prefixes = new Set<string>();
   readonly #findings = new Map<string, { count: number; readonly names: string[] }>();
