@@ -51,12 +51,12 @@ export function tuneEngine(): void {
  * V8 reads --max-semi-space-size only before any JavaScript runs, but the growth factor whenever it
  * needs it. It also shrinks the space when idle, so the factor must follow the size.
  */
-function limitYoungGeneration(): void {
+export function limitYoungGeneration(growthBytesMax = SEMI_SPACE_GROWTH_BYTES_MAX): void {
   const nodeOptions = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
   if (/semi[-_]space/.test(nodeOptions)) return;
   const setFactor = flagSetter('--semi-space-growth-factor');
   const adapt = (): void => {
-    setFactor(semiSpaceBytes() > SEMI_SPACE_GROWTH_BYTES_MAX ? 1 : 2);
+    setFactor(semiSpaceBytes() > growthBytesMax ? 1 : 2);
   };
   adapt();
   new PerformanceObserver(adapt).observe({ type: 'gc' });

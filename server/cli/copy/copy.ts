@@ -6,6 +6,7 @@ import type { MembershipClient } from '../../../client/admin/membership-client.t
 import { ruleText } from '../../../common/counters/sequences.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { keyOf } from '../../ports/resp/commands/arguments.ts';
+import { limitYoungGeneration } from '../../tune-engine.ts';
 import { EXIT, ExitError } from '../exit-code.ts';
 import { pauseFor, type Terminal } from '../terminal.ts';
 import { AtomicraftStore } from './atomicraft-store.ts';
@@ -35,6 +36,8 @@ export type CopyOptions = RetryLimits & {
 /** A failover or a slow write shifts TTLs, which a further round of writing and verifying corrects. */
 const ROUNDS_MAX = 4;
 const PROGRESS_INTERVAL_MS = 2_000;
+/** V8's default would double the memory of a copy, which may share the limit of a member's pod. */
+const SEMI_SPACE_GROWTH_BYTES_MAX = 12 * (1 << 20);
 const DIFFERENT_KEYS =
   'some keys are different at the target; add --replace to overwrite them, unless applications ' +
   'have moved there already: a lowered counter repeats numbers';
@@ -48,6 +51,7 @@ export async function copyKeys(options: CopyOptions, terminal: Terminal): Promis
   const { from, to, signal } = options;
   if (from.database === undefined && to.database !== undefined)
     throw new ExitError('only --to names a database; name one in --from too', EXIT.badInput);
+  limitYoungGeneration(SEMI_SPACE_GROWTH_BYTES_MAX);
   using connections = new DisposableStack();
   let copy: Copy | undefined;
   try {
