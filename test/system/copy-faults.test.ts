@@ -72,6 +72,17 @@ it('rejects a source that may be stale or hide keys', async () => {
   expect(await copy(3, old.url, group.url)).toContain('is a replica');
 });
 
+it('explains swapped URLs, a wrong port and a wrong scheme', async () => {
+  await using resources = new AsyncDisposableStack();
+  const { old, group } = await startSides(resources);
+  await old.call('SET a 1');
+  const grpc = `127.0.0.1:${group.cluster.server(0).port}`;
+  expect(await copy(3, group.url, old.url)).toContain('no key is selected');
+  expect(await copy(3, old.url, `redis://${grpc}`)).toContain('give the Redis port');
+  expect(await copy(2, old.url, `atomicraft://${grpc}`)).toContain('is for gRPC');
+  expect(await copy(3, old.url, `rediss://127.0.0.1:${group.port}`)).toContain('does not use TLS');
+});
+
 it('fails if a writer was not stopped', async () => {
   await using resources = new AsyncDisposableStack();
   const { old, group, proxy } = await startSides(resources);

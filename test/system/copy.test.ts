@@ -57,7 +57,7 @@ it('replaces a different value only on request, and selects by pattern and datab
   const selection = [`${old.url}/0`, group.url, '--match=[a-d]'] as const;
   expect(await copy(3, ...selection)).toMatch(/Different at the target: 2.*repeats numbers/s);
   expect(await group.call('MGET a b')).toBe('5 nil');
-  await copy(0, ...selection, '--replace');
+  expect(await copy(0, ...selection, '--replace')).toContain('lowers 1 of');
   expect(await group.call('MGET a b other')).toBe('1 2 nil');
   expect(await group.call('HGETALL d')).toBe('f 1');
   expect(Number(await group.call('PTTL c')) / DAY_MS).toBeCloseTo(1);

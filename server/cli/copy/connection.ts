@@ -18,7 +18,7 @@ class Rejection extends Error {}
 const TRANSIENT_REPLY = /^ERR (not applied|outcome unknown|max number of clients)/;
 const REMEDIES: readonly (readonly [reply: RegExp, remedy: string])[] = [
   [/^(NOAUTH|WRONGPASS)/, 'check the user and the password'],
-  [/^NOPERM/, 'allow the user this command on all selected keys'],
+  [/^NOPERM/, 'allow the user this command on all selected keys, or narrow --match'],
   [/^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN)/, 'wait until the cluster is stable'],
   [/^OOM/, 'raise the memory limit'],
   [/^WRONGTYPE/, 'a key has changed, so stop its writers'],
@@ -66,9 +66,7 @@ export class Connection implements Disposable {
       return await withRetries(this.#limits, isTransient, () => this.#attempt(database, requests));
     } catch (cause) {
       if (cause instanceof Rejection) throw cause;
-      const problem = printableName(messageOf(this.#socketError ?? cause));
-      const remedy = 'check the server, its URL and the TLS flags';
-      throw new Error(`${this.name} is unavailable: ${problem}; ${remedy}`, { cause });
+      throw new Error(`${this.name} ${failureText(this.#socketError ?? cause)}`, { cause });
     }
   }
 
@@ -135,6 +133,15 @@ export class Connection implements Disposable {
     const cause = `${this.name} rejected ${command}: ${shown}`;
     return new Rejection(remedy === undefined ? cause : `${cause}; ${remedy}`);
   }
+}
+
+function failureText(error: unknown): string {
+  const message = messageOf(error);
+  if (message.includes('Unknown RESP type'))
+    return 'does not use the Redis protocol; give the Redis port (--resp_port), not that of gRPC or HTTP, and rediss:// if it has TLS';
+  if (message.includes('wrong version number'))
+    return 'does not use TLS; check the port, or use redis://';
+  return `is unavailable: ${printableName(message)}; check the server, its URL and the TLS flags`;
 }
 
 /** The client encodes a string faster than a buffer, but as UTF-8. */

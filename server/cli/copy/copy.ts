@@ -35,6 +35,8 @@ export type CopyOptions = RetryLimits & {
 
 /** A failover or a slow write shifts TTLs, which a further round of writing and verifying corrects. */
 const ROUNDS_MAX = 4;
+/** The least time between the first scan and the last. A small copy would fit between two writes. */
+const OBSERVATION_MS = 2_000;
 const PROGRESS_INTERVAL_MS = 2_000;
 /** V8's default would double the memory of a copy, which may share the limit of a member's pod. */
 const SEMI_SPACE_GROWTH_BYTES_MAX = 12 * (1 << 20);
@@ -125,9 +127,11 @@ class Copy {
       this.#terminal.print(`Dry run: ${plan.pending} to copy, ${plan.counts.unsupported} to skip`);
       return;
     }
+    const verifyAt = performance.now() + OBSERVATION_MS;
     let tally = plan;
     for (let round = 0; round < ROUNDS_MAX; round++) {
       if (tally.pending > 0) await this.#scan('Copying', { write: this.#write });
+      await pauseFor(Math.max(0, verifyAt - performance.now()), this.#options.signal);
       tally = await this.#scan('Verifying');
       // Another writer is using the target. Its values must not be replaced again.
       if (tally.pending === 0 || tally.counts.different > 0) break;
@@ -171,8 +175,17 @@ class Copy {
     const fit = neededBytes > freeBytes ? 'does not fit' : 'fits';
     this.#terminal.print(tally.report());
     this.#terminal.print(`Memory: about ${neededBytes} bytes, which ${fit} (${room})`);
-    if (tally.keys === 0) this.#warn('no key is selected; check --from, its user and --match');
+    if (tally.lowered > 0 && this.#options.replace) {
+      this.#warn(
+        `--replace lowers ${tally.lowered} of the target's counters, which can repeat numbers; ` +
+          'check that --from is the side that applications used last',
+      );
+    }
     const problems: string[] = [];
+    if (tally.keys === 0)
+      problems.push(
+        'no key is selected; check --match, and the server, user and database of --from',
+      );
     if (counts.unsupported > 0 && !this.#options.skipUnsupported)
       problems.push('some keys cannot be copied; narrow --match, or add --skip-unsupported');
     if (counts.different > 0 && !this.#options.replace) problems.push(DIFFERENT_KEYS);

@@ -56,6 +56,8 @@ export function endpointOf(
 
 function redisUrlOf(text: string): URL {
   const url = URL.parse(text);
+  if (url?.protocol.startsWith('atomicraft') === true)
+    throw new Error('this URL is for gRPC; give that of the Redis port, redis[s]://HOST:PORT');
   const hasServer = url !== null && /^rediss?:$/.test(url.protocol) && url.hostname !== '';
   if (hasServer && /^\/?\d{0,9}$/.test(url.pathname + url.search + url.hash)) return url;
   throw new Error(EXPECTED);

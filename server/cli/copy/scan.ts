@@ -16,7 +16,7 @@ import {
   type Value,
 } from './store.ts';
 import { Tally } from './tally.ts';
-import { obstacleOf, verdictOf, type Pair, type Verdict } from './verdict.ts';
+import { isHigherAtTarget, obstacleOf, verdictOf, type Pair, type Verdict } from './verdict.ts';
 import type { Write } from './writes.ts';
 
 export type Side = {
@@ -135,6 +135,7 @@ export class Scan {
     const now = performance.now();
     const verdict = obstacleOf(pair, now) ?? verdictOf(pair, now);
     if (typeof verdict !== 'string') return verdict;
+    if (verdict === 'different' && isHigherAtTarget(pair)) this.tally.lowered++;
     this.tally.hasHashes ||= pair.source.type === 'hash';
     if (pair.guard === 'rule') this.tally.prefixes.add(prefixOver(survey, pair.key) ?? '');
     if (NEEDS_WRITE.has(verdict)) this.tally.neededBytes += growthOf(store, pair);

@@ -29,6 +29,8 @@ export class Tally {
   };
   /** By how much the writes would grow the target. */
   neededBytes = 0;
+  /** How many counters without a TTL the writes would lower. */
+  lowered = 0;
   hasHashes = false;
   /** The prefixes of the target's rules that cover a selected key. */
   readonly prefixes = new Set<string>();

@@ -69,6 +69,12 @@ export function verdictOf({ source, target, isSequence, guard }: Pair, now: numb
   return compareExpiries(expiry, target.expiry);
 }
 
+/** Whether both sides hold a counter without a TTL, and the target's is higher. */
+export function isHigherAtTarget({ source, target }: Pair): boolean {
+  const [value, reached] = [counterOf(source), counterOf(target)];
+  return value !== undefined && reached !== undefined && reached > value;
+}
+
 function compareExpiries(source: Value['expiry'], target: Value['expiry']): Verdict {
   if (source === undefined || target === undefined)
     return source === target ? 'equal' : 'different';

@@ -14,7 +14,7 @@ const UNSUPPORTED: AdviceTable = [
   ['touch object', 'access times and encodings are not recorded; use EXISTS, TYPE or MEMORY USAGE'],
   [
     'copy move swapdb dump restore restore-asking migrate',
-    'keys cannot be copied or exported; use RENAME, or GET and PTTL and then SET with PX',
+    'this command is not supported; use RENAME, GET and SET, or `atomic copy` between servers or databases',
   ],
   [
     'sync psync replconf save bgsave bgrewriteaof',
