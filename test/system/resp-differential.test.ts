@@ -20,7 +20,7 @@ import {
 } from '../support/resp/random-commands.ts';
 import { chunkLengths, encodeAll, encodings, split } from '../support/resp/random-encoding.ts';
 import { RawClient, elementsOf, encodeRequest } from '../support/resp/raw-client.ts';
-import { loadLua } from '../support/resp/retried-calls.ts';
+import { isRetryable, loadLua, replyTo } from '../support/resp/retried-calls.ts';
 import { SLEEP, recordedSequences, type Step } from '../support/resp/recorded-replies.ts';
 import { ReferenceServer } from '../support/resp/reference-server.ts';
 
@@ -51,7 +51,7 @@ async function scanAll(client: RawClient, ...options: Words): Promise<string[]> 
   const keys = new Set<string>();
   let cursor = '0';
   do {
-    const [next = '', page = ''] = elementsOf(await client.call('SCAN', cursor, ...options));
+    const [next = '', page = ''] = elementsOf(await replyTo(client, ['SCAN', cursor, ...options]));
     cursor = contentOf(next);
     for (const key of elementsOf(page)) keys.add(contentOf(key));
   } while (cursor !== '0');
@@ -65,7 +65,7 @@ function contentOf(bulk: string): string {
 
 async function connectToEmpty(port: number): Promise<RawClient> {
   const client = await RawClient.connect(port);
-  await client.call('DEL', 'k', ...(await scanAll(client, 'COUNT', '1000')));
+  await replyTo(client, ['DEL', 'k', ...(await scanAll(client, 'COUNT', '1000'))]);
   return client;
 }
 
@@ -339,9 +339,15 @@ describe('the counters behind the keys', () => {
   it('can be set, read and deleted with the largest commands', async () => {
     using client = await connectToEmpty(ourPort);
     const keys = Array.from({ length: 8_191 }, (_, at) => String(at).padStart(120, 'k'));
-    expect(await client.call('MSET', ...keys.flatMap((key) => [key, '1']))).toBe('+OK\r\n');
-    expect(await client.call('EXISTS', ...keys, ...keys.map(() => 'k'))).toBe(':8191\r\n');
-    expect(await client.call('DEL', ...keys, ...keys.map(() => 'k'))).toBe(':8191\r\n');
+    const padded = [...keys, ...keys.map(() => 'k')];
+    let deleted: string;
+    // A DEL that has timed out may have been applied, so the keys are set again before the next.
+    do {
+      expect(await replyTo(client, ['MSET', ...keys.flatMap((key) => [key, '1'])])).toBe('+OK\r\n');
+      expect(await replyTo(client, ['EXISTS', ...padded])).toBe(':8191\r\n');
+      deleted = await client.call('DEL', ...padded);
+    } while (isRetryable(deleted));
+    expect(deleted).toBe(':8191\r\n');
   });
 
   it('change in one step for a transaction of 1,024 operations', async () => {
