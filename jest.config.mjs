@@ -71,7 +71,7 @@ function suiteSettings() {
     testMatch: [`<rootDir>/${posix.join('test', only ?? '')}/**/*.test.ts`],
     testPathIgnorePatterns: omitted.map((suite) => `<rootDir>/test/${suite}/`),
     testEnvironmentOptions: { delaysOptimization: hasAnyOf(DRIVING_SUITES) },
-    // The servers of three files on one free core exceed the timeout of Redis commands.
+    // The servers of three files on one free core can exceed the timeout of Redis commands.
     ...(suites.includes('system') && { maxWorkers: 2 }),
     ...(hasAnyOf(SERIAL_SUITES) ? ONE_AT_A_TIME : SHARED_MODULES),
   };

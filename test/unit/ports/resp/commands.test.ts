@@ -40,8 +40,8 @@ describe('a rejected command', () => {
   it.each([
     ['FCALL f 0', 'use EVAL'],
     ['INCREX k BYFLOAT 1.5', 'BYINT'],
-    ['RESTORE k 0 x', 'SET with PX'],
-    ['MIGRATE host 1 k 0 1', 'SET with PX'],
+    ['RESTORE k 0 x', 'atomic copy'],
+    ['MIGRATE host 1 k 0 1', 'atomic copy'],
     ...['SYNC', 'PSYNC ? -1', 'SAVE'].map((command) => [command, 'atomic admin backup']),
     ['KEYS *', 'use SCAN'],
     ['FLUSHDB', 'use SCAN and DEL'],
