@@ -178,14 +178,22 @@ export class LockQueues {
     return undefined;
   }
 
-  /** At the limit, a new waiter replaces the one of its keyspace that has been absent longest. */
+  /**
+   * At the limit, a new waiter replaces an absent one of a larger keyspace or of its own, or else the
+   * newest of the largest. Unlike other calls, waits need not end soon, so a share must be taken back.
+   */
   #makeRoom(keyspace: string): boolean {
     if (this.#capacity.fits(keyspace, 1, this.#deps.waitersMax)) return true;
-    for (const waiter of this.#keyspaces.get(keyspace)?.absent ?? []) {
-      this.#forget(waiter);
-      if (this.#capacity.fits(keyspace, 1, this.#deps.waitersMax)) return true;
-    }
-    return false;
+    const own = this.#keyspaces.get(keyspace);
+    const larger = [...this.#keyspaces.values()]
+      .filter(({ tokens }) => tokens.size > (own?.tokens.size ?? 0) + 1)
+      .sort((first, second) => second.tokens.size - first.tokens.size);
+    const [longestAbsent] = (larger.find(({ absent }) => absent.size > 0) ?? own)?.absent ?? [];
+    const replaced = longestAbsent ?? [...(larger[0]?.tokens.values() ?? [])].at(-1);
+    if (replaced === undefined) return false;
+    // Its next call is rejected, unless there is room again.
+    this.#remove(replaced, STILL_WAITING);
+    return true;
   }
 
   #add(keyspace: string, request: LockRequest): Waiter {

@@ -192,6 +192,20 @@ describe('the queue of a lock', () => {
     expect(ends).toEqual(['a EAGAIN', 'a UPGRADE_PENDING']);
   });
 
+  it.each([
+    ['absent', []],
+    ['present', ['e TOO_MANY_WAITERS']],
+  ])('serves a keyspace while %s waiters of two others fill the limit', async (state, rejected) => {
+    const { ends, lock } = await leader({ limits: { lockWaitersMax: 4 } });
+    const callers = [];
+    for (const token of 'abcde') callers.push(await lock(token));
+    for (const token of 'fgh') callers.push(await lock(token, { keyspace: 'second' }));
+    if (state === 'absent') for (const caller of callers) caller.abort();
+    await lock('x', { keyspace: 'third' });
+    expect(ends).toContain('x=1');
+    expect(ends.filter((end) => end.includes('TOO_MANY'))).toEqual(rejected);
+  });
+
   it.each(['ESHUTDOWN', 'EAGAIN'])(
     'fails its calls with %s, for another leader',
     async (reason) => {
