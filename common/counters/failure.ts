@@ -51,6 +51,11 @@ export type Failure = {
   readonly leader?: string | undefined;
 };
 
+/** Tells a failure from a result or a response, which has no `outcome`. */
+export function isFailure(value: object): value is Failure {
+  return 'outcome' in value;
+}
+
 /** Returns the failure of a request that was definitely not proposed. */
 export function notProposed(failure: Omit<Failure, 'outcome'>): Failure {
   return { outcome: 'notProposed', ...failure };

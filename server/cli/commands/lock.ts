@@ -29,7 +29,6 @@ export function lockCommand(terminal: Terminal, argv: readonly string[]): Comman
   const command = new Command('lock')
     .description('Wait for a lock, and run a command while holding it.')
     .usage('[options] <name> -- <command>')
-    .showHelpAfterError('(usage: atomic lock [options] NAME -- COMMAND)')
     .argument('<name>', 'name of the lock', parseName)
     .argument('<command...>', 'gets ATOMIC_LOCK_FENCE, and is ended if the lock is lost')
     .addOption(ttl.argParser(duration).default(DEFAULT_LOCK_TTL_MS, '30s'))

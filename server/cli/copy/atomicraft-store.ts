@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { performance } from 'node:perf_hooks';
 import { DATABASES } from '../../../common/counters/rows.ts';
 import { logicalBytes } from '../../atomic/state/table/key-chunk.ts';
-import { INT64_WORDS, KEY_AT, keyWords, WORD_BYTES } from '../../atomic/state/table/record.ts';
+import { INT64_WORDS, KEY_AT, keyWords, textWords } from '../../atomic/state/table/record.ts';
 import type { Kind } from '../../atomic/state/values/kind.ts';
 import { compactKey, isAlias, keyOf } from '../../ports/resp/commands/arguments.ts';
 import { globMatcher } from '../../ports/resp/commands/glob.ts';
@@ -106,7 +106,7 @@ export class AtomicraftStore implements Store {
   sizeOf(key: string, { bytes }: Value): number {
     const isId = (int64Of(key) ?? -1n) >= 0n;
     const nameWords = keyWords(isId ? 0 : Buffer.byteLength(keyOf(key)));
-    const textWords = int64Of(bytes) === undefined ? Math.ceil(bytes.length / WORD_BYTES) : 0;
-    return logicalBytes(1, KEY_AT + nameWords + Math.max(INT64_WORDS, textWords));
+    const valueWords = int64Of(bytes) === undefined ? textWords(bytes.length) : INT64_WORDS;
+    return logicalBytes(1, KEY_AT + nameWords + valueWords);
   }
 }

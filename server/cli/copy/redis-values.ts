@@ -1,5 +1,6 @@
 // Reads keys of Redis or Valkey. It uses no script, which the source's user may not be allowed to run.
 import { performance } from 'node:perf_hooks';
+import { KEY_ABSENT, NO_TTL } from '../../../common/counters/results.ts';
 import { FIELDS_MAX, unpackHash } from '../../../common/counters/hashes.ts';
 import { TEXT_BYTES_MAX } from '../../../common/counters/operation.ts';
 import { printableName } from '../terminal.ts';
@@ -12,9 +13,6 @@ type Send = (requests: readonly Request[]) => Promise<unknown[]>;
 /** No encoding needs this much memory for a hash that fits in a value. */
 const HASH_MEMORY_BYTES_MAX = 32 * TEXT_BYTES_MAX;
 const EXPIRY_ATTEMPTS_MAX = 100;
-/** Replies of PTTL. */
-const NO_TTL = -1;
-const ABSENT = -2;
 
 /** See `Store.read`. */
 export async function readValues(send: Send, keys: readonly string[]): Promise<Map<string, Entry>> {
@@ -108,7 +106,7 @@ async function readExpiries(
       const [before, ttl, after] = replies.slice(2 * at, 2 * at + 3);
       const timeMs = timeOf(before);
       if (timeMs !== timeOf(after)) inexact.push(key);
-      else if (ttl !== ABSENT)
+      else if (ttl !== KEY_ABSENT)
         expiries.set(key, expiryOf(numberOf(ttl), timeMs, sentAt, receivedAt));
     }
     pending = inexact;

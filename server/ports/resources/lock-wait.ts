@@ -1,4 +1,4 @@
-import type { Failure } from '../../../common/counters/failure.ts';
+import { isFailure } from '../../../common/counters/failure.ts';
 import { NOT_APPLIED, RANGE_EXHAUSTED } from '../../../common/counters/results.ts';
 import type { CounterService, LockCall } from '../../../common/counters/service.ts';
 import { acquireLock, type Acquisition } from '../../../common/session/acquire-lock.ts';
@@ -48,8 +48,4 @@ export class LockWait {
     this.#isCancelled = true;
     this.#attempt.abort();
   };
-}
-
-function isFailure(result: Acquisition): result is Failure {
-  return 'outcome' in result;
 }

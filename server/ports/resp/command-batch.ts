@@ -168,10 +168,7 @@ export class CommandBatch {
  * The code is always ERR. Clients resend after codes such as TRYAGAIN and LOADING, and go-redis
  * then resends a whole pipeline, including the commands that have succeeded.
  */
-export function failureReply({ outcome, reason, message }: Failure): Reply {
-  // Applications retry after these summaries, which does not help until the upgrade is finished.
-  if (reason === 'UPGRADE_PENDING' && outcome !== 'unknown')
-    return error(`ERR ${utf8Bytes(message)}`);
+export function failureReply({ outcome, message }: Failure): Reply {
   const summary = outcome === 'unknown' ? 'outcome unknown' : 'not applied';
   return error(`ERR ${summary}: ${utf8Bytes(message)}`);
 }

@@ -49,7 +49,7 @@ const BUGS: Readonly<Record<string, Bug>> = {
       }),
   },
   'numbers the grants of a lock in its own memory': numberingLocally(),
-  'grants a lock anew when its holder repeats the token': forHolders((call, local) => {
+  'grants a lock again when its holder repeats the token': forHolders((call, local) => {
     const batch = { rows: encodeRows(unlockRows(call.request.token)) };
     local.write({ ...call, batch, succeeded: () => local.lock(call) });
   }),

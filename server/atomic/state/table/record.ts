@@ -127,7 +127,7 @@ export function markOf(words: Int32Array, at: number): number {
 }
 
 /** Returns the words of a text. It takes at least those of a counter, so a counter can always replace it. */
-function textWords(length: number): number {
+export function textWords(length: number): number {
   return Math.max(INT64_WORDS, Math.ceil(length / WORD_BYTES));
 }
 

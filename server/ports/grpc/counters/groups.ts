@@ -10,7 +10,7 @@ import type { RowSource } from '../../../../common/counters/rows.ts';
 import type { Call, CounterService } from '../../../../common/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { grpcErrorOf } from '../../../../common/grpc/failure.ts';
-import { notProposed, type Failure } from '../../../../common/counters/failure.ts';
+import { isFailure, notProposed, type Failure } from '../../../../common/counters/failure.ts';
 import { checkPosition, type OriginMetadata } from './origin.ts';
 import {
   GROUP_METADATA,
@@ -160,10 +160,6 @@ export class ServedGroups {
 function identityOf({ identity }: Pick<ServedStream, 'identity'>): Identity {
   if (identity === undefined) throw new TypeError('the rule of the method lacks usesKeyspace');
   return identity;
-}
-
-function isFailure(value: object): value is Failure {
-  return 'outcome' in value;
 }
 
 /** An error has no response headers, so its trailers carry the origin. */
