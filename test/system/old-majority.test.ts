@@ -175,9 +175,11 @@ describe('an old majority that keeps running after the group was recovered witho
     const informed = clientOf(OTHERS, lineage);
     await expectRejection(() => informed.exchange(1n, 12n, { timeoutMs: GONE_MS }));
     const flags = [`--conf=${OTHERS}`, '--timeout_ms=5000', `--lineage=${lineage}`];
-    const byFlag = await cluster.atomic('exchange', '1', '12', ...flags);
-    expect(byFlag).toMatchObject({ code: 3, stdout: '' });
-    expect(byFlag.stderr).toContain('has a superseded lineage');
+    await cluster.until('the command rejects the old majority', async () => {
+      const byFlag = await cluster.atomic('exchange', '1', '12', ...flags);
+      expect(byFlag).toMatchObject({ code: 3, stdout: '' });
+      return byFlag.stderr.includes('has a superseded lineage');
+    });
     expect(await clientOfOldMajority().get(1n)).toBe(3n);
     const everywhere = `${OTHERS},127.0.0.1:${ports.first}`;
     expect(await clientOf(everywhere, lineage).get(1n)).toBe(10n);

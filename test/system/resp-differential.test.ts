@@ -358,14 +358,15 @@ describe('the counters behind the keys', () => {
       ...Array<string>(1_024).fill(encodeRequest(['INCR', 'k'])),
       'EXEC\r\n',
     ];
-    for (let round = 0; round < 5; round++) {
+    for (let round = 0; round < 5;) {
       writer.write(transaction.join(''));
       const others = Array.from({ length: 20 }, () => grpc.add('k', 1n));
-      const values = elementsOf((await writer.replies(transaction.length)).at(-1) ?? '').map(
-        (reply) => Number(reply.slice(1)),
-      );
-      expect(values).toEqual(Array.from({ length: 1_024 }, (_, at) => (values[0] ?? 0) + at));
+      const executed = (await writer.replies(transaction.length)).at(-1) ?? '';
       await Promise.all(others);
+      if (isRetryable(executed)) continue;
+      const values = elementsOf(executed).map((reply) => Number(reply.slice(1)));
+      expect(values).toEqual(Array.from({ length: 1_024 }, (_, at) => (values[0] ?? 0) + at));
+      round++;
     }
   });
 });

@@ -73,9 +73,7 @@ export class UpgradingGroup implements AsyncDisposable {
     this.setVersion(member, version);
     cluster.restart(cluster.server(member));
     await cluster.serving(cluster.server(member));
-    await cluster.until(`member ${member} catches up`, async () => {
-      return (await this.statusOf(member)).knownAppliedIndex >= committedIndex;
-    });
+    await this.#untilApplied(member, committedIndex);
     await this.#afterChange();
   }
 
@@ -101,10 +99,16 @@ export class UpgradingGroup implements AsyncDisposable {
     await this.#afterChange();
   }
 
+  /** Each snapshot includes an entry that the leader did not have before. */
   async saveSnapshots(members: readonly number[], count: number): Promise<void> {
     for (let saved = 0; saved < count; saved++) {
+      const { lastIndex } = await this.statusOf((await this.cluster.leader()).number);
       await this.#afterChange();
-      for (const member of members) await this.#admin.snapshot(this.cluster.server(member).peer);
+      for (const member of members) {
+        // A follower applies a write after its caller has got the response.
+        await this.#untilApplied(member, lastIndex + 1);
+        await this.#admin.snapshot(this.cluster.server(member).peer);
+      }
     }
   }
 
@@ -155,6 +159,12 @@ export class UpgradingGroup implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#admin.close();
     await this.cluster.stop();
+  }
+
+  #untilApplied(member: number, index: number): Promise<void> {
+    return this.cluster.until(`member ${member} applies entry ${index}`, async () => {
+      return (await this.statusOf(member)).knownAppliedIndex >= index;
+    });
   }
 
   #members(): number[] {

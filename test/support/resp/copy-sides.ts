@@ -5,6 +5,7 @@ import { ClusterProcess, runProgram } from '../processes/cluster-process.ts';
 import { RawClient } from './raw-client.ts';
 import type { Reference } from './reference-programs.ts';
 import { ReferenceServer } from './reference-server.ts';
+import { isRetryable } from './retried-calls.ts';
 
 export type Side = {
   readonly port: number;
@@ -16,8 +17,11 @@ export type Side = {
 export function sideAt(port: number): Side {
   const call = async (...commands: readonly string[]): Promise<string> => {
     using client = await RawClient.connect(port);
-    client.write(commands.map((command) => `${command}\r\n`).join(''));
-    const replies = await client.replies(commands.length);
+    let replies: string[];
+    do {
+      client.write(commands.map((command) => `${command}\r\n`).join(''));
+      replies = await client.replies(commands.length);
+    } while (replies.some(isRetryable));
     expect(replies.filter((reply) => /^-(?!MOVED)/.test(reply))).toEqual([]);
     const lines = (replies.at(-1) ?? '').replaceAll('$-1', 'nil').split('\r\n');
     return lines
