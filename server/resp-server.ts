@@ -1,7 +1,6 @@
 import type { ServerOptions } from './config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
 import type { Users } from './ports/access/users.ts';
-import { CONNECTION_BYTES, withinMemory } from './ports/resources/connection-memory.ts';
 import { DescriptorBudget } from './ports/resources/descriptors.ts';
 import type { CallerMemory } from './ports/resources/caller-memory.ts';
 import { DEFAULT_GRPC_PORT_LIMITS } from './ports/grpc/listener/port-limits.ts';
@@ -58,10 +57,8 @@ export async function openRespPort(
     stats: deps.stats,
     memory: deps.memory,
     limits: {
-      ...withinMemory(
-        { connectionsMax: respConnectionsMax, connectionsSetting: '--resp_connections_max' },
-        deps.tls === undefined ? CONNECTION_BYTES.tcp : CONNECTION_BYTES.tls,
-      ),
+      connectionsMax: respConnectionsMax,
+      connectionsSetting: '--resp_connections_max',
       affordable: (open) => descriptors.connectionsMax(open),
       authenticationTimeoutMs: DEFAULT_GRPC_PORT_LIMITS.handshakeTimeoutMs,
     },

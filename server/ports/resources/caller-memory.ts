@@ -1,5 +1,6 @@
 import process from 'node:process';
 import { SharedCapacity } from '../../../common/scheduling/fair-share.ts';
+import { ConnectionMemory } from './connection-memory.ts';
 
 const MIB = 1 << 20;
 /** The holders are checked whenever this share of the limit has been added. */
@@ -51,6 +52,8 @@ export type MemoryHolder = {
  */
 export class CallerMemory {
   readonly bytesMax: number;
+  /** The connections' own buffers and state, which come on top of `bytesMax`. */
+  readonly connections = new ConnectionMemory();
   /** The memory of cancelled calls that are still being executed. No eviction can release it. */
   readonly abandoned = new SharedCapacity();
   /** The calls that the ports have rejected because too little memory was left. */

@@ -7,7 +7,7 @@ export const SOCKET_BUFFER_BYTES = 4_096;
 
 /** The measured memory of a connection's own buffers and state, which `CallerMemory` omits. */
 export const CONNECTION_BYTES = { http2: 96 * 1_024, tls: 128 * 1_024, tcp: 32 * 1_024 } as const;
-/** The connections of one port get a share of the memory that the runtime leaves. */
+/** The connections of all ports get a share of the memory that the runtime leaves. */
 const CONNECTIONS_MEMORY = { runtimeBytes: 128 * MIB, share: 1 / 4, bytesMin: 16 * MIB };
 
 /** The limit on a port's connections, and what an administrator must raise to allow more. */
@@ -16,15 +16,76 @@ export type ConnectionLimit = {
   readonly connectionsSetting: string;
 };
 
-/** Lowers a configured limit to what the memory limit in bytes, or 0 for none, permits. */
-export function withinMemory(
+/** Lowers a configured limit to the numbers of connections that open files and memory permit. */
+export function lowestLimit(
   configured: ConnectionLimit,
-  connectionBytes: number,
-  memoryLimitBytes = process.constrainedMemory(),
+  { files, memory }: { readonly files: number; readonly memory: number },
 ): ConnectionLimit {
-  const { runtimeBytes, share, bytesMin } = CONNECTIONS_MEMORY;
-  const bytes = Math.max(((memoryLimitBytes || Infinity) - runtimeBytes) * share, bytesMin);
-  const connectionsMax = Math.floor(bytes / connectionBytes);
-  if (connectionsMax >= configured.connectionsMax) return configured;
-  return { connectionsMax, connectionsSetting: 'the memory limit' };
+  if (configured.connectionsMax <= Math.min(files, memory)) return configured;
+  if (files < memory)
+    return { connectionsMax: files, connectionsSetting: 'the limit on open files' };
+  return { connectionsMax: memory, connectionsSetting: 'the memory limit' };
+}
+
+/** The share of the connections that clients may use. The rest is reserved for other callers. */
+export const CLIENTS_SHARE = 0.9;
+
+/** A port, as far as the memory of its connections is concerned. */
+export type PortConnections = {
+  readonly connectionBytes: number;
+  /** The number of clients for which the other ports always leave room. */
+  readonly reservedClients: number;
+  readonly size: number;
+  /** Returns the number of connections that are known to belong to clients. */
+  countClients(): number;
+  /** Closes the oldest connection that is neither a client's nor a peer's. Returns false if there is none. */
+  closeReplaceable(reason: string): boolean;
+};
+
+const ALLOWANCE_USED =
+  'the ports have used up their memory for connections; use fewer connections or raise the memory limit of the server';
+
+/**
+ * The allowance that the connections of all ports share. Only clients lower the limits of other ports,
+ * so callers without credentials cannot keep clients out of any port.
+ */
+export class ConnectionMemory {
+  readonly #bytesMax: number;
+  readonly #ports: PortConnections[] = [];
+
+  /** @param memoryLimitBytes - 0 for none. */
+  constructor(memoryLimitBytes = process.constrainedMemory()) {
+    const { runtimeBytes, share, bytesMin } = CONNECTIONS_MEMORY;
+    this.#bytesMax = Math.max(((memoryLimitBytes || Infinity) - runtimeBytes) * share, bytesMin);
+  }
+
+  addPort(port: PortConnections): void {
+    this.#ports.push(port);
+  }
+
+  /** Returns how many connections a port may have now, and how many of them may be clients. */
+  limitsOf(port: PortConnections): { readonly total: number; readonly clients: number } {
+    let othersBytes = 0;
+    for (const other of this.#ports) {
+      if (other === port) continue;
+      othersBytes += Math.max(other.reservedClients, other.countClients()) * other.connectionBytes;
+    }
+    const within = (bytes: number): number =>
+      Math.floor((bytes - othersBytes) / port.connectionBytes);
+    return { total: within(this.#bytesMax), clients: within(this.#bytesMax * CLIENTS_SHARE) };
+  }
+
+  /** Call it after a port has accepted a connection. The port with the most replaceable ones loses them. */
+  closeExcess(): void {
+    const bytesOfOthers = (port: PortConnections): number =>
+      (port.size - port.countClients()) * port.connectionBytes;
+    while (this.#usedBytes() > this.#bytesMax) {
+      const ports = this.#ports.toSorted((one, other) => bytesOfOthers(other) - bytesOfOthers(one));
+      if (!ports.some((port) => port.closeReplaceable(ALLOWANCE_USED))) return;
+    }
+  }
+
+  #usedBytes(): number {
+    return this.#ports.reduce((bytes, port) => bytes + port.size * port.connectionBytes, 0);
+  }
 }

@@ -1,5 +1,10 @@
 import type { Socket } from 'node:net';
-import type { ConnectionLimit } from '../resources/connection-memory.ts';
+import {
+  lowestLimit,
+  type ConnectionLimit,
+  type ConnectionMemory,
+  type PortConnections,
+} from '../resources/connection-memory.ts';
 import type { Clock } from '../../raft/index.ts';
 import type { Connection } from './connection.ts';
 
@@ -23,6 +28,8 @@ export type RespPortLimits = ConnectionLimit & {
 
 type ClientSlotsOptions = RespPortLimits & {
   readonly clock: Clock;
+  readonly memory: ConnectionMemory;
+  readonly connectionBytes: number;
   /** Must close the socket of a slot that has been removed. */
   readonly timedOut: (slot: Slot) => void;
   /** Must close the socket of a slot that has been removed. */
@@ -33,7 +40,9 @@ type ClientSlotsOptions = RespPortLimits & {
  * Limits the connections of the port. At the limit, a new connection replaces the oldest one that has
  * not authenticated, so callers without credentials cannot keep clients out.
  */
-export class ClientSlots {
+export class ClientSlots implements PortConnections {
+  readonly connectionBytes: number;
+  readonly reservedClients = 0;
   readonly #options: ClientSlotsOptions;
   /** Oldest first. */
   readonly #slots = new Map<Socket, Slot>();
@@ -42,6 +51,8 @@ export class ClientSlots {
 
   constructor(options: ClientSlotsOptions) {
     this.#options = options;
+    this.connectionBytes = options.connectionBytes;
+    options.memory.addPort(this);
   }
 
   get size(): number {
@@ -58,7 +69,7 @@ export class ClientSlots {
 
   /** Adds a new socket. Returns false if it was passed to `overLimit` instead. */
   add(socket: Socket): boolean {
-    const { clock, connectionsMax, affordable, authenticationTimeoutMs } = this.#options;
+    const { clock, memory, affordable, authenticationTimeoutMs } = this.#options;
     const slot: Slot = { socket };
     this.#slots.set(socket, slot);
     socket.once('close', () => {
@@ -70,14 +81,27 @@ export class ClientSlots {
       this.#options.timedOut(slot);
     });
     this.#unverified.set(slot, cancel);
-    const limit = Math.min(connectionsMax, Math.floor(affordable(this.size) * DESCRIPTOR_SHARE));
-    if (this.size <= limit) return true;
-    const replaced = this.#oldestUnauthenticated() ?? slot;
-    this.#remove(replaced);
-    const setting =
-      limit < connectionsMax ? 'the limit on open files' : this.#options.connectionsSetting;
-    this.#options.overLimit(replaced, limitText(limit, setting));
-    return replaced !== slot;
+    const { connectionsMax, connectionsSetting } = lowestLimit(this.#options, {
+      files: Math.floor(affordable(this.size) * DESCRIPTOR_SHARE),
+      memory: memory.limitsOf(this).clients,
+    });
+    if (this.size > connectionsMax)
+      this.closeReplaceable(limitText(connectionsMax, connectionsSetting));
+    memory.closeExcess();
+    return this.#slots.has(socket);
+  }
+
+  countClients(): number {
+    for (const slot of this.#unverified.keys()) this.#verify(slot);
+    return this.size - this.#unverified.size;
+  }
+
+  closeReplaceable(reason: string): boolean {
+    const slot = this.#oldestUnauthenticated();
+    if (slot === undefined) return false;
+    this.#remove(slot);
+    this.#options.overLimit(slot, reason);
+    return true;
   }
 
   /** Returns the newest slots, and why they must be closed, if the process needs their descriptors. */

@@ -1,13 +1,20 @@
 import type { Socket } from 'node:net';
-import type { ConnectionLimit } from '../../resources/connection-memory.ts';
+import {
+  CLIENTS_SHARE,
+  CONNECTION_BYTES,
+  lowestLimit,
+  type ConnectionLimit,
+  type ConnectionMemory,
+  type PortConnections,
+} from '../../resources/connection-memory.ts';
 import type { MethodRule } from './method-rules.ts';
 
-/** The share of connections that clients may use. The rest is reserved for other callers. */
-const CLIENTS_SHARE = 0.9;
 /** The connections that are kept for other callers when file descriptors set the limit. */
 const RESERVED_FOR_OTHERS = 64;
 /** The port accepts this many connections even if other files use up the descriptors. */
 const CONNECTIONS_MIN = 24;
+/** Redis clients leave room for this many clients, so that the command line still works. */
+const RESERVED_CLIENTS = 16;
 
 /** What a connection is used for. It is `unidentified` until a certificate or a call shows it. */
 export type ConnectionKind = 'unidentified' | 'admin' | 'peer' | 'client';
@@ -21,6 +28,9 @@ export function kindOfCall(path: string, role: MethodRule['role']): ConnectionKi
 }
 
 type ConnectionsDependencies = ConnectionLimit & {
+  readonly memory: ConnectionMemory;
+  /** The port has no clients. */
+  readonly isPublic: boolean;
   /** Returns the limit that the file descriptors permit, given the number of open connections. */
   readonly affordable: (open: number) => number;
   /** Called for each connection that a limit closes or rejects, while it is still open. */
@@ -32,7 +42,9 @@ type ConnectionsDependencies = ConnectionLimit & {
  * port learns who a caller is only after it has accepted the connection. So clients get only a part
  * of the limit, and a new connection replaces the oldest one that is neither a client's nor a peer's.
  */
-export class Connections {
+export class Connections implements PortConnections {
+  readonly connectionBytes = CONNECTION_BYTES.http2;
+  readonly reservedClients: number;
   readonly #deps: ConnectionsDependencies;
   /** The sockets of each kind, oldest first. */
   readonly #sockets: Readonly<Record<ConnectionKind, Set<Socket>>> = {
@@ -44,6 +56,23 @@ export class Connections {
 
   constructor(deps: ConnectionsDependencies) {
     this.#deps = deps;
+    this.reservedClients = deps.isPublic ? 0 : RESERVED_CLIENTS;
+    deps.memory.addPort(this);
+  }
+
+  get size(): number {
+    const { unidentified, admin, peer, client } = this.#sockets;
+    return unidentified.size + admin.size + peer.size + client.size;
+  }
+
+  countClients(): number {
+    return this.#sockets.client.size;
+  }
+
+  closeReplaceable(reason: string): boolean {
+    const [oldest] = this.#replaceable();
+    if (oldest !== undefined) this.#close(oldest, reason);
+    return oldest !== undefined;
   }
 
   /** Adds a new connection, or closes it and returns false if no other one can make room. */
@@ -54,10 +83,10 @@ export class Connections {
       this.#remove(socket);
     });
     const { total, remedy } = this.#limits();
-    if (this.#count() <= total) return true;
-    const [oldest = socket] = this.#replaceable();
-    this.#close(oldest, `the limit of ${total} connections is reached; ${remedy}`);
-    return oldest !== socket;
+    if (this.size > total)
+      this.closeReplaceable(`the limit of ${total} connections is reached; ${remedy}`);
+    this.#deps.memory.closeExcess();
+    return unidentified.has(socket);
   }
 
   /** Records what a connection is used for. Returns why a client is rejected, if it is. */
@@ -84,11 +113,7 @@ export class Connections {
     if (client.size > (clients + total) / 2) {
       for (const socket of [...client].slice(clients)) this.#close(socket, reason);
     }
-    while (this.#count() > total) {
-      const [oldest] = this.#replaceable();
-      if (oldest === undefined) return;
-      this.#close(oldest, reason);
-    }
+    while (this.size > total) if (!this.closeReplaceable(reason)) return;
   }
 
   closeAll(): void {
@@ -105,21 +130,20 @@ export class Connections {
 
   #limits(): { readonly total: number; readonly clients: number; readonly remedy: string } {
     const { connectionsMax, connectionsSetting, affordable } = this.#deps;
-    const total = Math.max(CONNECTIONS_MIN, affordable(this.#count()));
+    const total = Math.max(CONNECTIONS_MIN, affordable(this.size));
     const configured = Math.max(1, Math.floor(connectionsMax * CLIENTS_SHARE));
     const others = Math.max(total * (1 - CLIENTS_SHARE), Math.min(RESERVED_FOR_OTHERS, total / 2));
     const clients = total === Infinity ? Infinity : Math.floor(total - others);
-    const setting = clients < configured ? 'the limit on open files' : connectionsSetting;
+    const inMemory = this.#deps.memory.limitsOf(this);
+    const lowest = lowestLimit(
+      { connectionsMax: configured, connectionsSetting },
+      { files: clients, memory: inMemory.clients },
+    );
     return {
-      total: Math.min(total, connectionsMax),
-      clients: Math.min(clients, configured),
-      remedy: `use fewer connections or raise ${setting} of the server`,
+      total: Math.min(total, connectionsMax, inMemory.total),
+      clients: lowest.connectionsMax,
+      remedy: `use fewer connections or raise ${lowest.connectionsSetting} of the server`,
     };
-  }
-
-  #count(): number {
-    const { unidentified, admin, peer, client } = this.#sockets;
-    return unidentified.size + admin.size + peer.size + client.size;
   }
 
   #close(socket: Socket, reason: string): void {

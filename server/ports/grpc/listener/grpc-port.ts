@@ -11,7 +11,6 @@ import { CallServer, type UnaryHandlers } from './call-server.ts';
 import { Users } from '../../access/users.ts';
 import { PLAINTEXT_CALLER, type CallerIdentity } from '../../tls/caller-role.ts';
 import type { CallerMemories } from './http2-connection.ts';
-import { CONNECTION_BYTES, withinMemory } from '../../resources/connection-memory.ts';
 import { Connections, kindOfCall } from './connections.ts';
 import { DescriptorBudget } from '../../resources/descriptors.ts';
 import { TLS_HANDSHAKE, peek } from '../../tls/peek.ts';
@@ -88,7 +87,9 @@ export class GrpcPort {
     });
     const descriptors = new DescriptorBudget(clock);
     this.#connections = new Connections({
-      ...withinMemory(limits, CONNECTION_BYTES.http2),
+      ...limits,
+      memory: memory.connections,
+      isPublic: this.#isPublic,
       affordable: (open) => descriptors.connectionsMax(open),
       onLimit: (socket, reason) => {
         this.#warn(socket.remoteAddress, reason);

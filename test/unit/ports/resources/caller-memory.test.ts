@@ -1,9 +1,5 @@
 import { expect, it } from '@jest/globals';
 import {
-  CONNECTION_BYTES,
-  withinMemory,
-} from '../../../../server/ports/resources/connection-memory.ts';
-import {
   Account,
   CallerMemory,
   NO_KEYSPACE,
@@ -16,20 +12,13 @@ const FLOOD = { isAuthenticated: true, keyspace: 'flood' };
 const ANONYMOUS = { isAuthenticated: false, keyspace: NO_KEYSPACE };
 
 it.each([
-  ['no limit', 0, 64, 10_000],
-  ['the value of an unlimited cgroup', 2 ** 64, 64, 10_000],
-  ['a limit of 512 MiB', 512 * MIB, 32, 1_024],
-  ['a limit of 128 MiB', 128 * MIB, 16, 170],
-])(
-  'derives the memory and the connections from %s',
-  (_name, limitBytes, mebibytes, connections) => {
-    expect(callerBytesFor(limitBytes)).toBe(mebibytes * MIB);
-    const configured = { connectionsMax: 10_000, connectionsSetting: 'a flag' };
-    expect(withinMemory(configured, CONNECTION_BYTES.http2, limitBytes).connectionsMax).toBe(
-      connections,
-    );
-  },
-);
+  ['no limit', 0, 64],
+  ['the value of an unlimited cgroup', 2 ** 64, 64],
+  ['a limit of 512 MiB', 512 * MIB, 32],
+  ['a limit of 128 MiB', 128 * MIB, 16],
+])('derives the memory from %s', (_name, limitBytes, mebibytes) => {
+  expect(callerBytesFor(limitBytes)).toBe(mebibytes * MIB);
+});
 
 it('does not let many small callers without credentials displace a large client', () => {
   const memory = new CallerMemory(1_000);

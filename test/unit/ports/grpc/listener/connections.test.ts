@@ -5,6 +5,7 @@ import {
   kindOfCall,
   type ConnectionKind,
 } from '../../../../../server/ports/grpc/listener/connections.ts';
+import { ConnectionMemory } from '../../../../../server/ports/resources/connection-memory.ts';
 
 function limitedTo(affordable: number) {
   const budget = { affordable };
@@ -12,6 +13,8 @@ function limitedTo(affordable: number) {
     connectionsMax: 10_000,
     connectionsSetting: '--connections_max',
     affordable: () => budget.affordable,
+    memory: new ConnectionMemory(0),
+    isPublic: false,
     onLimit: () => undefined,
   });
   /** Opens connections and returns those that were admitted. */
