@@ -278,11 +278,7 @@ export class AtomicServer {
       logger: this.#logger,
       version: this.#version,
       joinFresh: (group, old) => this.#joinFresh(group, old),
-      stateHash: async (group) => {
-        const stateMachine = this.#groupOf(group)?.stateMachine;
-        while (stateMachine?.interruption !== undefined) await stateMachine.interruption;
-        return stateMachine?.stateHash();
-      },
+      stateHash: async (group) => this.#groupOf(group)?.stateMachine.settledStateHash(),
       usersStatus: () => this.#users.status,
       origin: (group) => this.#groupOf(group)?.origin.current(),
       restart: (group, reason) => {

@@ -44,6 +44,7 @@ import { throttled } from './raft/transport/snapshot/throttle.ts';
 import type { Transport } from './raft/transport/transport.ts';
 import type { MemberChannels } from './raft/transport/member-channels.ts';
 import { PreparationFile } from './data-dir/preparation-file.ts';
+import { collectGarbage } from './tune-engine.ts';
 
 const MILLISECONDS = 1_000;
 const MIB = 1_048_576;
@@ -110,6 +111,7 @@ export async function startGroup(
     logger,
     clock,
     applyTurnMs: APPLY_TURN_MS,
+    collectGarbage,
     onCorruption: (corruption) => {
       node.fail(corruption.message);
       marker.record(corruption);

@@ -81,18 +81,26 @@ function limitOldGeneration(): void {
 /** In a small container, collects garbage whenever buffers have grown by a share of its memory. */
 function limitBufferGarbage(): void {
   const growthBytesMax = (process.constrainedMemory() || Infinity) * BUFFER_GARBAGE_SHARE;
-  if (growthBytesMax >= V8_BUFFER_GARBAGE_BYTES) return;
-  setFlagsFromString('--expose-gc');
-  const collect: unknown = runInNewContext('gc');
-  if (typeof collect !== 'function') return;
+  if (growthBytesMax > V8_BUFFER_GARBAGE_BYTES) return;
   let lowestBytes = Infinity;
   setInterval(() => {
     const bytes = getHeapStatistics().external_memory;
     lowestBytes = Math.min(lowestBytes, bytes);
     if (bytes - lowestBytes < growthBytesMax) return;
-    Reflect.apply(collect, undefined, []);
+    collectGarbage();
     lowestBytes = Infinity;
   }, BUFFER_CHECK_INTERVAL_MS).unref();
+}
+
+let exposedCollector: unknown;
+
+/** Runs a full garbage collection. */
+export function collectGarbage(): void {
+  if (exposedCollector === undefined) {
+    setFlagsFromString('--expose-gc');
+    exposedCollector = runInNewContext('gc');
+  }
+  if (typeof exposedCollector === 'function') Reflect.apply(exposedCollector, undefined, []);
 }
 
 /** Returns a function that sets a V8 flag if the value differs from the previous one. */

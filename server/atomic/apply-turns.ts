@@ -3,6 +3,7 @@ import type { Pausable } from './state/pausable.ts';
 
 /** The time for which a server applies entries before it handles other events. */
 export const APPLY_TURN_MS = 20;
+const BLOCKED_POLL_MS = 1;
 
 /**
  * Spreads the applying of entries over event loop turns, so that neither a costly entry nor a backlog
@@ -16,10 +17,13 @@ export class ApplyTurns {
   interruption: Promise<void> | undefined;
   readonly #clock: Clock;
   readonly #turnMs: number;
+  readonly #isBlocked: () => boolean;
   /** Since the last pause. It adds up across calls, because one turn can have many. */
   #spentMs = 0;
 
-  constructor(clock: Clock, turnMs: number) {
+  /** @param isBlocked - while it returns true, a pause does not end. */
+  constructor(clock: Clock, turnMs: number, isBlocked: () => boolean) {
+    this.#isBlocked = isBlocked;
     this.#clock = clock;
     this.#turnMs = turnMs;
   }
@@ -29,7 +33,7 @@ export class ApplyTurns {
    * the next entry.
    */
   run(entry: Pausable): Promise<void> | undefined {
-    if (this.#spentMs >= this.#turnMs) return this.#firstPause().then(() => this.run(entry));
+    if (this.#mustPause()) return this.#firstPause().then(() => this.run(entry));
     return this.#advance(entry) ? undefined : this.#finish(entry);
   }
 
@@ -53,8 +57,12 @@ export class ApplyTurns {
     for (;;) {
       const isComplete = entry.next().done === true;
       this.#spentMs = this.#clock.now() - startedAt;
-      if (isComplete || this.#spentMs >= this.#turnMs) return isComplete;
+      if (isComplete || this.#mustPause()) return isComplete;
     }
+  }
+
+  #mustPause(): boolean {
+    return this.#spentMs >= this.#turnMs || this.#isBlocked();
   }
 
   /** It can start during input, where one pause would end in the same turn, before any timer or further input. */
@@ -67,6 +75,11 @@ export class ApplyTurns {
     await new Promise<void>((resolve) => {
       this.#clock.afterPendingInput(resolve);
     });
+    while (this.#isBlocked()) {
+      await new Promise<void>((resolve) => {
+        this.#clock.after(BLOCKED_POLL_MS, resolve);
+      });
+    }
     this.#spentMs = 0;
   }
 }

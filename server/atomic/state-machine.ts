@@ -30,7 +30,8 @@ import {
   writeSnapshotFile,
   type CreateFile,
 } from './snapshot/files.ts';
-import { freezeState, snapshotBytes, verifyState, type FrozenState } from './snapshot/save.ts';
+import { FrozenReaders } from './snapshot/frozen-readers.ts';
+import { snapshotBytes, verifyState, type FrozenState } from './snapshot/save.ts';
 import { CorruptStateError } from './state/verifier.ts';
 import type { Pausable } from './state/pausable.ts';
 import { ApplyTurns } from './apply-turns.ts';
@@ -62,10 +63,12 @@ export type AtomicStateMachineOptions = {
   readonly logAppliedTask?: boolean;
   readonly logger?: Logger;
   readonly clock?: Clock;
-  /** The time after which `onApply` yields to the event loop. By default, it is synchronous. */
+  /** The time after which `onApply` yields to the event loop. By default, only `FrozenReaders` makes it wait. */
   readonly applyTurnMs?: number;
   /** Creates snapshot files. Defaults to the real file system. */
   readonly createFile?: CreateFile;
+  /** Runs a full garbage collection, so that a loaded snapshot reuses the old state's memory. */
+  readonly collectGarbage?: () => void;
   /** Called at most once. It must stop the node, with `Node.fail`. */
   readonly onCorruption?: (corruption: StateCorruption) => void;
 };
@@ -80,7 +83,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   readonly #createFile: CreateFile;
   readonly #checkpoints = new CheckpointLog();
   readonly #onCorruption: AtomicStateMachineOptions['onCorruption'];
+  readonly #collectGarbage: AtomicStateMachineOptions['collectGarbage'];
+  readonly #readers = new FrozenReaders();
   #state: AtomicState;
+  /** Defined from the start of a snapshot's load until its success. */
+  #loading: PromiseWithResolvers<undefined> | undefined;
   #isCorrupt = false;
   #isSaving = false;
   #leaderTerm: Term | undefined;
@@ -94,9 +101,14 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#state = new AtomicState(options.mapCapacity ?? 0);
     this.#logger = options.logger ?? silentLogger;
     this.#clock = options.clock ?? systemClock;
-    this.#turns = new ApplyTurns(this.#clock, options.applyTurnMs ?? Infinity);
+    this.#turns = new ApplyTurns(
+      this.#clock,
+      options.applyTurnMs ?? Infinity,
+      () => this.#readers.isFull,
+    );
     this.#logAppliedTask = options.logAppliedTask ?? false;
     this.#createFile = options.createFile ?? createOnDisk;
+    this.#collectGarbage = options.collectGarbage;
     this.#onCorruption = options.onCorruption;
   }
 
@@ -105,9 +117,12 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return this.#state;
   }
 
-  /** Wait for it before reading `state` for a caller; see `ApplyTurns.interruption`. */
+  /**
+   * Wait for it before reading records for a caller. It is defined while an entry is partly applied,
+   * and while a snapshot is loaded, during which `state` has its totals but no records.
+   */
   get interruption(): Promise<void> | undefined {
-    return this.#turns.interruption;
+    return this.#turns.interruption ?? this.#loading?.promise;
   }
 
   /** The term in which this node is leader and may propose, or undefined (braft leader_term). */
@@ -137,6 +152,12 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   /** Returns the hash of the state and the applied index, which correspond unless interrupted. */
   stateHash(): { readonly hash: bigint; readonly index: number } {
     return { hash: this.#state.hash(), index: this.#appliedIndex };
+  }
+
+  /** Returns `stateHash` once no entry is partly applied. It does not wait for a snapshot's load. */
+  async settledStateHash(): Promise<ReturnType<AtomicStateMachine['stateHash']>> {
+    while (this.#turns.interruption !== undefined) await this.#turns.interruption;
+    return this.stateHash();
   }
 
   /** True if a write has been applied since the last verdict entry (see `SelfCheck`). */
@@ -170,11 +191,12 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
 
   /**
    * Recomputes the state hash from the data while entries are applied. Resolves to false, after
-   * reporting the corruption, if the state is corrupt. It ends early if a snapshot is being saved:
-   * the save does the same check, and each frozen view can double the memory.
+   * reporting the corruption, if the state is corrupt. It ends early if a snapshot is being saved or
+   * loaded, which does the same check.
    */
   async verify(signal?: AbortSignal): Promise<boolean> {
-    const isCancelled = (): boolean => this.#isSaving || signal?.aborted === true;
+    const isCancelled = (): boolean =>
+      this.#isSaving || this.#loading !== undefined || signal?.aborted === true;
     try {
       await this.#readFrozen((frozen, budget) => verifyState(frozen, budget, isCancelled));
     } catch (error) {
@@ -192,11 +214,21 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return validateSnapshotFiles(snapshot, budget);
   }
 
+  /**
+   * Frees the old records first, because two states may not fit in memory. They are no fallback: the
+   * node has validated the snapshot before it replaced the log, and stops if this fails.
+   */
   async onSnapshotLoad(reader: SnapshotReader): Promise<void> {
+    const loading = (this.#loading ??= Promise.withResolvers());
+    if (this.#readers.running.size > 0) await Promise.allSettled(this.#readers.running);
+    this.#state.discardRecords();
+    if (this.#appliedIndex > 0) this.#collectGarbage?.();
     this.#state = await readSnapshotFiles(reader, new TurnBudget(this.#clock));
     this.#appliedIndex = reader.meta.lastIncluded.index;
     this.#lastWriteIndex = this.#appliedIndex;
     this.#checkpoints.clear();
+    this.#loading = undefined;
+    loading.resolve(undefined);
   }
 
   onLeaderStart(term: Term): void {
@@ -222,16 +254,16 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   async #readFrozen(
     read: (frozen: FrozenState, budget: TurnBudget) => Promise<void>,
   ): Promise<void> {
-    const frozen = freezeState(this.#state);
+    const otherWork = (): number => (this.#readers.isUrgent ? 0 : this.#appliedOperations);
     try {
-      await read(frozen, new TurnBudget(this.#clock, () => this.#appliedOperations));
+      await this.#readers.run(this.#state, (frozen) =>
+        read(frozen, new TurnBudget(this.#clock, otherWork)),
+      );
     } catch (error) {
       if (error instanceof CorruptStateError) {
         this.#reportCorruption(`the state in memory is corrupt: ${error.message}`);
       }
       throw error;
-    } finally {
-      frozen.release();
     }
   }
 
@@ -338,7 +370,8 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   #deleteKeyspace(name: string, proposal: Proposal | undefined): void {
-    const existed = this.#state.keyspaces.delete(name);
+    const state = this.#state;
+    const existed = this.#readers.countDeletion(state, () => state.keyspaces.delete(name));
     this.outputs.delete(name);
     if (proposal !== undefined) proposal.existed = existed;
   }

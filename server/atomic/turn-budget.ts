@@ -16,7 +16,7 @@ export class TurnBudget {
   #startedAt: number;
 
   /**
-   * @param otherWork - returns a counter of other completed work. While the counter increases, the
+   * @param otherWork - returns a counter of other completed work. While the counter changes, the
    * job uses only a quarter of the time.
    */
   constructor(clock: Clock, otherWork: () => number = () => 0) {

@@ -71,7 +71,7 @@ export class ReadBatcher {
     onLatency?.(clock.now() - startedAt, operations);
   }
 
-  /** Calls `serve` in a turn that has time left, and in which no entry is partly applied. */
+  /** Calls `serve` in a turn that has time left, and in which the state is complete. */
   #inTurn(read: PendingRead, serve: (read: PendingRead) => void): void {
     this.#turns.run(read.keyspace, () => {
       if (read.isFinished) return;

@@ -78,6 +78,13 @@ export class AtomicState {
     };
   }
 
+  /** Frees the records of all tables. Only the totals, the scalars and the hash stay valid. */
+  discardRecords(): void {
+    for (const { tables } of this.keyspaces.all) {
+      for (const table of Object.values(tables)) table.discardRecords();
+    }
+  }
+
   /** Returns a 64-bit hash of the whole state, from its running digests. */
   hash(): bigint {
     const digests = this.keyspaces.all.map((keyspace) => keyspace.digests());

@@ -33,11 +33,12 @@ export function logicalBytes(records: number, words: number): number {
   return records * 32 + words * 6;
 }
 
-type Shape = {
-  readonly depth: number;
-  readonly version: number;
-  readonly slots: Int32Array;
-  readonly words: Int32Array;
+/** Follows the changes of a chunk. */
+export type ChunkObserver = {
+  /** @param address - an index of the arena, or the complement (`~`) of an index of the slots. */
+  beforeOverwrite(address: number, word: number): void;
+  /** The table has replaced the chunk, which no longer changes. */
+  onRetired(): void;
 };
 
 /**
@@ -47,11 +48,6 @@ type Shape = {
  */
 export class KeyChunk {
   readonly depth: number;
-  /**
-   * The table's version when the chunk was created. The table copies a chunk before writing to it
-   * if a snapshot with a later version is open.
-   */
-  readonly version: number;
   /** The arena. */
   readonly words: Int32Array;
   readonly slotCount: number;
@@ -61,29 +57,35 @@ export class KeyChunk {
   /** No record expires before this time. */
   earliestExpiry = Infinity;
   /** Pairs of a key's hash and its record's offset in `words`. */
-  readonly #slots: Int32Array;
+  readonly slots: Int32Array;
   #end = NO_RECORD + 1;
   /** Like `earliestExpiry`, for each block of slots. It exists once `expiredSlots` has needed it. */
   #blockExpiries: Float64Array | undefined;
+  /** Replaced on a change, because an observer can remove itself while it is called. */
+  #observers: readonly ChunkObserver[] = [];
 
-  private constructor({ depth, version, slots, words }: Shape) {
+  private constructor(depth: number, slots: Int32Array, words: Int32Array) {
     this.depth = depth;
-    this.version = version;
     this.words = words;
     this.slotCount = slots.length / SLOT_WORDS;
-    this.#slots = slots;
+    this.slots = slots;
   }
 
   /** Creates an empty chunk with room for `records` records of `words` words in total. */
-  static withRoom(depth: number, version: number, records: number, words: number): KeyChunk {
+  static withRoom(depth: number, records: number, words: number): KeyChunk {
     let slotCount = roomAt(depth).slots;
     while (records > slotCount * LOAD_AFTER_REBUILD_MAX) slotCount *= 2;
     const slots = new Int32Array(slotCount * SLOT_WORDS);
-    return new KeyChunk({ depth, version, slots, words: newArena(depth, words) });
+    return new KeyChunk(depth, slots, newArena(depth, words));
   }
 
   get allocatedBytes(): number {
-    return (this.#slots.length + this.words.length) * WORD_BYTES;
+    return (this.slots.length + this.words.length) * WORD_BYTES;
+  }
+
+  /** The arena is unused from this index on. */
+  get usedWords(): number {
+    return this.#end;
   }
 
   /** True if the chunk allocates more than the logical size of its records allows. */
@@ -99,12 +101,12 @@ export class KeyChunk {
   }
 
   hashAt(slot: number): number {
-    return this.#slots[slot * SLOT_WORDS] ?? 0;
+    return this.slots[slot * SLOT_WORDS] ?? 0;
   }
 
   /** Returns the offset in `words` of a slot's record, or `NO_RECORD`. */
   recordAt(slot: number): number {
-    return this.#slots[slot * SLOT_WORDS + 1] ?? NO_RECORD;
+    return this.slots[slot * SLOT_WORDS + 1] ?? NO_RECORD;
   }
 
   /** Returns the slot that holds the key of the given record, or else a free slot. */
@@ -142,6 +144,7 @@ export class KeyChunk {
     if (at + length > words.length || to === NO_RECORD || to + length > arena.length) {
       fail(`cannot copy ${length} words from ${at} of ${words.length} to ${to} of ${arena.length}`);
     }
+    if (this.#observers.length > 0) this.#reportWrite(to, words, at, length);
     for (let offset = 0; offset < length; offset++) arena[to + offset] = words[at + offset] ?? 0;
     const expiresAt = expiryOf(words, at);
     if (expiresAt !== NEVER && expiresAt < this.earliestExpiry) this.earliestExpiry = expiresAt;
@@ -198,30 +201,50 @@ export class KeyChunk {
     return this.#expiryAt(slot) >= Math.max(this.earliestExpiry, earliestInBlock);
   }
 
-  /** Returns a copy with the same slots and offsets that shares no memory with this chunk. */
-  copy(version: number, words: Int32Array = new Int32Array(this.words.length)): KeyChunk {
-    words.set(this.words.subarray(0, this.#end));
-    const copy = new KeyChunk({ depth: this.depth, version, slots: this.#slots.slice(), words });
-    copy.count = this.count;
-    copy.liveWords = this.liveWords;
-    copy.earliestExpiry = this.earliestExpiry;
-    copy.#end = this.#end;
-    return copy;
+  /** The next `expiredSlots` recomputes them. */
+  forgetBlockExpiries(): void {
+    this.#blockExpiries = undefined;
+  }
+
+  addObserver(observer: ChunkObserver): void {
+    this.#observers = [...this.#observers, observer];
+  }
+
+  removeObserver(observer: ChunkObserver): void {
+    this.#observers = this.#observers.filter((other) => other !== observer);
+  }
+
+  /** Call it when the table replaces this chunk. */
+  retire(): void {
+    for (const observer of this.#observers) observer.onRetired();
+  }
+
+  /** Returns a chunk with the totals of this one, for arrays that have its content. */
+  withArrays(slots: Int32Array, words: Int32Array): KeyChunk {
+    const chunk = new KeyChunk(this.depth, slots, words);
+    chunk.count = this.count;
+    chunk.liveWords = this.liveWords;
+    chunk.earliestExpiry = this.earliestExpiry;
+    chunk.#end = this.#end;
+    return chunk;
   }
 
   /** Returns a compact copy with room for one more record of `extraWords` words. */
-  rebuilt(version: number, extraWords: number): KeyChunk {
+  rebuilt(extraWords: number): KeyChunk {
     const words = this.liveWords + extraWords;
     const isCompact = this.#end === this.liveWords + 1;
-    if (isCompact && this.#hasFreeSlot && !this.isSparse)
-      return this.copy(version, newArena(this.depth, words));
-    const chunk = KeyChunk.withRoom(this.depth, version, this.count + 1, words);
+    if (isCompact && this.#hasFreeSlot && !this.isSparse) {
+      const arena = newArena(this.depth, words);
+      arena.set(this.words.subarray(0, this.#end));
+      return this.withArrays(this.slots.slice(), arena);
+    }
+    const chunk = KeyChunk.withRoom(this.depth, this.count + 1, words);
     this.#distribute(chunk, chunk);
     return chunk;
   }
 
   /** Splits the records into two chunks by the next bit of their hash (0, then 1). */
-  split(version: number): readonly [KeyChunk, KeyChunk] {
+  split(): readonly [KeyChunk, KeyChunk] {
     let records = 0;
     let words = 0;
     for (let slot = 0; slot < this.slotCount; slot++) {
@@ -231,8 +254,8 @@ export class KeyChunk {
       words += recordEnd(this.words, at) - at;
     }
     const depth = this.depth + 1;
-    const zero = KeyChunk.withRoom(depth, version, this.count - records, this.liveWords - words);
-    const one = KeyChunk.withRoom(depth, version, records, words);
+    const zero = KeyChunk.withRoom(depth, this.count - records, this.liveWords - words);
+    const one = KeyChunk.withRoom(depth, records, words);
     this.#distribute(zero, one);
     return [zero, one];
   }
@@ -292,9 +315,24 @@ export class KeyChunk {
     blocks[block] = Math.min(blocks[block] ?? 0, this.#expiryAt(slot));
   }
 
+  #reportWrite(to: number, words: Int32Array, at: number, length: number): void {
+    for (let offset = 0; offset < length; offset++) {
+      const old = this.words[to + offset] ?? 0;
+      if (old !== words[at + offset]) this.#reportOverwrite(to + offset, old);
+    }
+  }
+
+  #reportOverwrite(address: number, word: number): void {
+    for (const observer of this.#observers) observer.beforeOverwrite(address, word);
+  }
+
   #setSlot(slot: number, hash: number, at: number): void {
-    this.#slots[slot * SLOT_WORDS] = hash;
-    this.#slots[slot * SLOT_WORDS + 1] = at;
+    if (this.#observers.length > 0) {
+      this.#reportOverwrite(~(slot * SLOT_WORDS), this.hashAt(slot));
+      this.#reportOverwrite(~(slot * SLOT_WORDS + 1), this.recordAt(slot));
+    }
+    this.slots[slot * SLOT_WORDS] = hash;
+    this.slots[slot * SLOT_WORDS + 1] = at;
   }
 
   #hasNextBit(slot: number): boolean {

@@ -1,5 +1,6 @@
 import { fail } from '../../../raft/index.ts';
 import { TableDigest } from '../digest.ts';
+import { ChunkView, ViewMemory } from './chunk-view.ts';
 import type { Hashing } from './hashing.ts';
 import { KeyChunk, NO_RECORD, logicalBytes } from './key-chunk.ts';
 import {
@@ -37,9 +38,9 @@ export type RecordTable = Pick<
 
 /** A point-in-time view of a table, unaffected by later writes. Release it after use. */
 export type FrozenTable = {
-  /** Sorted by position. */
-  readonly chunks: readonly KeyChunk[];
-  /** Lets the table write to these chunks again. Idempotent. */
+  /** Yields each chunk once, by position. A chunk is valid only in its turn; see `ChunkView.read`. */
+  readonly chunks: Iterable<KeyChunk>;
+  /** Drops the unread chunks. Idempotent. */
   release(): void;
 };
 
@@ -47,8 +48,8 @@ export type FrozenTable = {
  * A set of records (see record.ts) with unique keys, stored outside the JavaScript heap.
  *
  * Uses extendible hashing: the directory maps every `#depth`-bit hash prefix to a small chunk, so
- * no operation touches more than a chunk or two. Snapshots share the chunks, which are then copied
- * on write. The table does not know the time: an expired record stays until `sweep` removes it.
+ * no operation touches more than a chunk or two. Snapshots read the same chunks, through undo logs.
+ * The table does not know the time: an expired record stays until `sweep` removes it.
  */
 export class KeyTable {
   readonly digest: TableDigest;
@@ -58,10 +59,6 @@ export class KeyTable {
   #directory: KeyChunk[];
   #depth: number;
   #allocatedBytes = 0;
-  #version = 1;
-  readonly #frozen = new Set<number>();
-  /** Version of the newest open snapshot. Older chunks are copied before a write. */
-  #protectedVersion = 0;
   /** No record expires before this time. */
   #earliestExpiry = Infinity;
   // The result of the last `find`.
@@ -77,7 +74,7 @@ export class KeyTable {
     this.#depth = Math.min(DEPTH_MAX, Math.ceil(Math.log2(chunks)));
     const records = Math.ceil(capacity / 2 ** this.#depth);
     this.#directory = Array.from({ length: 2 ** this.#depth }, () =>
-      KeyChunk.withRoom(this.#depth, this.#version, records, records * recordWords),
+      KeyChunk.withRoom(this.#depth, records, records * recordWords),
     );
     for (const chunk of this.#directory) this.#allocatedBytes += chunk.allocatedBytes;
     this.#chunk = this.#chunkOf(0);
@@ -149,12 +146,12 @@ export class KeyTable {
     }
     if (old !== NO_RECORD && recordEnd(this.found, old) - old === length) {
       this.digest.replace(this.found, old, words, at);
-      this.#writableChunk().write(this.#slot, words, at);
+      this.#chunk.write(this.#slot, words, at);
     } else {
       this.remove();
       this.recordWordsMax = Math.max(this.recordWordsMax, length);
       while (!this.#chunk.fits(length)) this.#grow(length);
-      this.#writableChunk().insert(this.#hash, words, at);
+      this.#chunk.insert(this.#hash, words, at);
       this.digest.countIndexed(this.#hash, 1);
       this.digest.count(words, at, 1);
     }
@@ -222,17 +219,21 @@ export class KeyTable {
   }
 
   /** Returns a point-in-time view that a snapshot can read while writes continue. */
-  freeze(): FrozenTable {
-    const version = ++this.#version;
-    this.#frozen.add(version);
-    this.#protectedVersion = version;
+  freeze(memory = new ViewMemory()): FrozenTable {
+    const views = Array.from(this.chunks(), (chunk) => new ChunkView(chunk, memory)).reverse();
     return {
-      chunks: [...this.chunks()],
+      chunks: takeAll(views),
       release: () => {
-        this.#frozen.delete(version);
-        this.#protectedVersion = Math.max(0, ...this.#frozen);
+        for (const view of views.splice(0)) view.close();
       },
     };
+  }
+
+  /** Frees the records of a table that is about to be replaced. Its digest still describes them. */
+  discardRecords(): void {
+    this.#chunk = KeyChunk.withRoom(0, 0, 0);
+    this.#directory = [this.#chunk];
+    this.#depth = 0;
   }
 
   /** Generates the chunks that may have an expired record, and then updates `#earliestExpiry`. */
@@ -252,7 +253,7 @@ export class KeyTable {
   #removeSlot(slot: number): void {
     this.digest.count(this.found, this.#chunk.recordAt(slot), -1);
     this.digest.countIndexed(this.#chunk.hashAt(slot), -1);
-    this.#writableChunk().remove(slot);
+    this.#chunk.remove(slot);
     if (this.digest.size === 0) this.recordWordsMax = 0;
   }
 
@@ -285,30 +286,24 @@ export class KeyTable {
     return chunk;
   }
 
-  #writableChunk(): KeyChunk {
-    const chunk = this.#chunk;
-    if (chunk.version < this.#protectedVersion) this.#replace([chunk.copy(this.#version)]);
-    return this.#chunk;
-  }
-
   #grow(words: number): void {
     const chunk = this.#chunk;
     const isLarge =
       chunk.count >= SPLIT_RECORDS ||
       (chunk.liveWords >= SPLIT_WORDS && chunk.count >= SPLIT_RECORDS_MIN);
     if (!isLarge || chunk.depth === DEPTH_MAX) {
-      this.#replace([chunk.rebuilt(this.#version, words)]);
+      this.#replace([chunk.rebuilt(words)]);
       return;
     }
     if (chunk.depth === this.#depth) {
       this.#directory = this.#directory.flatMap((each) => [each, each]);
       this.#depth++;
     }
-    this.#replace(chunk.split(this.#version));
+    this.#replace(chunk.split());
   }
 
   #shrink(): void {
-    if (this.#chunk.isSparse) this.#replace([this.#chunk.rebuilt(this.#version, 0)]);
+    if (this.#chunk.isSparse) this.#replace([this.#chunk.rebuilt(0)]);
   }
 
   /** Replaces the current chunk, dividing its directory entries equally among `chunks`. */
@@ -318,12 +313,22 @@ export class KeyTable {
     const start = prefix - (prefix % width);
     const share = width / chunks.length;
     if (share < 1) fail(`cannot divide ${width} directory entries among ${chunks.length} chunks`);
+    this.#chunk.retire();
     this.#allocatedBytes -= this.#chunk.allocatedBytes;
     for (const [at, chunk] of chunks.entries()) {
       this.#directory.fill(chunk, start + at * share, start + (at + 1) * share);
       this.#allocatedBytes += chunk.allocatedBytes;
     }
     this.#chunk = this.#chunkOf(this.#hash);
+  }
+}
+
+/** Reads and closes the views, starting with the last. */
+function* takeAll(views: ChunkView[]): Generator<KeyChunk> {
+  for (let view = views.pop(); view !== undefined; view = views.pop()) {
+    const chunk = view.read();
+    view.close();
+    yield chunk;
   }
 }
 

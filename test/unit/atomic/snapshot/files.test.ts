@@ -26,15 +26,14 @@ describe('the file of a large state', () => {
   }
 
   it('is written from reused buffers, so that it causes no garbage collections', async () => {
-    const frozen = freezeState(log.state);
     const [blocks, chunks]: [Uint8Array[], Uint8Array[]] = [[], []];
-    for await (const block of snapshotBlocks(frozen, budget)) blocks.push(block);
+    for await (const block of snapshotBlocks(freezeState(log.state), budget)) blocks.push(block);
     const file = {
       appendFile: (chunk: Uint8Array) => Promise.resolve(void chunks.push(chunk)),
       close: () => Promise.resolve(),
     };
     const writer = { path: '', addFile: () => undefined };
-    await writeSnapshotFile(writer, frozen, { budget, createFile: () => Promise.resolve(file) });
+    await writeSnapshotFile(writer, freezeState(log.state), { budget, createFile: () => Promise.resolve(file) });
     frozen.release();
     expect(allocatedShare(blocks)).toBeLessThan(0.5);
     expect(allocatedShare(chunks)).toBeLessThan(0.5);

@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { KeyedHashing, type Hashing } from '../../../../../server/atomic/state/table/hashing.ts';
 import { NO_RECORD } from '../../../../../server/atomic/state/table/key-chunk.ts';
+import { ViewMemory } from '../../../../../server/atomic/state/table/chunk-view.ts';
 import { KeyTable, type FrozenTable } from '../../../../../server/atomic/state/table/key-table.ts';
 import {
   KEY_AT,
@@ -33,13 +34,13 @@ function recordOf(key: string | bigint, value = 0, expiresAt = NEVER, valueWords
   return words.fill(value, valueAt(words, 0));
 }
 
-function contents({ chunks }: FrozenTable): Int32Array[] {
-  return chunks.flatMap((chunk) =>
+function contents({ chunks }: Pick<FrozenTable, 'chunks'>): Int32Array[] {
+  return Array.from(chunks, (chunk) =>
     Array.from(chunk.sortedSlots(), (slot) => {
       const at = chunk.recordAt(slot);
       return chunk.words.slice(at, recordEnd(chunk.words, at));
     }),
-  );
+  ).flat();
 }
 
 const textOf = (records: Iterable<Int32Array>): string => Array.from(records, String).join('\n');
@@ -96,10 +97,11 @@ describe('KeyTable', () => {
         if (each.action !== 'sweep') applyChange(table, model, each);
         else expect(table.sweep({ from, to }, each.timeMs)).toBe(sweepModel(model, hashing, each));
         const frozen = table.freeze();
-        const spareBytes = frozen.chunks.length === 1 ? 6_000 : 400 * frozen.chunks.length;
+        const chunks = [...table.chunks()];
+        const spareBytes = chunks.length === 1 ? 6_000 : 400 * chunks.length;
         expect(table.allocatedBytes).toBeLessThan(table.logicalBytes + spareBytes);
         if (at % 3 !== 0) frozen.release();
-        return at % 3 === 0 ? { frozen, expected: textOf(contents(frozen)) } : undefined;
+        return at % 3 === 0 ? { frozen, expected: textOf(contents({ chunks })) } : undefined;
       });
       for (const { frozen, expected } of views.filter((view) => view !== undefined)) {
         expect(textOf(contents(frozen)) === expected).toBe(true);
@@ -198,6 +200,53 @@ describe('KeyTable', () => {
     );
     expect(new Set([empty, ...hashes]).size).toBe(5);
     expect(table.digest.hash.value()).toBe(empty);
+  });
+});
+
+describe('a frozen view', () => {
+  const KEYS = 50_000;
+
+  /** Returns the view's memory after the writes, relative to the table's, and checks its content. */
+  function shareAfter(write: (table: KeyTable) => void): number {
+    const table = new KeyTable(KEYED, KEYS);
+    for (let id = 0n; id < KEYS; id++) table.set(recordOf(id));
+    const { allocatedBytes } = table;
+    const expected = textOf(contents({ chunks: table.chunks() }));
+    const memory = new ViewMemory();
+    const frozen = table.freeze(memory);
+    write(table);
+    const { bytes } = memory;
+    expect(textOf(contents(frozen)) === expected).toBe(true);
+    write(table);
+    expect(memory.bytes).toBe(0);
+    return bytes / allocatedBytes;
+  }
+
+  it('takes little memory for updates, deletes and inserts in every chunk', () => {
+    const share = shareAfter((table) => {
+      for (let id = 0n; id < KEYS / 100; id++) {
+        table.set(recordOf(id, 1));
+        // The newest records, whose space the inserts reuse.
+        table.find(recordOf(BigInt(KEYS) - id));
+        table.remove();
+        table.set(recordOf(-1n - id));
+      }
+    });
+    expect(share).toBeLessThan(0.05);
+  });
+
+  it('takes at most one chunk for a key that is written all the time', () => {
+    const share = shareAfter((table) => {
+      for (let value = 0; value < KEYS; value++) table.set(recordOf(1n, value));
+    });
+    expect(share).toBeLessThanOrEqual(1 / 64);
+  });
+
+  it('counts the chunks that the table has replaced', () => {
+    const share = shareAfter((table) => {
+      for (let id = 0n; id < KEYS / 10; id++) table.set(recordOf(id, 1, NEVER, 90));
+    });
+    expect(share).toBeGreaterThan(1);
   });
 });
 

@@ -1,0 +1,65 @@
+import type { AtomicState } from '../state/atomic-state.ts';
+import { ViewMemory } from '../state/table/chunk-view.ts';
+import { freezeState, type FrozenState } from './save.ts';
+
+const BOUND_BYTES_MIN = 8 << 20;
+/** A larger state takes longer to read, so the same rate of writes needs a larger bound. */
+const BOUND_SHARE = 1 / 32;
+
+/**
+ * The saves and checks that read a frozen state while entries are applied, and the bound on the memory
+ * that those entries cost them. From half of the bound, the readers do not rest. At the bound, apply
+ * waits until they have advanced.
+ */
+export class FrozenReaders {
+  readonly #memory = new ViewMemory();
+  readonly #running = new Set<Promise<void>>();
+  #boundBytes = BOUND_BYTES_MIN;
+  #bytesSinceDeletion: (() => number) | undefined;
+
+  get isUrgent(): boolean {
+    return this.#bytes >= this.#boundBytes / 2;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes >= this.#boundBytes;
+  }
+
+  /** Each settles when its reader has finished. */
+  get running(): ReadonlySet<Promise<void>> {
+    return this.#running;
+  }
+
+  /** Freezes the state before the first await, and releases it after `read`. */
+  async run(state: AtomicState, read: (frozen: FrozenState) => Promise<void>): Promise<void> {
+    this.#boundBytes = Math.max(BOUND_BYTES_MIN, state.usage().allocatedBytes * BOUND_SHARE);
+    const frozen = freezeState(state, this.#memory);
+    const reading = read(frozen);
+    this.#running.add(reading);
+    try {
+      await reading;
+    } finally {
+      frozen.release();
+      this.#running.delete(reading);
+      if (this.#running.size === 0) this.#bytesSinceDeletion = undefined;
+    }
+  }
+
+  /**
+   * Runs the deletion of a keyspace. The readers keep its tables, so the keys that take its place in
+   * the budget count towards the bound.
+   */
+  countDeletion<Result>({ keyspaces }: AtomicState, deleteKeyspace: () => Result): Result {
+    if (this.#running.size === 0) return deleteKeyspace();
+    const keyBytes = (): number => keyspaces.all.reduce((sum, each) => sum + each.keyBytes, 0);
+    const earlierBytes = this.#bytesSinceDeletion?.() ?? 0;
+    const result = deleteKeyspace();
+    const baseBytes = keyBytes() - earlierBytes;
+    this.#bytesSinceDeletion = () => Math.max(0, keyBytes() - baseBytes);
+    return result;
+  }
+
+  get #bytes(): number {
+    return this.#memory.bytes + (this.#bytesSinceDeletion?.() ?? 0);
+  }
+}
