@@ -68,7 +68,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 15
+          title: Schema revision 16
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -262,7 +262,7 @@ spec:
                       minimum: 1
                       maximum: 86400
                     requestCapacityMiB:
-                      description: "Memory for request IDs and their results; new IDs beyond it are rejected. Default: a quarter of the memory budget."
+                      description: "Memory for request IDs and their results; new IDs beyond it are rejected. Default: a quarter of memoryBudgetMiB if that is set, otherwise about 6 % of the server's memory limit."
                       type: integer
                       minimum: 1
                       maximum: 1000000
@@ -2604,7 +2604,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 15
+          title: Schema revision 16
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -3183,7 +3183,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 15
+          title: Schema revision 16
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

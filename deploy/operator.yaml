@@ -1,12 +1,6 @@
 # Generated from helm/atomic-operator: helm template atomic-operator helm/atomic-operator -n atomicraft-system --skip-tests --set image.repository=registry.invalid/atomicraft
 # This is a template: its image does not exist. To build the image and write a copy that uses it:
 #   npm run deploy -- --registry HOST/NAME --manifests FILE
-apiVersion: v1
-kind: Namespace
-metadata:
-  name: atomicraft-system
-  labels:
-    pod-security.kubernetes.io/enforce: restricted
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: v1
@@ -117,7 +111,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 15
+          title: Schema revision 16
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -311,7 +305,7 @@ spec:
                       minimum: 1
                       maximum: 86400
                     requestCapacityMiB:
-                      description: "Memory for request IDs and their results; new IDs beyond it are rejected. Default: a quarter of the memory budget."
+                      description: "Memory for request IDs and their results; new IDs beyond it are rejected. Default: a quarter of memoryBudgetMiB if that is set, otherwise about 6 % of the server's memory limit."
                       type: integer
                       minimum: 1
                       maximum: 1000000
@@ -2657,7 +2651,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 15
+          title: Schema revision 16
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -3240,7 +3234,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 15
+          title: Schema revision 16
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

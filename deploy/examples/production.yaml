@@ -17,7 +17,7 @@ spec:
   pod:
     resources:
       requests: { cpu: '1', memory: 1Gi }
-      # A quarter of it, about 490Mi, is the budget of all keyspaces.
+      # Nearly half of it, 940Mi, is the budget of all keyspaces.
       limits: { memory: 2Gi }
   memberLossGracePeriod: 10m
   # The operator issues and renews the certificates.

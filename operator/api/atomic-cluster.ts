@@ -194,7 +194,7 @@ const raftSchema = z
     requestCapacityMiB: optionalInteger(
       1_000_000,
       'Memory for request IDs and their results; new IDs beyond it are rejected. Default: a ' +
-        'quarter of the memory budget.',
+        "quarter of memoryBudgetMiB if that is set, otherwise about 6 % of the server's memory limit.",
     ),
   })
   .meta({

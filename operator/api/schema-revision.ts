@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 15,
-  hash: '0cbcfd7b0a78603d3f5aa25c4fd2f8b73582b9589e111e3be3074718d285ea37',
+  revision: 16,
+  hash: '8bfd62ff8be477c8cfa90498a5bfca315f60fc1fff39025420a73d0933d0c409',
 };

@@ -7,7 +7,7 @@ import { groupView, memberReport } from './group/group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './group/lineage.ts';
-import { memoryBudgetOf } from './template/memory-budget.ts';
+import { BudgetForecast } from './template/memory-budget.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
 import { isSingleZone, placementOf } from './pods/placement.ts';
 import { terminationsOf, withCauses, withForeignData, withOldImage } from './pods/pod-causes.ts';
@@ -59,8 +59,9 @@ export async function observe(
   const status = cluster.status ?? {};
   const tls = desiredTls(objects, spec, certificate);
   const source = { namespace, name, spec, image: image(spec, status), tls };
-  const desired = desiredTemplate(source, objects);
   const servers = await queryServers(objects, replicas);
+  const budget = new BudgetForecast(objects, servers.statuses);
+  const desired = desiredTemplate(source, objects, budget);
   const observation: Observation = {
     namespace,
     name,
@@ -70,7 +71,8 @@ export async function observe(
     ...desired,
     transport: transportOf(objects, desired.template.spec),
     offersTls: spec.tls !== undefined && offersTls(objects, desired.template.spec),
-    memoryBudgetBytes: memoryBudgetOf(objects, desired.template.spec),
+    memoryBudgetBytes: budget.expectedBytes(desired.template.spec),
+    confirmedBudgetBytes: budget.confirmedBytes(),
     exposesResp: exposesResp(objects, spec),
     monitored,
     certificate,

@@ -37,6 +37,8 @@ export type Observed = {
   readonly offersTls?: boolean;
   /** The smallest memory budget that the specs of present and future pods imply. Default: no known limit. */
   readonly memoryBudgetBytes?: number;
+  /** The budget up to which users' limits may rise: that of 0.3.0 while a member may still run it. */
+  readonly confirmedBudgetBytes?: number;
   /** True if the Services and the NetworkPolicy have the Redis protocol port. */
   readonly exposesResp?: boolean;
   /** Why the desired pod template is rejected. Such a template is not applied. */

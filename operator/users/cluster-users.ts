@@ -51,7 +51,7 @@ export class ClusterUsers {
   ): Promise<void> {
     const { namespace, name, spec, offersTls: hasTls = false, pods } = observed;
     const budgets = [observed, ...pods.map(({ report }) => report)];
-    const memoryBudgetBytes = Math.min(...budgets.map((one) => one?.memoryBudgetBytes ?? Infinity));
+    const expectedBytes = Math.min(...budgets.map((one) => one?.memoryBudgetBytes ?? Infinity));
     const hasPublicCertificate = spec.tls?.publicSecretName !== undefined;
     const hasResp = spec.resp.enabled;
     const endpoint = { namespace, name, hasResp, hasTls, hasPublicCertificate, authority };
@@ -59,7 +59,7 @@ export class ClusterUsers {
       users: spec.users,
       allowAnonymous: spec.allowAnonymous,
       endpoint,
-      memoryBudgetBytes,
+      budget: { expectedBytes, confirmedBytes: observed.confirmedBudgetBytes ?? Infinity },
     };
     const goalText = JSON.stringify([goal, deps.claims, deps.commonMetadata]);
     if (this.#last?.goal === goalText && !isDue(this.#last, observed, nowMs)) return;

@@ -221,7 +221,8 @@ const LIMIT_FLAGS = section('Limits', {
   requestCapacityMib: integer(
     { min: 0, max: 1_000_000, fallback: 0 },
     'Memory for request IDs and their results; new IDs beyond it are rejected. 0 means a ' +
-      'quarter of the memory budget. The group uses the smallest value among its members.',
+      'quarter of memory_budget_mib if that is set, otherwise about 6 % of the memory limit. ' +
+      'The group uses the smallest value among its members.',
   ),
   sequences: text(
     { fallback: '', placeholder: 'json' },

@@ -9,7 +9,7 @@ import {
 } from '../../resources/stateful-set.ts';
 import { mustDeferHostSpread, withPreferredHosts } from './host-spread.ts';
 import type { ClusterObjects } from '../kubernetes-objects.ts';
-import { budgetRejection } from './memory-budget.ts';
+import type { BudgetForecast } from './memory-budget.ts';
 
 type DesiredTemplate = {
   readonly template: PodTemplate;
@@ -25,7 +25,11 @@ type DesiredTemplate = {
  * little memory for its users, that is the template which the StatefulSet already has, so that no
  * member restarts and repairs go on.
  */
-export function desiredTemplate(source: PodSource, objects: ClusterObjects): DesiredTemplate {
+export function desiredTemplate(
+  source: PodSource,
+  objects: ClusterObjects,
+  budget: BudgetForecast,
+): DesiredTemplate {
   const rejected = (specRejection: string) => ({
     ...presentTemplate(source, objects),
     specRejection,
@@ -33,7 +37,7 @@ export function desiredTemplate(source: PodSource, objects: ClusterObjects): Des
   const fault = overrideRejection(source.spec) ?? sequencesRejection(source.spec);
   if (fault !== undefined) return rejected(fault);
   const accepted = acceptedTemplate(source, objects);
-  const budgetFault = budgetRejection(objects, accepted.template.spec, source.spec.users);
+  const budgetFault = budget.rejection(accepted.template.spec, source.spec.users);
   return budgetFault === undefined ? accepted : rejected(budgetFault);
 }
 

@@ -1,6 +1,6 @@
 import { totalmem } from 'node:os';
 import process from 'node:process';
-import { derivedBudgetMib } from '../../../common/model/memory-budget.ts';
+import { baseBudgetMib, derivedBudgetMib } from '../../../common/model/memory-budget.ts';
 import type { MemberSettings, Settings } from '../state/settings.ts';
 
 export const MIB = 1 << 20;
@@ -35,9 +35,10 @@ export function desiredSettings(
   server: { readonly memoryBytes: number; readonly groups: number },
 ): MemberSettings {
   const memoryBudgetBytes = (flags.memoryBudgetMib || derivedBudgetMib(server)) * MIB;
+  const baseBytes = (flags.memoryBudgetMib || baseBudgetMib(server)) * MIB;
   return {
     memoryBudgetBytes,
     requestWindowMs: flags.requestWindowS * SECOND_MS,
-    requestBytesMax: flags.requestCapacityMib * MIB || memoryBudgetBytes / BUDGET_PER_REQUEST_BYTE,
+    requestBytesMax: flags.requestCapacityMib * MIB || baseBytes / BUDGET_PER_REQUEST_BYTE,
   };
 }

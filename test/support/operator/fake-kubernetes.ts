@@ -100,6 +100,12 @@ export class FakeKubernetes {
     }
   }
 
+  /** Replaces these pods of `c0` with pods of the present template. */
+  replacePods(...names: readonly string[]): void {
+    for (const name of names) this.api.remove(types.PODS, { namespace: NAMESPACE, name });
+    this.#workloads.createMissingPods(this.api, { namespace: NAMESPACE, name: 'c0' });
+  }
+
   cluster(number: number): AtomicClusterObject | undefined {
     return this.api.peek(ATOMIC_CLUSTER, { namespace: NAMESPACE, name: `c${String(number)}` });
   }

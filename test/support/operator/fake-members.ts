@@ -30,6 +30,8 @@ export class FakeMembers {
   readonly problems = new Map<string, ReplicaStatus['problems']>();
   /** Returns the text of the users file that a pod has mounted. */
   usersFileOf: (pod: string) => string = () => '';
+  /** Returns the version that a pod's server reports. */
+  versionOf: (pod: string) => string = () => '1.0.0';
   /** The budget that every member reports. */
   memoryBudgetBytes: number | undefined;
   /** The rules that every leader lists. */
@@ -213,7 +215,7 @@ export class FakeMembers {
       peerId: peer,
       incarnation,
       formatVersion: 1,
-      version: '1.0.0',
+      version: this.versionOf(disk.pod),
       firstIndex: 1,
       usersRevision: usersRevisionOf(this.usersFileOf(disk.pod)),
       memoryBudgetBytes: this.memoryBudgetBytes,

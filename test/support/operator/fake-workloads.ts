@@ -59,7 +59,11 @@ export class FakeWorkloads {
     api.remove(PODS, { namespace, name: podName(name, ordinal) });
     api.remove(CLAIMS, { namespace, name: claimName(name, ordinal) });
     this.#members.loseDisk({ namespace, name }, ordinal);
-    const set = api.peek<Set>(STATEFUL_SETS, { namespace, name });
+    this.createMissingPods(api, { namespace, name });
+  }
+
+  createMissingPods(api: FakeApiServer, statefulSet: ObjectKey): void {
+    const set = api.peek<Set>(STATEFUL_SETS, statefulSet);
     if (set !== undefined) this.#runAll(api, set);
   }
 

@@ -10,22 +10,39 @@ import { OTHER } from '../../../support/counters/atomic-node.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { openDefault } from '../../../support/counters/default-keyspace.ts';
 import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
+import { memoryNeededMib } from '../../../../common/model/memory-budget.ts';
 
 const MIB = 1 << 20;
 const FLAGS = { memoryBudgetMib: 0, requestWindowS: 120, requestCapacityMib: 0 };
 
 describe('the desired settings', () => {
   it.each([
-    [64, 1, 1],
-    [96, 1, 4],
-    [1_024, 1, 236],
-    [1_024, 2, 118],
-  ])('of %i MiB and %i groups have a budget of %i MiB', (limitMib, groups, budgetMib) => {
-    expect(desiredSettings(FLAGS, { memoryBytes: limitMib * MIB, groups })).toEqual({
-      memoryBudgetBytes: budgetMib * MIB,
-      requestWindowMs: 120_000,
-      requestBytesMax: (budgetMib * MIB) / 4,
-    });
+    [64, 1, 1, 0.25],
+    [96, 1, 4, 1],
+    [256, 1, 44, 11],
+    [1_024, 1, 428, 59],
+    [1_024, 2, 214, 29.5],
+  ])(
+    'of %i MiB and %i groups have a budget of %i MiB',
+    (limitMib, groups, budgetMib, requestMib) => {
+      expect(desiredSettings(FLAGS, { memoryBytes: limitMib * MIB, groups })).toEqual({
+        memoryBudgetBytes: budgetMib * MIB,
+        requestWindowMs: 120_000,
+        requestBytesMax: requestMib * MIB,
+      });
+    },
+  );
+
+  it('give request IDs a quarter of an explicit budget', () => {
+    const flags = { ...FLAGS, memoryBudgetMib: 400 };
+    const { requestBytesMax } = desiredSettings(flags, { memoryBytes: 1_024 * MIB, groups: 1 });
+    expect(requestBytesMax).toBe(100 * MIB);
+  });
+
+  it.each([256, 1_024, 16_384])('of %i MiB allow a recovery from a full backup', (limitMib) => {
+    const full = desiredSettings(FLAGS, { memoryBytes: limitMib * MIB, groups: 1 });
+    const stateBytes = full.memoryBudgetBytes + full.requestBytesMax;
+    expect(memoryNeededMib(stateBytes, 1)).toBeLessThan(limitMib);
   });
 
   it('follow the flags', () => {
