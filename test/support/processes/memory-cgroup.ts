@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Hosts } from './cluster-process.ts';
 
@@ -34,8 +34,7 @@ export class MemoryCgroup implements Disposable {
   constructor(limitBytes: number) {
     const found = hierarchy();
     if (found === undefined) throw new Error('this machine has no memory cgroups');
-    this.#folder = join(found.parent, `atomicraft-${process.pid}`);
-    mkdirSync(this.#folder);
+    this.#folder = mkdtempSync(join(found.parent, 'atomicraft-'));
     writeFileSync(join(this.#folder, found.limit), String(limitBytes));
     const swap = join(this.#folder, found.swap);
     if (existsSync(swap)) writeFileSync(swap, '0');
@@ -44,6 +43,12 @@ export class MemoryCgroup implements Disposable {
       addressOf: () => '127.0.0.1',
       commandOn: (_number, command) => [...wrapper, ...command],
     };
+  }
+
+  /** Returns the anonymous memory of its processes, which the kernel cannot reclaim. */
+  anonymousBytes(): number {
+    const statistics = readFileSync(join(this.#folder, 'memory.stat'), 'utf8');
+    return Number(/^(?:rss|anon) (\d+)$/m.exec(statistics)?.[1]);
   }
 
   /** Its processes must have exited. */

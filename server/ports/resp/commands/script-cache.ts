@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { cachePartOf } from '../../../../common/scheduling/fair-share.ts';
-import { SizedCache } from '../../resources/sized-cache.ts';
+import { cacheBytesWithin, SizedCache } from '../../resources/sized-cache.ts';
 
 /** The start of the error for a script that does not compile. */
 export const COMPILE_ERROR = 'ERR Error compiling script (new function): ';
@@ -49,7 +49,8 @@ export class ScriptCaches {
   /** @param keyspaceCount - returns the number of keyspaces that have users. */
   constructor(keyspaceCount = () => 1) {
     const keyspaceSizeMax = (): number => cachePartOf(CACHE_BYTES, keyspaceCount());
-    this.#sources = new SizedCache({ keyspaceSizeMax, totalSizeMax: CACHE_BYTES }, ({ length }) =>
+    const totalSizeMax = cacheBytesWithin(CACHE_BYTES);
+    this.#sources = new SizedCache({ keyspaceSizeMax, totalSizeMax }, ({ length }) =>
       Math.max(SCRIPT_BYTES_MIN, length),
     );
   }

@@ -33,8 +33,10 @@ describe('the file of a large state', () => {
       close: () => Promise.resolve(),
     };
     const writer = { path: '', addFile: () => undefined };
-    await writeSnapshotFile(writer, freezeState(log.state), { budget, createFile: () => Promise.resolve(file) });
-    frozen.release();
+    await writeSnapshotFile(writer, freezeState(log.state), {
+      budget,
+      createFile: () => Promise.resolve(file),
+    });
     expect(allocatedShare(blocks)).toBeLessThan(0.5);
     expect(allocatedShare(chunks)).toBeLessThan(0.5);
   });
