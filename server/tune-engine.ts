@@ -33,7 +33,9 @@ const SEMI_SPACE_GROWTH_BYTES_MAX = 3 * (1 << 20);
 
 /** V8 lets about this much memory of unreachable buffers accumulate, whatever the memory limit. */
 const V8_BUFFER_GARBAGE_BYTES = 64 * (1 << 20);
-const BUFFER_GARBAGE_SHARE = 1 / 16;
+const BUFFER_GARBAGE_SHARE = 1 / 32;
+/** More frequent collections would slow the server down. Only the smallest containers need them. */
+const BUFFER_GARBAGE_MIN = { bytes: 16 * (1 << 20), share: 1 / 16 };
 const BUFFER_CHECK_INTERVAL_MS = 25;
 
 /** Tunes V8 for long-running servers. Call it first at startup. */
@@ -80,7 +82,9 @@ function limitOldGeneration(): void {
 
 /** In a small container, collects garbage whenever buffers have grown by a share of its memory. */
 function limitBufferGarbage(): void {
-  const growthBytesMax = (process.constrainedMemory() || Infinity) * BUFFER_GARBAGE_SHARE;
+  const limitBytes = process.constrainedMemory() || Infinity;
+  const bytesMin = Math.min(BUFFER_GARBAGE_MIN.bytes, limitBytes * BUFFER_GARBAGE_MIN.share);
+  const growthBytesMax = Math.max(bytesMin, limitBytes * BUFFER_GARBAGE_SHARE);
   if (growthBytesMax > V8_BUFFER_GARBAGE_BYTES) return;
   let lowestBytes = Infinity;
   setInterval(() => {
