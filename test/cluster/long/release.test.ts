@@ -1,12 +1,13 @@
-// Builds a release, upgrades a running 0.2.0 as docs/guides/upgrades.md says, and installs and counts
-// with the release's files alone. The tests depend on their order.
-import { afterAll, beforeAll, expect } from '@jest/globals';
+// Builds a release, upgrades a running 0.3.0 and 0.2.0 as docs/guides/upgrades.md says, and installs
+// and counts with the release's files alone. The steps of each upgrade depend on their order.
+import { afterAll, beforeAll, describe, expect } from '@jest/globals';
+import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { packageVersion } from '../../../common/process/version.ts';
 import { Project } from '../../packages/project.ts';
 import { shell } from '../../support/documents/readme-commands.ts';
-import { FIRST_RELEASE } from '../../support/releases/releases.ts';
+import { RELEASES, type Release, type VersionNumber } from '../../support/releases/releases.ts';
 import { buildCommit, buildRelease } from '../../support/releases/commit-build.ts';
 import {
   createNamespace,
@@ -30,10 +31,10 @@ import { TlsCallers } from '../support/tls-callers.ts';
 const VERSION = packageVersion();
 const REPOSITORY = 'registry.local/atomicraft-release';
 const IMAGE = `${REPOSITORY}:${VERSION}`;
-const OLD_IMAGE = `${REPOSITORY}:${FIRST_RELEASE.version}`;
 const FOLDER = resolve('dist/release');
 const SYSTEM = 'atomicraft-system';
 const NAMESPACE = 'release-test';
+const UPGRADE_NAMESPACE = 'release-upgrade';
 
 const PACKAGES = ['atomicraft', 'atomicraft-client', 'atomicraft-raft'].map(archive);
 const OPERATOR_CHART = archive('atomic-operator');
@@ -53,17 +54,10 @@ const APPLICATION = `
 
 const MEMBERS = '--selector=atomicraft.dev/cluster=counters,!batch.kubernetes.io/job-name';
 const USERS = [{ name: 'shop' }, { name: 'reports', keyspace: 'shop', access: 'ReadOnly' }];
+const SEQUENCES = [{ keyspace: 'shop', prefix: 'orders', step: 1_000_000 }];
 
-const step = stepsOf(it);
 const resources = new AsyncDisposableStack();
 const cluster = new ClusterUnderTest(NAMESPACE);
-const upgraded = new ClusterUnderTest('release-upgrade');
-const backups = new BackupsUnderTest(upgraded);
-const callers = new TlsCallers(upgraded, 'orders');
-/** The folder with the files of the release 0.2.0. */
-let oldFolder = '';
-/** The last numbers before and after the backup of 0.2.0. */
-const backedUp = { least: 0, most: 0 };
 
 function archive(name: string): string {
   return join(FOLDER, `${name}-${VERSION}.tgz`);
@@ -84,45 +78,119 @@ async function ordersIn(target: ClusterUnderTest): Promise<number> {
   return Number(await target.operation(`${target.name}-0`, 'get', 'orders', '--keyspace=shop'));
 }
 
-/** Changes the spec of the upgraded cluster, and waits until all pods have `text` in their specs. */
-async function rollOut(spec: object, text: string): Promise<void> {
-  await upgraded.patch(spec);
-  await callers.until(`all members have ${text}`, async () => {
-    const path = String.raw`-o=jsonpath={range .items[*]}{.spec}{"\n"}{end}`;
-    const pods = (await upgraded.kubectl('get', 'pods', MEMBERS, path)).split('\n');
-    return pods.filter((pod) => pod.includes(text)).length === 3;
-  });
-  await upgraded.ready(3);
-  await callers.continue();
+/** A cluster of an earlier release, whose user `shop` keeps adding to `orders`. */
+class Upgrade {
+  readonly cluster = new ClusterUnderTest(UPGRADE_NAMESPACE);
+  readonly backups = new BackupsUnderTest(this.cluster);
+  readonly callers = new TlsCallers(this.cluster, 'orders');
+  readonly #release: Release;
+  readonly #image: string;
+  #chart = '';
+
+  constructor(version: VersionNumber) {
+    const release = RELEASES.find((one) => one.version === version);
+    assert(release !== undefined, `${version} is not released`);
+    this.#release = release;
+    this.#image = `${REPOSITORY}:${version}`;
+  }
+
+  async build(): Promise<void> {
+    const { commit, version } = this.#release;
+    const options = { tag: `v${version}`, repository: REPOSITORY, path: pathWithHelm() };
+    const root = await buildRelease(commit, options);
+    this.#chart = join(root, `dist/release/atomic-operator-${version}.tgz`);
+    await buildAndLoadImage(this.#image, root);
+  }
+
+  async installOperator(): Promise<void> {
+    // Helm does not adopt the CRDs that other tests have applied, and the chart rejects newer ones.
+    await uninstall();
+    await apply(restrictedNamespace(SYSTEM));
+    await helm('install', 'atomic-operator', this.#chart, '-n', SYSTEM, '--wait');
+    await createNamespace(this.cluster);
+  }
+
+  async create(spec: object): Promise<void> {
+    const destination = s3Location(`upgrade-${this.#release.version}`);
+    const backup = { schedule: '0 */6 * * *', destination };
+    await this.cluster.apply({ replicas: 3, allowAnonymous: false, users: USERS, backup, ...spec });
+    await this.cluster.ready(3);
+    expect(await imagesIn(SYSTEM)).toBe(this.#image);
+    expect(await imagesIn(UPGRADE_NAMESPACE)).toBe(this.#image);
+  }
+
+  async startCallers(): Promise<void> {
+    // Applications are usually upgraded after their servers.
+    await this.callers.prepare('shop', (await buildCommit(this.#release.commit)).clientModule);
+    await this.callers.start('keptClient', 'newClient');
+  }
+
+  async upgradeOperator(): Promise<void> {
+    const instances = await this.cluster.podInstances();
+    const flags = ['-n', SYSTEM, '--reset-then-reuse-values', '--wait'];
+    await helm('upgrade', 'atomic-operator', OPERATOR_CHART, ...flags);
+    await this.callers.until(
+      'the old operator is gone',
+      async () => (await imagesIn(SYSTEM)) === IMAGE,
+    );
+    await this.backups.take('before-the-servers');
+    await this.cluster.ready(3);
+    await this.callers.continue();
+    expect(await imagesIn(UPGRADE_NAMESPACE, MEMBERS)).toBe(this.#image);
+    expect(await this.cluster.podInstances()).toEqual(instances);
+  }
+
+  async upgradeServers(): Promise<void> {
+    expect(await this.plugin('plan', 'counters', '--version', VERSION)).toContain('counters-2');
+    await this.rollOut({ version: VERSION }, IMAGE);
+    await this.callers.until('a backup of the new version is complete', async () => {
+      return (await this.cluster.status()).backup?.lastComplete?.version === VERSION;
+    });
+  }
+
+  /** Changes the spec, and waits until all pods have `text` in their specs. */
+  async rollOut(spec: object, text: string): Promise<void> {
+    await this.cluster.patch(spec);
+    await this.callers.until(`all members have ${text}`, async () => {
+      const path = String.raw`-o=jsonpath={range .items[*]}{.spec}{"\n"}{end}`;
+      const pods = (await this.cluster.kubectl('get', 'pods', MEMBERS, path)).split('\n');
+      return pods.filter((pod) => pod.includes(text)).length === 3;
+    });
+    await this.cluster.ready(3);
+    await this.callers.continue();
+  }
+
+  plugin(...args: readonly string[]): Promise<string> {
+    return runInCluster([PLUGIN, ...args, '-n', UPGRADE_NAMESPACE]);
+  }
 }
 
 async function uninstall(): Promise<void> {
-  await kubectl('delete', 'namespace', NAMESPACE, upgraded.namespace, '--ignore-not-found');
+  await kubectl('delete', 'namespace', NAMESPACE, UPGRADE_NAMESPACE, '--ignore-not-found');
   await helm('uninstall', 'atomic-operator', '-n', SYSTEM, '--ignore-not-found');
   await kubectl('delete', '--filename', MANIFESTS, '--ignore-not-found');
 }
 
-async function buildReleases(): Promise<void> {
-  const path = `${process.env['PATH'] ?? ''}:${dirname(program('helm'))}`;
-  const { commit, version } = FIRST_RELEASE;
-  const [oldRoot] = await Promise.all([
-    buildRelease(commit, { tag: `v${version}`, repository: REPOSITORY, path }),
-    shell(`scripts/build-release.sh v${VERSION} ${REPOSITORY}`, { PATH: path }),
-  ]);
-  oldFolder = join(oldRoot, 'dist/release');
-  await buildAndLoadImage(OLD_IMAGE, oldRoot);
-  await buildAndLoadImage(IMAGE);
+function pathWithHelm(): string {
+  return `${process.env['PATH'] ?? ''}:${dirname(program('helm'))}`;
+}
+
+/** Registers hooks that build the earlier release and stop the callers. */
+function setUpUpgrade(version: VersionNumber): Upgrade {
+  const upgrade = new Upgrade(version);
+  if (externalKubeconfig === undefined) beforeAll(() => upgrade.build(), 20 * MINUTES);
+  afterAll(() => upgrade.callers[Symbol.asyncDispose]());
+  return upgrade;
 }
 
 beforeAll(async () => {
   // The images are loaded directly into the nodes, which only the test cluster allows.
   if (externalKubeconfig !== undefined) return;
   resources.defer(stopStorage);
-  await Promise.all([buildReleases(), startStorage()]);
-  // Helm does not adopt the CRDs that other tests have applied.
-  await uninstall();
+  const build = `scripts/build-release.sh v${VERSION} ${REPOSITORY}`;
+  await Promise.all([shell(build, { PATH: pathWithHelm() }), startStorage()]);
+  await buildAndLoadImage(IMAGE);
   resources.defer(uninstall);
-  resources.use(callers);
 }, 20 * MINUTES);
 
 afterAll(() => resources.disposeAsync());
@@ -139,130 +207,168 @@ it('names no placeholder image in its manifests', () => {
   }
 });
 
-step('installs 0.2.0 from its files, with users, TLS and backups', async () => {
-  const chart = join(oldFolder, `atomic-operator-${FIRST_RELEASE.version}.tgz`);
-  await apply(restrictedNamespace(SYSTEM));
-  await helm('install', 'atomic-operator', chart, '-n', SYSTEM, '--wait');
-  await createNamespace(upgraded);
-  await applyMemberCertificate(upgraded, 'counters-members');
-  await upgraded.apply({
-    replicas: 3,
-    allowAnonymous: false,
-    users: USERS,
-    tls: { secretName: 'counters-members' },
-    backup: { schedule: '0 */6 * * *', destination: s3Location('upgrade') },
+describe('from 0.3.0', () => {
+  const step = stepsOf(it);
+  const upgrade = setUpUpgrade('0.3.0');
+  const { cluster: upgraded, backups, callers } = upgrade;
+  const recover = (command: string, ...flags: readonly string[]) =>
+    upgrade.plugin('recover', command, 'counters', ...flags, '--timeout=4m');
+
+  step('installs it from its files, with issued TLS, users, backups and sequences', async () => {
+    await upgrade.installOperator();
+    const memory = { requests: { cpu: '100m', memory: '128Mi' }, limits: { memory: '1Gi' } };
+    await upgrade.create({ tls: {}, sequences: SEQUENCES, pod: { resources: memory } });
+    await upgraded.conditionIs('SequencesReady', 'True/Protected');
+    await upgrade.startCallers();
+    await upgraded.operation('counters-0', 'exchange', 'stock', '7');
+    await backups.take('old');
   });
-  await upgraded.ready(3);
-  expect([await imagesIn(SYSTEM), await imagesIn(upgraded.namespace)]).toEqual([
-    OLD_IMAGE,
-    OLD_IMAGE,
-  ]);
 
-  // Applications are usually upgraded after their servers.
-  await callers.prepare('shop', (await buildCommit(FIRST_RELEASE.commit)).clientModule);
-  await callers.start('keptClient', 'newClient');
-  backedUp.least = await ordersIn(upgraded);
-  await backups.take('old');
-  backedUp.most = await ordersIn(upgraded);
-});
-
-step('upgrades the operator under load, which restarts no member and still backs up', async () => {
-  const instances = await upgraded.podInstances();
-  const flags = ['-n', SYSTEM, '--reset-then-reuse-values', '--wait'];
-  await helm('upgrade', 'atomic-operator', OPERATOR_CHART, ...flags);
-  await callers.until('the old operator is gone', async () => (await imagesIn(SYSTEM)) === IMAGE);
-  await backups.take('before-the-servers');
-  await upgraded.ready(3);
-  await callers.continue();
-  expect(await imagesIn(upgraded.namespace, MEMBERS)).toBe(OLD_IMAGE);
-  expect(await upgraded.podInstances()).toEqual(instances);
-});
-
-step('upgrades the servers under load, and then backs up by itself', async () => {
-  const plan = [PLUGIN, 'plan', 'counters', '--version', VERSION, '-n', upgraded.namespace];
-  expect(await runInCluster(plan)).toContain('counters-2');
-  await rollOut({ version: VERSION }, IMAGE);
-  await callers.until('a backup of the new version is complete', async () => {
-    return (await upgraded.status()).backup?.lastComplete?.version === VERSION;
-  });
-});
-
-step('changes to issued certificates under load', async () => {
-  // The new CA signs 3:20 minutes after this restart. The next tests use that time.
-  await rollOut({ tls: { secretName: null, caLifetime: '10m' } }, 'counters-issued-tls');
-  await upgraded.kubectl('delete', 'secret', 'counters-members');
-});
-
-step('turns the counter into a sequence under load', async () => {
-  const sequences = [{ keyspace: 'shop', prefix: 'orders', step: 1_000_000 }];
-  await rollOut({ sequences }, '--sequences=');
-  await upgraded.conditionIs('SequencesReady', 'True/Protected');
-  // Only our client hides the restart of a member.
-  await callers.start('newRedis');
-});
-
-step('restores the backup of 0.2.0', async () => {
-  const restored = new ClusterUnderTest(upgraded.namespace, 'restored');
-  await restored.apply({
-    replicas: 1,
-    users: USERS,
-    bootstrap: { restoreFrom: { backupName: 'old' } },
-  });
-  await restored.ready(1);
-  expect(await imagesIn(upgraded.namespace, '--field-selector=metadata.name=restored-0')).toBe(
-    IMAGE,
+  step('upgrades the operator under load, which restarts no member and still backs up', () =>
+    upgrade.upgradeOperator(),
   );
-  const orders = await ordersIn(restored);
-  expect(orders).toBeGreaterThanOrEqual(backedUp.least);
-  expect(orders).toBeLessThanOrEqual(backedUp.most);
-});
 
-step('installs a cluster from its chart without any values, and counts', async () => {
-  await apply(restrictedNamespace(NAMESPACE));
-  await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE);
-  await cluster.ready(3);
-  await expectOnlyReleasedImages();
-  expect(await cluster.operation('counters-0', 'add', 'orders')).toBe('1');
-});
-
-step('shows the cluster with its kubectl plugin', async () => {
-  expect(await runInCluster([PLUGIN, 'version'])).toContain(VERSION);
-  const status = await runInCluster([PLUGIN, 'status', 'counters', '-n', NAMESPACE]);
-  expect(status).toMatch(new RegExp(`Leader +Participating .* ${VERSION}`));
-});
-
-step('counts with the client and the command of its npm packages', async () => {
-  const project = resources.adopt(new Project(), (created) => {
-    created.remove();
+  step("holds back a user's limit that exceeds the budget of the old servers", async () => {
+    await upgraded.patch({ users: [...USERS, { name: 'large', limits: { memory: '300Mi' } }] });
+    await upgraded.conditionIs('UsersReady', 'False/LimitsRejected');
   });
-  await project.install(...PACKAGES);
-  project.write('main.js', APPLICATION);
-  await cluster.usersApplied();
-  await using forwarded = await forwardPort(cluster, 'counters-0');
-  const password = await cluster.credential('default', 'password');
-  const url = `atomicraft://default:${password}@${forwarded.address}`;
 
-  const application = [process.execPath, join(project.folder, 'main.js'), url];
-  expect(await runInCluster(application)).toBe('2 function');
-  const command = [project.bin('atomic'), 'add', 'orders', `--url=${url}`, '--timeout-ms=60000'];
-  expect(await runInCluster(command)).toBe('3');
+  step('upgrades the servers under load, and then backs up by itself', () =>
+    upgrade.upgradeServers(),
+  );
+
+  step('applies that limit', () => upgraded.usersApplied());
+
+  step('has failed no call, and has neither repeated nor skipped a number', async () => {
+    await callers.finish();
+    const numbers = callers.values.toSorted((a, b) => a - b);
+    expect(numbers.find((number, at) => number !== at + 1)).toBeUndefined();
+    expect(await ordersIn(upgraded)).toBe(numbers.length);
+  });
+
+  step('goes back to the backup of 0.3.0 in place', async () => {
+    expect(await upgraded.operation('counters-0', 'exchange', 'stock', '99')).toBe('7');
+    const [, hash = ''] = /--plan (\w+)/.exec(await recover('plan', '--from-backup=old')) ?? [];
+    await recover('approve', `--plan=${hash}`, '--yes');
+    expect(await upgraded.valueOf('stock')).toBe('7');
+  });
+
+  step('reopens, and continues above every number that it has issued', async () => {
+    await recover('reopen');
+    await upgraded.ready(3);
+    await upgraded.conditionIs('SequencesReady', 'True/Protected');
+    expect(await upgraded.operation('counters-0', 'add', 'stock')).toBe('8');
+    const next = await upgraded.operation('counters-0', 'add', 'orders', '--keyspace=shop');
+    expect(Number(next)).toBeGreaterThan(callers.values.length);
+  });
 });
 
-step('reaches the issued CA without a failed call or a repeated number since 0.2.0', async () => {
-  await callers.see('the issued CA', ({ issuer }) => issuer.startsWith('CN=Atomicraft CA'));
-  await upgraded.conditionIs('TLSReady', 'True/CertificateActive');
-  await callers.finish();
-  // No write was lost or applied twice.
-  expect(await ordersIn(upgraded)).toBe(callers.values.length);
+describe('from 0.2.0', () => {
+  const step = stepsOf(it);
+  const upgrade = setUpUpgrade('0.2.0');
+  const { cluster: upgraded, backups, callers } = upgrade;
+  /** The last numbers before and after the backup of 0.2.0. */
+  const backedUp = { least: 0, most: 0 };
+
+  step('installs it from its files, with users, TLS and backups', async () => {
+    await upgrade.installOperator();
+    await applyMemberCertificate(upgraded, 'counters-members');
+    await upgrade.create({ tls: { secretName: 'counters-members' } });
+    await upgrade.startCallers();
+    backedUp.least = await ordersIn(upgraded);
+    await backups.take('old');
+    backedUp.most = await ordersIn(upgraded);
+  });
+
+  step('upgrades the operator under load, which restarts no member and still backs up', () =>
+    upgrade.upgradeOperator(),
+  );
+
+  step('upgrades the servers under load, and then backs up by itself', () =>
+    upgrade.upgradeServers(),
+  );
+
+  step('changes to issued certificates under load', async () => {
+    // The new CA signs 3:20 minutes after this restart. The next tests use that time.
+    await upgrade.rollOut({ tls: { secretName: null, caLifetime: '10m' } }, 'counters-issued-tls');
+    await upgraded.kubectl('delete', 'secret', 'counters-members');
+  });
+
+  step('turns the counter into a sequence under load', async () => {
+    await upgrade.rollOut({ sequences: SEQUENCES }, '--sequences=');
+    await upgraded.conditionIs('SequencesReady', 'True/Protected');
+    // Only our client hides the restart of a member.
+    await callers.start('newRedis');
+  });
+
+  step('restores the backup of 0.2.0', async () => {
+    const restored = new ClusterUnderTest(upgraded.namespace, 'restored');
+    await restored.apply({
+      replicas: 1,
+      users: USERS,
+      bootstrap: { restoreFrom: { backupName: 'old' } },
+    });
+    await restored.ready(1);
+    expect(await imagesIn(upgraded.namespace, '--field-selector=metadata.name=restored-0')).toBe(
+      IMAGE,
+    );
+    const orders = await ordersIn(restored);
+    expect(orders).toBeGreaterThanOrEqual(backedUp.least);
+    expect(orders).toBeLessThanOrEqual(backedUp.most);
+  });
+
+  step('installs a cluster from its chart without any values, and counts', async () => {
+    await apply(restrictedNamespace(NAMESPACE));
+    await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE);
+    await cluster.ready(3);
+    await expectOnlyReleasedImages();
+    expect(await cluster.operation('counters-0', 'add', 'orders')).toBe('1');
+  });
+
+  step('shows the cluster with its kubectl plugin', async () => {
+    expect(await runInCluster([PLUGIN, 'version'])).toContain(VERSION);
+    const status = await runInCluster([PLUGIN, 'status', 'counters', '-n', NAMESPACE]);
+    expect(status).toMatch(new RegExp(`Leader +Participating .* ${VERSION}`));
+  });
+
+  step('counts with the client and the command of its npm packages', async () => {
+    const project = resources.adopt(new Project(), (created) => {
+      created.remove();
+    });
+    await project.install(...PACKAGES);
+    project.write('main.js', APPLICATION);
+    await cluster.usersApplied();
+    await using forwarded = await forwardPort(cluster, 'counters-0');
+    const password = await cluster.credential('default', 'password');
+    const url = `atomicraft://default:${password}@${forwarded.address}`;
+
+    const application = [process.execPath, join(project.folder, 'main.js'), url];
+    expect(await runInCluster(application)).toBe('2 function');
+    const command = [project.bin('atomic'), 'add', 'orders', `--url=${url}`, '--timeout-ms=60000'];
+    expect(await runInCluster(command)).toBe('3');
+  });
+
+  step('reaches the issued CA without a failed call or a repeated number since 0.2.0', async () => {
+    await callers.see('the issued CA', ({ issuer }) => issuer.startsWith('CN=Atomicraft CA'));
+    await upgraded.conditionIs('TLSReady', 'True/CertificateActive');
+    await callers.finish();
+    // No write was lost or applied twice.
+    expect(await ordersIn(upgraded)).toBe(callers.values.length);
+  });
 });
 
-step('installs from its manifests, and counts', async () => {
-  await uninstall();
-  for (const file of [CRDS, MANIFESTS]) await kubectl('apply', '--server-side', '--filename', file);
-  await kubectl('wait', '--for=condition=Established', '--filename', CRDS, '--timeout=5m');
-  await apply(restrictedNamespace(NAMESPACE));
-  await cluster.apply({ replicas: 1, allowAnonymous: false });
-  await cluster.ready(1);
-  await expectOnlyReleasedImages();
-  expect(await cluster.operation('counters-0', 'add', 'orders')).toBe('1');
-});
+it(
+  'installs from its manifests, and counts',
+  async () => {
+    await uninstall();
+    for (const file of [CRDS, MANIFESTS])
+      await kubectl('apply', '--server-side', '--filename', file);
+    await kubectl('wait', '--for=condition=Established', '--filename', CRDS, '--timeout=5m');
+    await apply(restrictedNamespace(NAMESPACE));
+    await cluster.apply({ replicas: 1, allowAnonymous: false });
+    await cluster.ready(1);
+    await expectOnlyReleasedImages();
+    expect(await cluster.operation('counters-0', 'add', 'orders')).toBe('1');
+  },
+  10 * MINUTES,
+);
