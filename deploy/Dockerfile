@@ -2,7 +2,7 @@
 # yourself with docker, podman or buildah, first bundle the programs:
 #
 #   npm run build -- image-files
-#   docker build -f deploy/Dockerfile -t atomicraft:0.3.0 .
+#   docker build -f deploy/Dockerfile -t atomicraft:0.4.0 .
 #
 # The bundles are plain JavaScript and the build runs no command, so it needs no npm settings and
 # no emulator for other platforms.
@@ -11,7 +11,7 @@
 ARG NODE_IMAGE=docker.io/library/node:24.21.0-bookworm-slim@sha256:d6aa754f16b3197301076f047b5def2f02ea1dbbc2ca920407d46d7ec7f87b20
 
 FROM ${NODE_IMAGE}
-ARG VERSION=0.3.0
+ARG VERSION=0.4.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="atomicraft" \
   org.opencontainers.image.description="Replicated atomic counters: server, operator and client" \

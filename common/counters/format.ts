@@ -22,7 +22,7 @@ export const FORMAT_OF = {
   /** The log omits the large outputs of procedures. */
   abridgedOutputs: 6,
 
-  // Not released. This version may change until it is.
+  // Release 0.4.0.
   /** The entry that opens a lineage, and the state, name the format version. */
   recordedFormat: 7,
   /** RENAME moves a bucket with its rate. */

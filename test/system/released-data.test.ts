@@ -1,6 +1,7 @@
 // Runs this version on the data of every release. If a test fails, fix the code and not the fixture.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, readFileSync } from 'node:fs';
+import { FENCE_KEY } from '../../common/counters/locks.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
 import { writeWithRequestIds } from '../support/releases/calls.ts';
 import {
@@ -81,6 +82,24 @@ describe.each(releasedVersions())('version %s', (version) => {
         expect(await client.settle(`${part}-settled`, 250n)).toBe(true);
         const larger = { count: 1, periodMs: RATE.periodMs, burst: 20 };
         expect(await client.throttle(`${part}:debt`, larger)).toMatchObject({ remaining: 6n });
+      });
+
+      if (version === '0.3.0') return;
+
+      it("keeps a lock's holder and its fencing number, and continues above all numbers", async () => {
+        const lock = (token: string) =>
+          server.redis(keyspace, ['ATOMIC.LOCK', `${part}:exclusive`, token, '60000']);
+        const last = await server.client(keyspace).get(FENCE_KEY);
+        expect(await lock(`${part}-next`)).toBe('$-1\r\n');
+        expect(await lock(`${part}-holder`)).toBe(part === 'snapshot' ? ':2\r\n' : ':6\r\n');
+        await server.redis(keyspace, ['ATOMIC.UNLOCK', `${part}-holder`]);
+        expect(await lock(`${part}-next`)).toBe(`:${last + 1n}\r\n`);
+      });
+
+      it('keeps the rate of a renamed bucket', async () => {
+        const slower = { ...RATE, count: 1 };
+        const result = await server.client(keyspace).throttle(`${part}:renamed-rate`, slower);
+        expect(result).toMatchObject({ remaining: 3n });
       });
     });
 

@@ -16,6 +16,7 @@ export async function fill(server: FixtureServer, keyspace: string, part: string
   await client.throttle(`${part}:debt`, { ...RATE, cost: -2 });
   await client.throttle(`${part}:old-rate`, { ...RATE, cost: 6 });
   await server.redis(keyspace, ['RENAME', `${part}:old-rate`, `${part}:renamed-rate`]);
+  await server.redis(keyspace, ...hashWrites(part), ...lockWrites(part));
   const sessionId = await server.registerSession(keyspace);
   await client.exchange(`${part}:session-id`, sessionId);
   await server.addInSession(keyspace, sessionId, `${part}:in-session`);
@@ -86,6 +87,26 @@ function redisWrites(part: string): string[][] {
     ...commands.map((command) => command.split(' ')),
     ['EVAL', script, '1', `${part}:scripted`, String(ttlMs)],
   ];
+}
+
+function hashWrites(part: string): string[][] {
+  return [
+    `HSET ${part}:hash tokens 4 owner ada removed 1`,
+    `HINCRBY ${part}:hash tokens 3`,
+    `HDEL ${part}:hash removed`,
+    `PEXPIRE ${part}:hash ${ttlMs}`,
+  ].map((command) => command.split(' '));
+}
+
+function lockWrites(part: string): string[][] {
+  return [
+    `ATOMIC.LOCK ${part}:exclusive ${part}-unlocked ${ttlMs}`,
+    `ATOMIC.UNLOCK ${part}-unlocked`,
+    `ATOMIC.LOCK ${part}:exclusive ${part}-holder ${ttlMs}`,
+    `ATOMIC.EXTEND ${part}-holder ${2 * ttlMs}`,
+    `ATOMIC.LOCK ${part}:shared ${part}-reader ${ttlMs} SHARED`,
+    `ATOMIC.LOCK ${part}:semaphore ${part}-worker ${ttlMs} PERMITS 2`,
+  ].map((command) => command.split(' '));
 }
 
 function textWrites(part: string): string[][] {

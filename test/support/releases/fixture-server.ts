@@ -143,7 +143,7 @@ export class FixtureServer implements AsyncDisposable {
     for (const { name: keyspace } of await this.admin().listKeyspaces()) {
       for await (const { name, value, ttlMs, isText } of this.client(keyspace).list()) {
         const entry = isText
-          ? `text ${name} = ${JSON.stringify(await this.redis(keyspace, ['GET', name]))}`
+          ? await this.#describeValue(keyspace, name)
           : `counter ${name} = ${value}`;
         lines.push(`${keyspace}: ${entry}, ${expiryOf(ttlMs)}`);
       }
@@ -159,6 +159,13 @@ export class FixtureServer implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#resources.disposeAsync();
+  }
+
+  /** gRPC lists a hash as a text. */
+  async #describeValue(user: string, name: string): Promise<string> {
+    const isHash = (await this.redis(user, ['TYPE', name])).includes('hash');
+    const reply = await this.redis(user, [isHash ? 'HGETALL' : 'GET', name]);
+    return `${isHash ? 'hash' : 'text'} ${name} = ${JSON.stringify(reply)}`;
   }
 
   async #send(user: string, batch: Partial<api.OperationBatch>): Promise<api.BatchResult> {
