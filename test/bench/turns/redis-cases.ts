@@ -118,6 +118,17 @@ const TEXT_CASES = [
   redis('set new texts', (n) => [['SET', longKey(n + 1), LONGEST_TEXT, 'GET']], ROOMY),
   redis('set ifeq', () => [['SET', 'text', LONGEST_TEXT, 'IFEQ', LONGEST_TEXT]], HAS_TEXT),
   redis('set ifne', () => [['SET', 'text', LONGEST_TEXT, 'IFNE', 'other']], HAS_TEXT),
+  ...Object.entries({ IFEQ: LONGEST_TEXT, IFNE: `${LONGEST_TEXT.slice(1)}y` }).map(
+    ([condition, text]) =>
+      redis(
+        `delex ${condition.toLowerCase()} of a text`,
+        () => [
+          ['DELEX', 'text', condition, text],
+          ['SET', 'text', LONGEST_TEXT],
+        ],
+        { ...HAS_TEXT, reply: ONE },
+      ),
+  ),
   redis('pexpire of a text', () => [['PEXPIRE', 'text', HOUR]], HAS_TEXT),
   redis('getrange', () => [['GETRANGE', 'text', '1', '-1']], {
     ...HAS_TEXT,
@@ -148,6 +159,23 @@ const HASH_CASES = [
   ...['HSETNX', 'HINCRBY'].map((name) => fixed([name, 'hash', 'new', '1'], HAS_HASHES)),
   ...['HSET', 'HMSET', 'HDEL'].map((name) =>
     redis(name.toLowerCase(), (_, width) => [[name, 'hash', ...fill(width, 'f', '1')]], HAS_HASHES),
+  ),
+  redis('atomic.describe of a hash', () => [['ATOMIC.DESCRIBE', 'hash']], {
+    ...HAS_HASHES,
+    shapes: ['single', 'pipeline', 'multi', 'script', 'connections'],
+  }),
+  // Each of these short commands logs the whole hash.
+  redis('hincrby of a hash', () => [['HINCRBY', 'hash', 'new', '1']], {
+    ...HAS_HASHES,
+    shapes: ['connections'],
+  }),
+  redis(
+    'rename of a hash',
+    () => [
+      ['RENAME', 'hash', 'other'],
+      ['RENAME', 'other', 'hash'],
+    ],
+    HAS_HASHES,
   ),
   redis('hmget', (_, width) => [['HMGET', 'long', ...fill(width, 'f')]], HAS_HASHES),
   redis(
