@@ -12,6 +12,7 @@ export type Flags = {
   readonly restart?: number;
   readonly memory?: number;
   readonly names?: number;
+  readonly footprint?: number;
   readonly churn?: number;
   readonly requestIds?: number;
   readonly snapshot?: number;
@@ -40,6 +41,7 @@ const COUNTERS_MAX = 16_000_000;
  */
 const COMPARISON_DEFAULTS = { rounds: 6, slotSeconds: 0.3, warmUpSeconds: 0.1 };
 const LOCKS_DEFAULTS = { rounds: 5, slotSeconds: 2, warmUpSeconds: 0.2 };
+const FOOTPRINT_DEFAULTS = { rounds: 15, slotSeconds: 0.8, warmUpSeconds: 0.1 };
 const MODE_DEFAULTS = { rounds: 5, slotSeconds: 8, warmUpSeconds: 2 };
 /** With fewer, the error is too wide to show most regressions. */
 const BASELINE_STARTS = 8;
@@ -79,6 +81,7 @@ const MODES = [
   'restart',
   'memory',
   'names',
+  'footprint',
   'churn',
   'requestIds',
   'snapshot',
@@ -89,14 +92,15 @@ const MODES = [
   'overload',
   'operator',
 ] as const;
-/** Flags that apply only to some modes. */
-const MODES_OF_FLAG = {
+/** Each of these flags requires one of the listed ones. */
+const REQUIRED_BY_FLAG = {
+  footprint: ['baseline'],
   of: ['scale'],
   counters: ['restart'],
   peer: ['restart', 'memory'],
   idleSeconds: ['operator'],
 };
-const COMPARISON_FLAGS = ['only', 'baseline', 'starts', 'record'];
+const COMPARISON_FLAGS = ['only', 'starts', 'record'];
 
 function modeOptions(): readonly Option[] {
   const counters = wholeNumber(1, COUNTERS_MAX);
@@ -113,6 +117,13 @@ function modeOptions(): readonly Option[] {
       '--names <keys>',
       'measure the memory per key for 24-byte names with a TTL',
     ).argParser(counters),
+    new Option(
+      '--footprint [keys]',
+      'compare with --baseline the memory of a save, the capacity of a pod, and the CPU time of SCAN, GET, INCR and scripts; requires root and Go',
+    )
+      .preset('1000000')
+      .argParser(wholeNumber(1_000, COUNTERS_MAX))
+      .conflicts('servers'),
     new Option(
       '--churn <keys>',
       'show whether memory stays flat while this many short-lived keys are created',
@@ -154,17 +165,19 @@ function modeOptions(): readonly Option[] {
       .conflicts('servers'),
   ].map((option) => {
     const others = MODES.filter((mode) => mode !== option.attributeName());
+    if (option.attributeName() !== 'footprint') option.conflicts('baseline');
     return option.conflicts([...others, ...COMPARISON_FLAGS]);
   });
 }
 
 function slotDefaultsOf(mode: (typeof MODES)[number] | undefined): typeof MODE_DEFAULTS {
   if (mode === undefined) return COMPARISON_DEFAULTS;
+  if (mode === 'footprint') return FOOTPRINT_DEFAULTS;
   return mode === 'locks' ? LOCKS_DEFAULTS : MODE_DEFAULTS;
 }
 
 function defaultsOf(name: keyof typeof MODE_DEFAULTS): string {
-  return `(default: ${COMPARISON_DEFAULTS[name]} in the comparison, ${LOCKS_DEFAULTS[name]} with --locks, otherwise ${MODE_DEFAULTS[name]})`;
+  return `(default: ${COMPARISON_DEFAULTS[name]} in the comparison, ${FOOTPRINT_DEFAULTS[name]} with --footprint, ${LOCKS_DEFAULTS[name]} with --locks, otherwise ${MODE_DEFAULTS[name]})`;
 }
 
 function commandLine(): Command {
@@ -179,7 +192,7 @@ function commandLine(): Command {
     )
     .option(
       '--baseline <commit>',
-      "compare with this commit (0.3.0 or later) instead of Valkey and etcd, and also fail for a regression beyond the run's error",
+      "compare with this commit (0.3.0 or later) instead of Valkey and etcd, and, except with --footprint, fail for a regression beyond the run's error",
     )
     .option(
       '--starts <n>',
@@ -246,9 +259,9 @@ export function readFlags(): Flags {
   const isSet = (name: string): boolean => command.getOptionValueSource(name) === 'cli';
   const flagOf = (name: string): string =>
     command.options.find((option) => option.attributeName() === name)?.long ?? name;
-  for (const [name, modes] of Object.entries(MODES_OF_FLAG)) {
-    if (!isSet(name) || modes.some(isSet)) continue;
-    const required = modes.map(flagOf).join(' or ');
+  for (const [name, others] of Object.entries(REQUIRED_BY_FLAG)) {
+    if (!isSet(name) || others.some(isSet)) continue;
+    const required = others.map(flagOf).join(' or ');
     command.error(
       `error: ${flagOf(name)} requires ${required}; add that or remove ${flagOf(name)}`,
     );

@@ -3,6 +3,7 @@ import { messageOf } from '../../common/model/error.ts';
 import { measureComparison } from './comparison/starts.ts';
 import { PARTS, workloadsOf } from './comparison/workloads.ts';
 import { readFlags, type Flags } from './flags.ts';
+import { measureFootprint } from './footprint/footprint.ts';
 import { measureChurn, measureNames, measureRequestIds } from './modes/key-memory.ts';
 import { measureLocks } from './modes/locks.ts';
 import { measureLoopDelay } from './modes/loop-delay.ts';
@@ -39,7 +40,9 @@ function measureServers(flags: Flags, options: ModeOptions): Promise<Outcome> {
 }
 
 function compare(flags: Flags, options: ModeOptions): Promise<Outcome> {
-  const { starts, baseline: baselineCommit } = flags;
+  const { starts, footprint, baseline: baselineCommit } = flags;
+  if (footprint !== undefined && baselineCommit !== undefined)
+    return measureFootprint({ ...options, keys: footprint, baseline: baselineCommit });
   const workloads = workloadsOf(flags.only ?? PARTS);
   const isRecorded = flags.record === true;
   return measureComparison({ ...options, workloads, starts, baselineCommit, isRecorded });

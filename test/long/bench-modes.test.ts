@@ -6,6 +6,7 @@ import type { Change } from '../bench/comparison/verdict.ts';
 import type { Measurements } from '../bench/comparison/workloads.ts';
 import type { Run } from '../bench/modes/turns.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
+import { requires } from '../support/requires.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-bench-'));
 
@@ -72,6 +73,16 @@ it('measures turns', async () => {
 });
 
 const atLeast = (min: number) => ({ asymmetricMatch: (value: number) => value >= min });
+
+requires('root', 'memoryCgroup')('compares the footprint with a baseline', async () => {
+  const measured = { ratio: { value: atLeast(0.01) } };
+  const capacity = { own: { value: atLeast(1_000_000) }, ratio: { value: 1 } };
+  expect(
+    await resultsOf('--footprint=1000', '--baseline=HEAD', '--slot-seconds=0.3'),
+  ).toMatchObject({
+    rows: [measured, capacity, ...Array<object>(6).fill(measured)],
+  });
+});
 
 /** Runs each mode at a small size and checks its JSON output. */
 it.each([

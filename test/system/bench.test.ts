@@ -18,6 +18,7 @@ it.each([
   [['--servers=5'], 'the comparison always has three servers'],
   [['--peer=etcd'], '--peer requires --restart or --memory'],
   [['--restart=1', '--baseline=HEAD'], 'cannot be used with'],
+  [['--footprint'], '--footprint requires --baseline'],
   [['--record', '--only=resp'], 'cannot be used with'],
   [['--baseline=HEAD', '--starts=1'], 'cannot estimate its error from one start'],
   [['--only=resp,disk'], 'expected resp, scripts, grpc'],

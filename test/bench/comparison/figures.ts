@@ -7,6 +7,7 @@ import {
   type PeakMemory,
   type Row,
   type Setup,
+  type SlotOutcome,
   type Workload,
 } from './workloads.ts';
 
@@ -38,7 +39,7 @@ export const pauseSecondsOf: Figure = ({ longestGapMs = NaN }) => positive(longe
 export const leaderCpuUsOf: Figure = ({ serverCpuUs, operations }) =>
   positive(serverCpuUs?.[0] ?? NaN) / positive(operations);
 
-export const serversCpuUsOf: Figure = ({ serverCpuUs = [NaN], operations }) =>
+export const serversCpuUsOf = ({ serverCpuUs = [NaN], operations }: SlotOutcome): number =>
   positive(serverCpuUs.reduce((sum, us) => sum + us, 0)) / positive(operations);
 
 export const isFailover = ({ workload }: Pick<Row, 'workload'>): boolean =>

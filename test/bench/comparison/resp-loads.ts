@@ -55,7 +55,7 @@ export async function groupOverResp(context: Context, baseline?: CommitBuild): P
     const run = async (length: SlotLength): Promise<SlotOutcome> => {
       const members = isSpread === true ? cluster.servers : [await cluster.leader()];
       const addresses = members.map(({ respPort }) => `127.0.0.1:${respPort}`).join(',');
-      return send(client, addresses, { ...plan, ...length, wait: 'none' }, servers);
+      return sendLoad(client, addresses, { ...plan, ...length, wait: 'none' }, servers);
     };
     return {
       workload,
@@ -77,7 +77,7 @@ export async function valkey(context: Context): Promise<Contender> {
       const { wait, policy } = VALKEY_SETUPS[setup];
       const run = (length: SlotLength): Promise<SlotOutcome> =>
         servers.withFsync(policy, () =>
-          send(client, servers.primaryAddress, { ...plan, ...length, wait }, servers),
+          sendLoad(client, servers.primaryAddress, { ...plan, ...length, wait }, servers),
         );
       return { workload, setup, run };
     }),
@@ -86,7 +86,7 @@ export async function valkey(context: Context): Promise<Contender> {
 }
 
 /** Each INCR of a pipeline counts as an operation. The latency is that of the whole pipeline. */
-async function send(
+export async function sendLoad(
   client: GoClient,
   addresses: string,
   plan: Plan,

@@ -1,19 +1,17 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { AtomicClient } from '../../../client/atomic-client.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { MembershipError } from '../../../client/errors/membership-error.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { table, tenths } from '../report/table.ts';
 import { SNAPSHOT_MAX_MS } from '../systems/atomicraft-servers.ts';
-import { FILL_IN_FLIGHT, QUICK_FILL_IN_FLIGHT } from '../systems/target.ts';
+import { addKeys, LONG_TTL_MS } from '../systems/named-keys.ts';
+import { FILL_IN_FLIGHT } from '../systems/target.ts';
 import { atomicraft, type AtomicraftTarget } from '../systems/targets.ts';
 import { maxMemoryOf } from './memory.ts';
 import type { ModeOptions, Outcome } from './mode.ts';
 
 const MIB = 2 ** 20;
-const NAME_BYTES = 24;
-const LONG_TTL_MS = 86_400_000;
 const SHORT_TTL_MS = 1_000;
 /** Number of samples in a run that shows whether memory stays flat. */
 const PARTS = 12;
@@ -149,20 +147,6 @@ function outcomeOf(
     data: { samples: Object.values(samples), figures },
     failures: 0,
   };
-}
-
-async function addKeys(
-  client: AtomicClient,
-  { from, to, ttlMs }: { readonly from: number; readonly to: number; readonly ttlMs: number },
-  stop: AbortSignal,
-): Promise<void> {
-  let next = from;
-  const caller = async (): Promise<void> => {
-    while (next < to && !stop.aborted) {
-      await client.add(String(next++).padStart(NAME_BYTES, 'user:'), 1n, { ttlMs });
-    }
-  };
-  await Promise.all(Array.from({ length: QUICK_FILL_IN_FLIGHT }, caller));
 }
 
 /** Restarts all servers with almost no log, so that they hold only the state. */

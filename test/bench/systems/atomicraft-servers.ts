@@ -1,6 +1,10 @@
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { bundleProgram } from '../../../scripts/bundle-programs.ts';
-import { ClusterProcess, type ServerProcess } from '../../support/processes/cluster-process.ts';
+import {
+  ClusterProcess,
+  type Hosts,
+  type ServerProcess,
+} from '../../support/processes/cluster-process.ts';
 import { metricOf } from './metric.ts';
 import type { Progress, ServerPids, Servers } from './target.ts';
 
@@ -17,6 +21,7 @@ export type AtomicraftOptions = {
   /** Flags for the Node runtime. */
   readonly nodeFlags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  readonly hosts?: Hosts;
   /** The server bundle of another commit. */
   readonly program?: string;
 };
@@ -57,10 +62,10 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
     };
   }
 
-  /** Resolves when the leader has saved a snapshot. */
-  async saveSnapshot(): Promise<void> {
+  /** Resolves when a server, by default the leader, has saved a snapshot. */
+  async saveSnapshot(server?: ServerProcess): Promise<void> {
     await using members = this.#members();
-    await members.snapshot((await this.cluster.leader()).peer);
+    await members.snapshot((server ?? (await this.cluster.leader())).peer);
   }
 
   /** Adds a running server and resolves when it has caught up and is a voter. */

@@ -13,7 +13,15 @@ export type IncrPlan = CountingPlan & {
   /** How `WAITAOF 1 1` follows each call: not at all, in the same write, or after the reply. */
   readonly wait: 'none' | 'pipelined' | 'apart';
   /** What each call sends; see `workloadOf` in test/bench/peers/resp.go. Default: `incr`. */
-  readonly request?: 'incr' | 'transaction' | 'script' | 'lock' | 'throttle' | 'get' | 'rejected';
+  readonly request?:
+    | 'incr'
+    | 'transaction'
+    | 'script'
+    | 'lock'
+    | 'throttle'
+    | 'get'
+    | 'text'
+    | 'rejected';
   /** The number of keys of `transaction`, `script` and `throttle`. */
   readonly keys?: number;
   /** Each call of `incr` is a pipeline of this many INCR. */
