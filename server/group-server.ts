@@ -26,6 +26,7 @@ import { SelfCheck } from './atomic/self-check.ts';
 import type { Recorder } from './ports/http/recorded-metrics.ts';
 import { ScriptCaches } from './ports/resp/commands/script-cache.ts';
 import { StepEvaluator } from './ports/resp/procedures/evaluator.ts';
+import { LuaPreload } from './ports/resp/procedures/lua-preload.ts';
 import {
   Node,
   Problems,
@@ -66,6 +67,7 @@ export type GroupServer = {
   readonly desiredSettings: MemberSettings;
   readonly clockSkews: ClockSkews;
   readonly scripts: ScriptCaches;
+  readonly evaluator: StepEvaluator;
   /** Shared with the node, which lists them in its status. */
   readonly problems: Problems;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
@@ -236,6 +238,9 @@ function serve(
   const { keyspaceCount } = deps;
   const scripts = new ScriptCaches(keyspaceCount);
   const entryBytesMax = options.pendingBytesMax;
+  const evaluator = new StepEvaluator({ scripts, keyspaceCount, clock, logger, entryBytesMax });
+  const exchange = maintenance.exchangeLuaUse.bind(maintenance);
+  const luaPreload = new LuaPreload({ node, evaluator, exchange, clock, logger });
   const service = new AtomicServiceCore({
     node,
     stateMachine,
@@ -252,7 +257,7 @@ function serve(
       preparation: (lineage) => preparation.of(lineage),
     },
     checkTerm: options.checkTerm,
-    evaluator: new StepEvaluator({ scripts, keyspaceCount, clock, logger, entryBytesMax }).evaluate,
+    evaluator: evaluator.evaluate,
     limits: {
       entryOperationsMax: options.entryOperationsMax,
       inFlightBytesMax: options.pendingBytesMax,
@@ -305,6 +310,7 @@ function serve(
   const close = () => {
     service.close();
     selfCheck.close();
+    luaPreload.close();
   };
   return {
     group,
@@ -319,6 +325,7 @@ function serve(
     desiredSettings: settings,
     clockSkews,
     scripts,
+    evaluator,
     close,
   };
 }

@@ -752,6 +752,8 @@ export interface GetStateHashResponse {
 
 export interface GetDesiredSettingsRequest {
   group: string;
+  /** The calling member has loaded Lua for scripts. The server then loads it too, before it responds. */
+  hasLua?: boolean | undefined;
 }
 
 export interface GetDesiredSettingsResponse {
@@ -764,6 +766,8 @@ export interface GetDesiredSettingsResponse {
     | undefined;
   /** The server's --sequences. */
   sequences: SequenceRule[];
+  /** Whether the server has loaded Lua. */
+  hasLua?: boolean | undefined;
 }
 
 export interface GetContinuityRequest {
@@ -5666,13 +5670,16 @@ export const GetStateHashResponse: MessageFns<GetStateHashResponse> = {
 };
 
 function createBaseGetDesiredSettingsRequest(): GetDesiredSettingsRequest {
-  return { group: "" };
+  return { group: "", hasLua: undefined };
 }
 
 export const GetDesiredSettingsRequest: MessageFns<GetDesiredSettingsRequest> = {
   encode(message: GetDesiredSettingsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.group !== "") {
       writer.uint32(10).string(message.group);
+    }
+    if (message.hasLua !== undefined) {
+      writer.uint32(16).bool(message.hasLua);
     }
     return writer;
   },
@@ -5698,6 +5705,14 @@ export const GetDesiredSettingsRequest: MessageFns<GetDesiredSettingsRequest> = 
             message.group = reader.string();
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.hasLua = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5716,12 +5731,20 @@ export const GetDesiredSettingsRequest: MessageFns<GetDesiredSettingsRequest> = 
   fromPartial(object: DeepPartial<GetDesiredSettingsRequest>): GetDesiredSettingsRequest {
     const message = createBaseGetDesiredSettingsRequest();
     message.group = object.group ?? "";
+    message.hasLua = object.hasLua ?? undefined;
     return message;
   },
 };
 
 function createBaseGetDesiredSettingsResponse(): GetDesiredSettingsResponse {
-  return { memoryBudgetBytes: 0, requestWindowMs: 0, requestBytesMax: 0, wallTimeMs: undefined, sequences: [] };
+  return {
+    memoryBudgetBytes: 0,
+    requestWindowMs: 0,
+    requestBytesMax: 0,
+    wallTimeMs: undefined,
+    sequences: [],
+    hasLua: undefined,
+  };
 }
 
 export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> = {
@@ -5751,6 +5774,9 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
     }
     for (const v of message.sequences) {
       SequenceRule.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.hasLua !== undefined) {
+      writer.uint32(48).bool(message.hasLua);
     }
     return writer;
   },
@@ -5808,6 +5834,14 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
             message.sequences.push(SequenceRule.decode(reader, reader.uint32()));
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.hasLua = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5830,6 +5864,7 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
     message.requestBytesMax = object.requestBytesMax ?? 0;
     message.wallTimeMs = object.wallTimeMs ?? undefined;
     message.sequences = object.sequences?.map((e) => SequenceRule.fromPartial(e)) || [];
+    message.hasLua = object.hasLua ?? undefined;
     return message;
   },
 };

@@ -8,7 +8,7 @@ import type { SequenceRule } from '../../../../common/counters/sequences.ts';
 
 const TIMEOUT_MS = 2_000;
 
-/** Calls the maintenance service of other members, for the self-check, the settings and the sequences. */
+/** Calls the maintenance service of other members, for the self-check, the settings, the sequences and Lua. */
 export class MaintenanceClient {
   readonly #group: string;
   readonly #members: MemberChannels;
@@ -34,6 +34,18 @@ export class MaintenanceClient {
     return found ? hash : undefined;
   }
 
+  /** Makes the member load Lua if this one has, and resolves to whether it has Lua. Rejects if it does not respond. */
+  async exchangeLuaUse(peer: PeerId, hasLua: boolean): Promise<boolean> {
+    const request = { group: this.#group, hasLua };
+    const response = await this.#members.call(
+      peer,
+      METHODS.getDesiredSettings,
+      request,
+      TIMEOUT_MS,
+    );
+    return response.hasLua === true;
+  }
+
   /** Rejects if the member does not respond. */
   async fetchContinuity(peer: PeerId): Promise<ContinuityReport> {
     return this.#members.call(peer, METHODS.getContinuity, { group: this.#group }, TIMEOUT_MS);
@@ -55,6 +67,7 @@ export class MaintenanceClient {
       TIMEOUT_MS,
     );
     const { wallTimeMs: peerMs, ...settings } = response;
+    delete settings.hasLua;
     if (peerMs !== undefined) this.#skews.record(peer, { peerMs, sentMs, receivedMs: Date.now() });
     return settings;
   }

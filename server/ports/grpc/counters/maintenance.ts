@@ -36,6 +36,7 @@ export type MaintainedGroup = {
   readonly stateMachine: Pick<AtomicStateMachine, 'checkpoints' | 'appliedIndex'>;
   readonly desiredSettings: MemberSettings;
   readonly service: Pick<AtomicServiceCore, 'listKeyspaces' | 'deleteKeyspace' | 'sequences'>;
+  readonly evaluator: { readonly hasLua: boolean; preloadLua(): void };
   /** Stores durably what the leader applies when it opens a lineage. */
   readonly prepare: (preparation: Preparation) => Promise<void>;
   /** Stores a part of a backup for a reset. */
@@ -109,16 +110,15 @@ export function createMaintenanceService(
       const hash = checkpoints.hashAt(call.request.index);
       done(null, { found: hash !== undefined, hash: hash ?? 0n, appliedIndex });
     },
-    getDesiredSettings: ({ request }, done) => {
-      const group = groups.get(request.group);
-      if (group === undefined) done(unknownGroup(request.group));
-      else
-        done(null, {
-          ...group.desiredSettings,
-          sequences: [...group.service.sequences.rules],
-          wallTimeMs: Date.now(),
-        });
-    },
+    getDesiredSettings: unary(({ desiredSettings, service, evaluator }, { hasLua }) => {
+      if (hasLua === true) evaluator.preloadLua();
+      return Promise.resolve({
+        ...desiredSettings,
+        sequences: [...service.sequences.rules],
+        wallTimeMs: Date.now(),
+        hasLua: evaluator.hasLua,
+      });
+    }),
     getContinuity: unary(({ service }) => Promise.resolve(service.sequences.continuity.report())),
     listKeyspaces: unary(async ({ service }) => {
       const keyspaces = await service.listKeyspaces();
