@@ -63,6 +63,21 @@ it('sends the transactions between scripts in the same procedures', async () => 
   expect((await cluster.metric(leader, 'raft_committed_index')) - before).toBeLessThan(200);
 });
 
+it('does not replicate the writes that a script overwrites', async () => {
+  const source =
+    "for i = 1, 200 do redis.call('SET', KEYS[1], 'version-' .. i .. '.') end return 1";
+  const replies = await pipeline((key) => [
+    ['EVAL', source, '1', key],
+    ['GET', key],
+  ]);
+  expect(replies).toEqual([':1\r\n', '$12\r\nversion-200.\r\n']);
+  const folder = join((await cluster.leader()).dataPath, 'log');
+  const hasLogged = (text: string): boolean =>
+    readdirSync(folder).some((file) => readFileSync(join(folder, file)).includes(text));
+  await cluster.until('the last write is in the log', () => hasLogged('version-200.'));
+  expect(hasLogged('version-100.')).toBe(false);
+});
+
 it('serves the commands around a script that exceeds its time', async () => {
   const slow = 'redis.call("INCR", KEYS[1]) for i = 1, 1e11 do end';
   const sources = [slow, INCREMENT, slow, INCREMENT];

@@ -80,6 +80,8 @@ type EvaluatedBatch = {
   readonly logged: readonly Uint8Array[];
   /** Undefined if the batch needs no place in the log. */
   readonly rows: Rows | undefined;
+  /** Replaces `rows` in the log. */
+  readonly compacted: Rows | undefined;
 };
 
 /** One keyspace's part of a round. `bytes` is at least what it adds to the entry. */
@@ -173,7 +175,11 @@ export class Evaluations {
       const draft = new Draft(stateMachine.state, keyspace, time, review?.adjust);
       const part = this.#evaluate(candidates, draft, keyspace, { endsAt, bytes });
       parts.push(review === undefined ? part : { ...part, review });
-      this.#waiting.record(keyspace, startedAt, draft.wasBlocked);
+      this.#waiting.record(keyspace, {
+        startedAt,
+        wasBlocked: draft.wasBlocked,
+        logBytes: logBytesOf(part),
+      });
       if (draft.wasFull) expiry.hurry(keyspace);
       bytes -= part.bytes;
       for (const { load } of candidates) procedureBytes -= load.bytes;
@@ -221,7 +227,7 @@ export class Evaluations {
         to > from || !isOnlyCopy || isDeleted ? draft.writesBetween(from, to) : undefined;
       const outputs = own.map((_, n) => started[n]?.output ?? DEFERRED);
       const logged = mayAbridge ? outputs.map((all, n) => started[n]?.abridged ?? all) : outputs;
-      batches.push({ pending, rows, outputs, logged });
+      batches.push({ pending, rows, compacted: draft.compactedBetween(from, to), outputs, logged });
       from = to;
     }
     this.#waiting.putBack(candidates.slice(batches.length));
@@ -262,7 +268,9 @@ export class Evaluations {
   async #commit(batches: readonly EvaluatedBatch[], time: DraftTime, term: Term): Promise<void> {
     const { node, expiry, clock, leader, onLatency } = this.#deps;
     const logged: EvaluatedWrites[] = [];
-    for (const { pending, rows, logged: outputs } of batches) {
+    for (const batch of batches) {
+      const { pending, logged: outputs } = batch;
+      const rows = batch.compacted ?? batch.rows;
       const { keyspace, request } = pending;
       if (rows !== undefined)
         logged.push({ keyspace, writeId: request.writeId, rows, outputs: packParts(outputs) });
@@ -324,6 +332,15 @@ export class Evaluations {
 
 function needsEntry({ batches }: Part): boolean {
   return batches.some(({ rows }) => rows !== undefined);
+}
+
+/** Returns the size of the writes and outputs that a part adds to the log. */
+function logBytesOf({ batches }: Part): number {
+  let bytes = 0;
+  for (const { rows, compacted, logged } of batches) {
+    if (rows !== undefined) bytes += (compacted ?? rows).bytes.length + packedBytes(logged);
+  }
+  return bytes;
 }
 
 function batchesOf(parts: readonly Part[]): EvaluatedBatch[] {

@@ -7,6 +7,19 @@ import { ScriptTime } from './script-time.ts';
 const CONTENDED_MS = 1_000;
 /** The pause before procedures that wait for expired reservations are tried again. */
 const BLOCKED_PAUSE_MS = 20;
+/** At a shared leader, a keyspace pauses for what one round has added to the log beyond this. */
+const FREE_LOG_BYTES = 32 * 1_024;
+const LOG_BYTES_PER_PAUSE_MS = 16 * 1_024;
+/** The keyspace's next call must not miss its deadline. */
+const LOG_PAUSE_MS_MAX = 500;
+
+/** One keyspace's part of a round. */
+type Evaluation = {
+  readonly startedAt: number;
+  /** Whether it has had to wait for expired reservations. */
+  readonly wasBlocked: boolean;
+  readonly logBytes: number;
+};
 
 type Queued = { readonly keyspace: string; readonly load: AdmittedLoad };
 
@@ -17,7 +30,7 @@ export class ProcedureQueue<Batch extends Queued> {
   readonly #time = new ScriptTime();
   /** The batches of each keyspace that has some, oldest first. */
   readonly #lines = new Map<string, Batch[]>();
-  readonly #blockedUntil = new Map<string, number>();
+  readonly #pausedUntil = new Map<string, number>();
   #ready = loadOf([]);
   #keyspaceChanges = 0;
   #contendedUntil = -Infinity;
@@ -68,18 +81,24 @@ export class ProcedureQueue<Batch extends Queued> {
     return taken;
   }
 
-  /** Records a keyspace's evaluation that ends now. A blocked one has had to wait for expired reservations. */
-  record(keyspace: string, startedAt: number, wasBlocked: boolean): void {
+  /** Records a keyspace's evaluation that ends now. */
+  record(keyspace: string, { startedAt, wasBlocked, logBytes }: Evaluation): void {
     const endedAt = this.#deps.clock.now();
     const { keyspaceChanges } = this.#deps.admission;
     if (keyspaceChanges !== this.#keyspaceChanges) this.#contendedUntil = endedAt + CONTENDED_MS;
     this.#keyspaceChanges = keyspaceChanges;
     const isContended = endedAt < this.#contendedUntil;
     this.#time.record(keyspace, { startedAt, endedAt, isContended });
-    for (const [name, until] of this.#blockedUntil) {
-      if (until <= endedAt) this.#blockedUntil.delete(name);
+    for (const [name, until] of this.#pausedUntil) {
+      if (until <= endedAt) this.#pausedUntil.delete(name);
     }
-    if (wasBlocked) this.#blockedUntil.set(keyspace, endedAt + BLOCKED_PAUSE_MS);
+    // This pause is not part of `ScriptTime`, whose long pauses also delay the light keyspaces.
+    const logPauseMs = isContended ? (logBytes - FREE_LOG_BYTES) / LOG_BYTES_PER_PAUSE_MS : 0;
+    const pauseMs = Math.max(
+      Math.min(logPauseMs, LOG_PAUSE_MS_MAX),
+      wasBlocked ? BLOCKED_PAUSE_MS : 0,
+    );
+    if (pauseMs > 0) this.#pausedUntil.set(keyspace, endedAt + pauseMs);
   }
 
   /** Updates `ready`, and sets the timer to the first end of a waiting keyspace's pause. */
@@ -105,7 +124,7 @@ export class ProcedureQueue<Batch extends Queued> {
   }
 
   #readyAt(keyspace: string): number {
-    return Math.max(this.#time.readyAt(keyspace), this.#blockedUntil.get(keyspace) ?? -Infinity);
+    return Math.max(this.#time.readyAt(keyspace), this.#pausedUntil.get(keyspace) ?? -Infinity);
   }
 
   readonly #wake = (): void => {

@@ -18,6 +18,10 @@ const NUMBER = /^:[1-9]\d*$/;
 const LIST = /^\*[1-9]/;
 const REJECTED = /^-ERR (?!not applied|outcome unknown)/;
 const UNKNOWN_COMMAND = /^-ERR unknown command '[A-Z.]+', with args beginning with: .*upgrade/;
+const OVERWRITE = `for i = 1, 100 do
+  redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], 1000 * i)
+  redis.call('SET', KEYS[2], i) redis.call('DEL', KEYS[2])
+end`;
 const READ = "return redis.call('GET', KEYS[1])";
 const WRITE = "return redis.call('INCRBY', KEYS[1], ARGV[1])";
 const RELAY = 'return redis.call(unpack(ARGV))';
@@ -129,6 +133,11 @@ const CASES: Readonly<Record<string, readonly Exchange[]>> = {
     [['EVAL', RELAY, '0', ...'ATOMIC.SETTLE x 0'.split(' ')], ':1'],
     [['EVAL', RELAY, '0', ...'CL.THROTTLE x-rate 0 1 100000'.split(' ')], /^\*5 :0 :1 :0 /],
     [['EVAL', 'return ARGV[1]', '0', '\u0000\u00ff'], '$2 \u0000\u00ff'],
+  ],
+  'scripts that overwrite their writes': [
+    [['EVAL', OVERWRITE, '2', 'often', 'brief'], '$-1'],
+    ['MGET often brief', '*2 $3 100 $-1'],
+    ['TTL often', /^:\d{5,6}$/],
   ],
   'scripts that fail': [
     [['EVAL', WRITE, '1', 'f', '1'], /^-ERR ACL failure in script: User reader-\d /, 'reader'],

@@ -43,6 +43,8 @@ export class MemorySession {
   executions = 0;
   /** Whether the connection's member, unlike the leader, has yet to apply the entry that raises the format. */
   isBehind = false;
+  /** The size of the writes that procedures have logged. */
+  loggedBytes = 0;
   #procedures = 0;
   /** The labels of the unsupported commands, in order. */
   readonly unsupported: string[] = [];
@@ -141,7 +143,9 @@ export class MemorySession {
         },
       );
       if (evaluated === undefined) throw new Error('the evaluator has made no progress');
-      const rows = parseRows(draft.writesBetween(0, evaluated.mark).bytes, 'member');
+      const compacted = draft.compactedBetween(0, evaluated.mark);
+      const rows = parseRows((compacted ?? draft.writesBetween(0, evaluated.mark)).bytes, 'member');
+      this.loggedBytes += rows.bytes.length;
       this.#startEntry();
       counters.executeAtomically(rows, new Results(rows.count), 0, 'atRejection');
       if (rows.count > 0) this.executions++;

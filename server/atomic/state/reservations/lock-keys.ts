@@ -36,7 +36,10 @@ setHeader(FENCE_RECORD, FENCE_KEY.length, INT64_WORDS);
 setKey(FENCE_RECORD, new TextEncoder().encode(FENCE_KEY), 0, FENCE_KEY.length);
 
 /** Whether the current key is the counter of fencing numbers. */
-export function isFenceKey({ record }: CounterCursor, environment: Environment): boolean {
+export function isFenceKey(
+  { record }: { readonly record: Int32Array },
+  environment: Environment,
+): boolean {
   return compareKeys(record, 0, FENCE_RECORD, 0) === 0 && supports(environment.format, 'locks');
 }
 

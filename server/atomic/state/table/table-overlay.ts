@@ -1,13 +1,25 @@
+import { NAME_BYTES_MAX } from '../../../../common/counters/operation.ts';
+import type { RowReader } from '../../../../common/counters/row-reader.ts';
 import { NO_RECORD, logicalBytes } from './key-chunk.ts';
 import type { KeyTable, RecordTable } from './key-table.ts';
-import { compareKeys, databaseOf, expiryOf, recordEnd } from './record.ts';
+import {
+  compareKeys,
+  databaseOf,
+  expiryOf,
+  KEY_AT,
+  keyWords,
+  recordEnd,
+  setRowKey,
+} from './record.ts';
 import { RecordStack } from './record-stack.ts';
 
+const KEY = new Int32Array(KEY_AT + keyWords(NAME_BYTES_MAX));
+
 /** A write to an overlay. */
-type Change = {
+export type Change = {
   /** Identifies the key within the overlay. */
   readonly id: number;
-  /** The offset of the record that was stored or removed. */
+  /** The offset of the record that was stored or removed, in `changedRecords`. */
   readonly at: number;
   readonly isRemoval: boolean;
   /** The change to the same key that this one replaces. */
@@ -74,6 +86,36 @@ export class TableOverlay implements RecordTable {
   /** The number of changes so far. */
   get mark(): number {
     return this.#journal.length;
+  }
+
+  /** Only valid until the next change. */
+  get changedRecords(): Int32Array {
+    return this.#records.words;
+  }
+
+  changesBetween(fromMark: number, toMark: number): readonly Change[] {
+    return this.#journal.slice(fromMark, toMark);
+  }
+
+  /** Returns the part of the changes between two marks, by size, that others of them replace. */
+  overwrittenShare(fromMark: number, toMark: number): number {
+    const { words } = this.#records;
+    const startAt = this.#journal[fromMark]?.at ?? 0;
+    let total = 0;
+    let overwritten = 0;
+    for (const { at, previous } of this.changesBetween(fromMark, toMark)) {
+      total += recordEnd(words, at) - at;
+      if (previous !== undefined && previous.at >= startAt)
+        overwritten += recordEnd(words, previous.at) - previous.at;
+    }
+    return overwritten / Math.max(1, total);
+  }
+
+  /** Looks up the key of a row, and returns the `id` of its changes. */
+  idOf(row: RowReader): number {
+    setRowKey(KEY, row, 0);
+    this.find(KEY);
+    return this.#id;
   }
 
   find(words: Int32Array, at = 0): number {

@@ -1,10 +1,12 @@
 import { expect, it } from '@jest/globals';
+import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { MonotonicMs } from '../../../../common/model/ids.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 
 const RUN_MS = 4_000;
+const TEXT = 'x'.repeat(1_000);
 
 /** A clock that also moves while a round blocks the event loop, without firing its timers. */
 class BlockingClock extends ManualClock {
@@ -29,7 +31,12 @@ class BlockingClock extends ManualClock {
 }
 
 /** A keyspace that sends its next procedure or read as soon as it has the last result. */
-type Caller = { readonly keyspace: string; readonly roundMs: number | 'reads' };
+type Caller = {
+  readonly keyspace: string;
+  readonly roundMs: number | 'reads';
+  /** Each procedure stores a text of 1,000 bytes in each of these. */
+  readonly keys?: readonly string[];
+};
 
 /** Returns the part of the leader's time that each caller's rounds get, and their number. */
 async function run(...callers: Caller[]): Promise<{ shares: number[]; calls: number[] }> {
@@ -41,6 +48,9 @@ async function run(...callers: Caller[]): Promise<{ shares: number[]; calls: num
     const roundMs = Number(callers[at]?.roundMs);
     clock.blockedMs += roundMs;
     spentMs[at] = (spentMs[at] ?? 0) + roundMs;
+    for (const key of callers[at]?.keys ?? []) {
+      draft.execute(encodeRows([{ type: 'exchange', key, value: 0n, text: TEXT }]));
+    }
     return [{ output: Uint8Array.of(1), mark: draft.mark }];
   };
   const rig = new ServiceRig({ clock, evaluator, drawSessionId: () => 7 });
@@ -100,4 +110,25 @@ it('divides one half among many slow keyspaces', async () => {
   const { shares, calls } = await run(...slow);
   expect(shares.reduce((sum, share) => sum + share)).toBeCloseTo(0.5, 1);
   expect(Math.max(...calls) - Math.min(...calls)).toBeLessThanOrEqual(1);
+});
+
+const FLOOD = {
+  keyspace: 'flood',
+  roundMs: 20,
+  keys: Array.from({ length: 1_000 }, (_, at) => `k${at}`),
+};
+const SHOP = { keyspace: 'shop', roundMs: 0.1 };
+
+it("limits a keyspace's log bytes while another has calls, and does not pause that one", async () => {
+  const [floodCalls = 0, shopCalls = 0] = (await run(FLOOD, SHOP)).calls;
+  expect(floodCalls).toBeGreaterThan(40);
+  expect(floodCalls).toBeLessThan(60);
+  expect(shopCalls).toBeGreaterThan(15 * floodCalls);
+});
+
+it.each([
+  ['while it is alone', [FLOOD]],
+  ['that are overwritten', [{ ...FLOOD, keys: FLOOD.keys.map(() => 'k') }, SHOP]],
+])('does not pause a keyspace for writes %s', async (_case, callers) => {
+  expect((await run(...callers)).calls[0]).toBeGreaterThan(85);
 });
