@@ -37,11 +37,22 @@ export function unpackHash(packed: string): Map<string, string> {
   return fields;
 }
 
+/** Returns the number of fields in the result of `packHash`. */
+export function countFields(packed: string): number {
+  let strings = 0;
+  for (let at = 0; at < packed.length; at += LENGTH_BYTES + lengthAt(packed, at)) strings++;
+  return strings / 2;
+}
+
 function withLength(bytes: string): string {
   return String.fromCharCode(bytes.length & 0xff, bytes.length >> 8) + bytes;
 }
 
+function lengthAt(packed: string, at: number): number {
+  return packed.charCodeAt(at) | (packed.charCodeAt(at + 1) << 8);
+}
+
 function stringAt(packed: string, at: number): string {
-  const length = packed.charCodeAt(at) | (packed.charCodeAt(at + 1) << 8);
+  const length = lengthAt(packed, at);
   return packed.slice(at + LENGTH_BYTES, at + LENGTH_BYTES + length);
 }

@@ -78,7 +78,7 @@ export class ResultReader {
   text(index = 0): string {
     if (!holdsBytes(this.status(index))) return String(this.value(index));
     const text = this.#columns.texts?.[this.#at + index];
-    if (text === undefined) throw new TypeError('only the results of a draft have texts');
+    if (text === undefined) throw new TypeError('the results lack the text that a get has found');
     return text;
   }
 

@@ -22,7 +22,7 @@ export const RANGE_EXHAUSTED = 14;
 export const NOT_FOR_SEQUENCE = 15;
 /** The key is a sequence, and the add is larger than half of its step. */
 export const ADD_TOO_LARGE = 16;
-/** A get has found a text. That undoes the operations linked to it, so a procedure can repeat them. */
+/** A get has found a text. That undoes the writes linked to it, so a procedure can repeat them. */
 export const HOLDS_TEXT = 17;
 /** Another operation has found a text, and needs a counter. */
 export const NOT_A_COUNTER = 18;
@@ -35,7 +35,7 @@ export const HOLDS_HASH = 21;
 /** Another operation has found a hash, and needs a counter or a text. */
 export const NOT_FOR_HASH = 22;
 
-/** Whether a get has found a value that only the results of a draft contain. */
+/** Whether a get has found a value that only `ResultColumns.texts` can contain. */
 export function holdsBytes(status: number): boolean {
   return status === HOLDS_TEXT || status === HOLDS_HASH;
 }
@@ -90,8 +90,8 @@ export type ResultColumns = {
   readonly values: Uint8Array;
   readonly ttls: Uint8Array;
   /**
-   * The byte string of each result with `holdsBytes`. Only the leader's draft returns texts, so no
-   * session stores one, and the limits of procedures bound them.
+   * The byte string of each result with `holdsBytes`. Only the leader's draft and a read with
+   * `withTexts` return texts, so no session stores one.
    */
   readonly texts?: readonly string[] | undefined;
 };

@@ -61,6 +61,8 @@ export type RegisterCall = Call<number> & {
 export type ReadCall = Call<ResultColumns> & {
   readonly rows: Rows;
   readonly consistency: ReadConsistency;
+  /** Also returns texts and hashes, within the budget of read-texts.ts. An older member returns none. */
+  readonly withTexts?: boolean | undefined;
   /** Redirects at a follower instead of reading there, as braft does. */
   readonly leaderOnly?: boolean;
 };
@@ -84,12 +86,26 @@ export type ListQuery = {
   /** Lists reservations instead of counters: all, or those that hold an amount in one key. */
   readonly reservations?: { readonly key?: Key | undefined } | undefined;
   readonly prefix: string;
+  /**
+   * These two select further. They are not sent to another member, so the caller must also apply
+   * them to the page.
+   */
+  readonly isHash?: boolean | undefined;
+  readonly nameFilter?: NameFilter | undefined;
   /** The hash position at which the page starts, from 0 to 2^32 - 1. */
   readonly position: number;
   /** The preferred number of counters. */
   readonly pageSize: number;
   /** Aborts when the caller no longer waits. Pages are served in turn, so others would wait for it. */
   readonly signal?: AbortSignal | undefined;
+};
+
+export type NameFilter = {
+  readonly matches: (name: string) => boolean;
+  /** A byte string that every matching name contains in UTF-8. It may be empty. */
+  readonly infix: string;
+  /** The most comparisons that `matches` makes for each byte of a name. */
+  readonly workPerByte: number;
 };
 
 /** Returns the position that a page token holds in decimal form, or undefined if it is invalid. */

@@ -7,7 +7,7 @@ import type {
   LinkService,
   ListQuery,
   LockCall,
-  ReadConsistency,
+  ReadCall,
   WriteCall,
 } from '../counters/service.ts';
 import type { WriteBatch } from '../counters/write-batch.ts';
@@ -19,7 +19,7 @@ import type { Numbers } from './numbering.ts';
 export type BatchRequest =
   | ({ readonly type: 'write'; readonly isBarrier?: boolean } & Omit<WriteBatch, 'rows'>)
   | { readonly type: 'evaluate' }
-  | { readonly type: 'read'; readonly consistency: ReadConsistency }
+  | ({ readonly type: 'read' } & Pick<ReadCall, 'consistency' | 'withTexts'>)
   | { readonly type: 'list'; readonly query: ListQuery }
   | ({ readonly type: 'lock' } & Pick<LockCall, 'request' | 'waitsUntil' | 'signal'>)
   | { readonly type: 'registerSession'; readonly isMember: boolean | undefined }
@@ -193,8 +193,9 @@ export class Batch {
         return;
       }
       case 'read': {
-        const { consistency } = request;
-        link.read({ deadline, seen, isAwaited, succeeded, failed, rows: this.rows(), consistency });
+        const { consistency, withTexts } = request;
+        const rows = this.rows();
+        link.read({ deadline, seen, isAwaited, succeeded, failed, rows, consistency, withTexts });
         return;
       }
       case 'list':

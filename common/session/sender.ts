@@ -50,7 +50,7 @@ export type SenderOptions = {
  * far failed with an unknown outcome can be applied any more: it commits a lowest pending number
  * above all of theirs, after which the state machine rejects them.
  */
-export type Path = ReadConsistency | 'write' | 'barrier';
+export type Path = ReadConsistency | 'leaseWithTexts' | 'write' | 'barrier';
 
 /** A call that the sender may merge with others. Its rows must be valid. */
 export type MergedCall = Omit<Call<never>, 'succeeded' | 'seen'> & {
@@ -91,6 +91,7 @@ const REQUESTS: Readonly<Record<Path, BatchRequest>> = {
   barrier: { type: 'write', isBarrier: true },
   linearizable: { type: 'read', consistency: 'linearizable' },
   lease: { type: 'read', consistency: 'lease' },
+  leaseWithTexts: { type: 'read', consistency: 'lease', withTexts: true },
   member: { type: 'read', consistency: 'member' },
 };
 
@@ -199,8 +200,17 @@ export class Sender implements CounterService {
   }
 
   list(call: ListCall): PendingCall | undefined {
-    const { database, reservations, prefix, position, pageSize, signal } = call;
-    const query = { database, reservations, prefix, position, pageSize, signal };
+    const { database, reservations, prefix, isHash, nameFilter, position, pageSize, signal } = call;
+    const query = {
+      database,
+      reservations,
+      prefix,
+      isHash,
+      nameFilter,
+      position,
+      pageSize,
+      signal,
+    };
     return this.#submit(call, { type: 'list', query });
   }
 

@@ -3,6 +3,7 @@ import { NEWEST_FORMAT } from '../counters/format.ts';
 import { LOCKS_PENDING, WAIT_KEEPALIVE_MS } from '../counters/locks.ts';
 import { BYTES_PER_CODE_UNIT_MAX } from '../counters/operation.ts';
 import { encodingOf, packParts, unpackParts } from '../counters/procedures.ts';
+import { withUnpackedTexts } from '../counters/read-texts.ts';
 import { resultAt } from '../counters/results.ts';
 import { FIELD_BYTES } from '../counters/rows.ts';
 import type {
@@ -196,7 +197,11 @@ export class SenderStream implements LinkService {
   read(call: ReadCall): void {
     const batch = batchOf(Kind.KIND_UNSPECIFIED, call.rows.bytes);
     batch.consistency = CONSISTENCY[call.consistency];
-    this.#enqueue(call, batch, call.rows.count, call.succeeded);
+    batch.withTexts = call.withTexts;
+    this.#enqueue(call, batch, call.rows.count, (result, position) => {
+      const { packedTexts } = result;
+      call.succeeded(packedTexts ? withUnpackedTexts(result, packedTexts) : result, position);
+    });
   }
 
   evaluate(call: EvaluateCall): void {
@@ -383,6 +388,7 @@ function batchOf(kind: Kind, operations: Uint8Array = NO_BYTES): OperationBatch 
     database: 0,
     lock: undefined,
     cancelledNumber: undefined,
+    withTexts: undefined,
   };
 }
 

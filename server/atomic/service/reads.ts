@@ -11,6 +11,9 @@ import { RELEASE_PENDING, failureOfRead, notLeader } from './failures.ts';
 /** The group cannot write, so its time stands still and no key expires. */
 const CANNOT_STAMP: ReadonlySet<Failure['reason']> = new Set(['EREADONLY', 'ENOSPC']);
 
+/** A follower looks up this many keys twice. A larger read shares the cost of a wasted round. */
+const PREVIEWED_ROWS_MAX = 16;
+
 /** A call that reads nothing. It succeeds if the confirmed state contains `seen`. */
 type PositionQuery = Call<void>;
 
@@ -41,12 +44,29 @@ export class ReadBatcher {
 
   /** Queues an admitted request. */
   add(keyspace: string, request: ReadRequest, consistency: ReadConsistency): void {
+    const read = new PendingRead(keyspace, request, this.#deps);
+    if (this.#expectsRedirect(read)) {
+      read.fail(notLeader(this.#deps.leader()));
+      return;
+    }
     if (this.#turn[consistency].length === 0) {
       this.#deps.clock.afterPendingInput(() => {
         void this.#confirm(consistency);
       });
     }
-    this.#turn[consistency].push(new PendingRead(keyspace, request, this.#deps));
+    this.#turn[consistency].push(read);
+  }
+
+  /**
+   * Whether `#serveRows` would probably redirect the read after its round. The unconfirmed state
+   * suffices, because the leader can serve any read, and the others are checked again.
+   */
+  #expectsRedirect({ keyspace, request }: PendingRead): boolean {
+    const { stateMachine, leader } = this.#deps;
+    const isFollower = stateMachine.leaderTerm === undefined && leader() !== undefined;
+    if (!isFollower || !('rows' in request)) return false;
+    const { counters } = stateMachine.state.keyspaces.view(keyspace);
+    return counters.dependsOnTime(request.rows, PREVIEWED_ROWS_MAX);
   }
 
   async #confirm(consistency: ReadConsistency): Promise<void> {
@@ -118,7 +138,11 @@ export class ReadBatcher {
     const { node, stateMachine, counts, leader } = this.#deps;
     const { state, leaderTerm } = stateMachine;
     const keyspace = state.keyspaces.view(read.keyspace);
-    const { results, hasTtl, isDue } = keyspace.read(request.rows, nowMs ?? state.timeMs);
+    const { results, hasTtl, isDue } = keyspace.read(
+      request.rows,
+      nowMs ?? state.timeMs,
+      request.withTexts,
+    );
     if (hasTtl && leaderTerm === undefined) {
       // Only the leader knows the current group time.
       read.fail(notLeader(leader()));

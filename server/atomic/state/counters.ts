@@ -14,6 +14,7 @@ import {
   USED_BY_LOCKS,
   type ResultColumns,
 } from '../../../common/counters/results.ts';
+import { costOfText, READ_TEXT_BYTES_MAX } from '../../../common/counters/read-texts.ts';
 import type { ReservationInfo } from '../../../common/counters/reservations.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
@@ -204,23 +205,45 @@ export class Counters<Table extends RecordTable = KeyTable> {
   }
 
   /** Reads the keys of `rows`. Remaining TTLs count from `nowMs` and are at least 1 ms. */
-  read(rows: Rows, nowMs: number): ReadResult {
+  read(rows: Rows, nowMs: number, withTexts = false): ReadResult {
     const current = this.#current;
     const results = new Results(rows.count);
     const timeMs = Math.max(nowMs, this.#environment.timeMs);
     let hasTtl = false;
     let isDue = false;
     let hasHolds = false;
+    let texts: string[] | undefined;
+    let textBytes = 0;
     let index = 0;
     for (const row = new RowReader(rows.bytes); row.next(); index++) {
       if (!row.layout.isRead) fail(`row ${index} of a read is the write ${row.layout.type}`);
-      current.report(results, index, this.#run(row, results, index), timeMs);
+      const status = this.#run(row, results, index);
+      current.report(results, index, status, timeMs);
+      if (withTexts && holdsBytes(status) && textBytes < READ_TEXT_BYTES_MAX) {
+        const { text } = current;
+        (texts ??= [])[index] = text;
+        textBytes += costOfText(text, status);
+      }
       hasTtl ||= current.expiresAt !== NEVER;
       isDue ||= isExpired(current.expiresAt, timeMs);
       hasHolds ||= current.holds > 0;
     }
     checkCount(rows, index);
-    return { results: results.columns(0, rows.count), hasTtl, isDue, hasHolds };
+    const { statuses, values, ttls } = results;
+    // The results of counters keep the shape of those of writes, for which their readers are optimized.
+    const columns = texts ? { statuses, values, ttls, texts } : results.columns(0, rows.count);
+    return { results: columns, hasTtl, isDue, hasHolds };
+  }
+
+  /** Whether one of the first `rowsMax` rows of a read has a key with a TTL or with held amounts. */
+  dependsOnTime({ bytes }: Rows, rowsMax: number): boolean {
+    const current = this.#current;
+    for (let row = new RowReader(bytes), left = rowsMax; left > 0 && row.next(); left--) {
+      if (WITHOUT_COUNTER.has(row.layout.type)) continue;
+      current.find(row);
+      if (current.expiresAt !== NEVER || current.holds > 0) return true;
+    }
+    return false;
   }
 
   /** Returns the value of a key, or undefined if it is absent. */

@@ -160,8 +160,8 @@ export class Keyspace {
   }
 
   /** Reads the keys of `rows`, as of the applied time. Remaining TTLs count from `nowMs`. */
-  read(rows: Rows, nowMs: number): ReadResult {
-    const result = this.counters.read(rows, nowMs);
+  read(rows: Rows, nowMs: number, withTexts = false): ReadResult {
+    const result = this.counters.read(rows, nowMs, withTexts);
     if (!result.hasHolds) return result;
     // A held amount expires like a key. Which keys are affected is not known before it is returned.
     const isDue =

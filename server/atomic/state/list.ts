@@ -1,12 +1,16 @@
+import { Buffer } from 'node:buffer';
 import type { ReservationInfo } from '../../../common/counters/reservations.ts';
-import type { CounterPage, ListQuery } from '../../../common/counters/service.ts';
-import type { KeyTable } from './table/key-table.ts';
+import type { CounterPage, ListQuery, NameFilter } from '../../../common/counters/service.ts';
+import { InfixTest } from './table/infix-test.ts';
+import type { KeyChunk } from './table/key-chunk.ts';
+import { endOf, POSITIONS, type KeyTable, type PositionRange } from './table/key-table.ts';
 import {
   databaseOf,
   expiryOf,
   int64At,
   isExpired,
   keyText,
+  nameLength,
   NEVER,
   numberAt,
   recordEnd,
@@ -15,12 +19,22 @@ import {
 } from './table/record.ts';
 import { describeReservation, GENERATION_AT, holdsOf } from './reservations/reservation-record.ts';
 import type { Settings } from './settings.ts';
+import { PrefixTest } from './values/key-scan.ts';
 import { kindOf } from './values/kind.ts';
 
-/** A page ends after this many keys were examined, even if few of them had the prefix. */
-const EXAMINED_MAX = 4_096;
+/**
+ * A page ends after this much work, which takes a few milliseconds, even if it has found nothing.
+ * The unit is the comparison of one byte.
+ */
+const WORK_MAX = 2 ** 21;
+/** The work of testing a stored record, without its prefix. */
+const TEST_WORK = 64;
+/** The work of sorting, decoding and visiting a record that has passed that test. */
+const VISIT_WORK = 512;
 /** It also ends once its names have this total length, which bounds its memory. */
 const NAMES_LENGTH_MAX = 65_536;
+
+const ANY_NAME: NameFilter = { matches: () => true, infix: '', workPerByte: 0 };
 
 type View = { readonly settings: Settings | undefined; readonly timeMs: number };
 
@@ -88,39 +102,91 @@ function visitPage(
 ): number | undefined {
   const orderBit = view.settings === undefined ? 1 : 0;
   const from = query.position % 2 === orderBit ? query.position - orderBit : 0;
+  const nameFilter = query.nameFilter ?? ANY_NAME;
+  const pageSize = Math.max(1, query.pageSize);
+  const selection = new Selection(query, view.timeMs);
   let visited = 0;
-  let examined = 0;
+  let work = 0;
   let namesLength = 0;
   let previousPair = -1;
-  for (const { pair, words, at } of recordsFrom(table, from)) {
-    const isFull =
-      visited >= Math.max(1, query.pageSize) ||
-      examined >= EXAMINED_MAX ||
-      namesLength >= NAMES_LENGTH_MAX;
-    if (isFull && pair !== previousPair) return pair * 2 + orderBit;
-    previousPair = pair;
-    examined++;
-    if (databaseOf(words, at) !== (query.database ?? 0)) continue;
-    if (isExpired(expiryOf(words, at), view.timeMs)) continue;
-    const name = keyText(words, at);
-    if (!name.startsWith(query.prefix)) continue;
-    const length = visit(name, words, at);
-    visited += Math.sign(length);
-    namesLength += length;
+  for (const part of partsFrom(table, from, pageSize)) {
+    if (work >= WORK_MAX) return part.from + orderBit;
+    const { chunk } = part;
+    const { words } = chunk;
+    for (const slot of selection.slotsOf(part)) {
+      const pair = chunk.hashAt(slot) >>> 1;
+      const isFull = visited >= pageSize || work >= WORK_MAX || namesLength >= NAMES_LENGTH_MAX;
+      if (isFull && pair !== previousPair) return pair * 2 + orderBit;
+      previousPair = pair;
+      const at = chunk.recordAt(slot);
+      const name = keyText(words, at);
+      work += VISIT_WORK + Math.max(nameLength(words, at), name.length) * nameFilter.workPerByte;
+      const length = nameFilter.matches(name) ? visit(name, words, at) : 0;
+      visited += Math.sign(length);
+      namesLength += length;
+    }
+    work += selection.workOf(chunk);
   }
   return undefined;
 }
 
-/** Generates the records in hash order, from a position on. */
-export function* recordsFrom(
-  table: KeyTable,
-  from: number,
-): Generator<{ readonly pair: number; readonly words: Int32Array; readonly at: number }> {
-  for (const chunk of table.chunks(from)) {
-    for (const slot of chunk.sortedSlots()) {
-      const hash = chunk.hashAt(slot);
-      if (hash >>> 0 < from) continue;
-      yield { pair: hash >>> 1, words: chunk.words, at: chunk.recordAt(slot) };
+/** The records of a chunk in a range that starts and ends between pairs of positions. */
+type Part = PositionRange & { readonly chunk: KeyChunk };
+
+/**
+ * Divides the positions from `start` on. The first part probably fills a page if all keys match, so
+ * that a small page does not sort a whole chunk. The later ones grow until they are chunks.
+ */
+function* partsFrom(table: KeyTable, start: number, pageSize: number): Generator<Part> {
+  const records = pageSize + 3 * Math.sqrt(pageSize);
+  let width = 2 * Math.ceil(((POSITIONS / 2) * records) / Math.max(1, table.size));
+  let from = start;
+  for (const chunk of table.chunks(start)) {
+    for (const end = endOf(chunk, from); from < end;) {
+      const to = Math.min(end, from + width);
+      yield { chunk, from, to };
+      if (to < end) width *= 4;
+      from = to;
     }
+  }
+}
+
+/** The conditions of a query that can be tested on the stored words, without decoding a name. */
+class Selection {
+  readonly #workPerRecord: number;
+  readonly #prefix: PrefixTest;
+  readonly #infix: InfixTest | undefined;
+  readonly #database: number;
+  readonly #isHash: boolean | undefined;
+  readonly #timeMs: number;
+
+  constructor({ prefix, database = 0, isHash, nameFilter = ANY_NAME }: ListQuery, timeMs: number) {
+    this.#workPerRecord = TEST_WORK + Buffer.byteLength(prefix);
+    this.#prefix = new PrefixTest(prefix);
+    this.#infix = nameFilter.infix === '' ? undefined : new InfixTest(nameFilter.infix);
+    this.#database = database;
+    this.#isHash = isHash;
+    this.#timeMs = timeMs;
+  }
+
+  /** Returns the most work that `slotsOf` takes. An empty chunk is not free either. */
+  workOf({ count, liveWords }: KeyChunk): number {
+    const searchedBytes = this.#infix === undefined ? 0 : liveWords * WORD_BYTES;
+    return VISIT_WORK + count * this.#workPerRecord + searchedBytes;
+  }
+
+  /** Returns the slots of the live records that match, in hash order. */
+  slotsOf({ chunk, from, to }: Part): Int32Array {
+    return chunk.sortedSlots((slot) => {
+      const position = chunk.hashAt(slot) >>> 0;
+      return position >= from && position < to && this.#matches(chunk.words, chunk.recordAt(slot));
+    });
+  }
+
+  #matches(words: Int32Array, at: number): boolean {
+    if (databaseOf(words, at) !== this.#database || !this.#prefix.matches(words, at)) return false;
+    if (this.#infix?.mayMatch(words, at) === false) return false;
+    if (isExpired(expiryOf(words, at), this.#timeMs)) return false;
+    return this.#isHash === undefined || this.#isHash === (kindOf(words, at) === 'hash');
   }
 }

@@ -90,7 +90,8 @@ export function decodeCommand(
 /**
  * Consecutive commands of one connection whose rows are executed together, in order.
  *
- * Results have no texts or hashes. A batch that reads one therefore has no effect, and becomes a procedure.
+ * The results of writes have no texts or hashes. A batch that writes and also reads one therefore has
+ * no effect, and becomes a procedure. So does a read whose results lack one; see `ReadCall.withTexts`.
  */
 export class CommandBatch {
   /** The connection's writer, which the batch empties once it has its replies. */
@@ -132,10 +133,12 @@ export class CommandBatch {
   }
 
   /** Whether the rows have had no effect, and only a procedure can give each command its reply. */
-  needsProcedure({ statuses }: ResultColumns, at: number): boolean {
+  needsProcedure({ statuses, texts }: ResultColumns, at: number): boolean {
     for (let row = 0; this.rows.hasReads && row < this.rows.count; row++) {
       const status = statuses[at + row] ?? 0;
-      if (holdsBytes(status) || isRejection(status)) return true;
+      if (isRejection(status)) return true;
+      if (holdsBytes(status) && (this.rows.hasWrites || texts?.[at + row] === undefined))
+        return true;
     }
     return false;
   }

@@ -52,5 +52,11 @@ async function expectTextsServed({ member, keyspace }: Target): Promise<void> {
   }
   using client = await logIn(member.server, keyspace);
   expect(await lastReply(client, 'MGET text fraction written')).toBe('*3 $5 token $4 0.75 $1 8');
+  // A follower forwards the reads of a key with a TTL, and only a new leader returns their texts.
+  expect(await lastReply(client, 'SET expiring owner EX 1000; GET expiring')).toBe('$5 owner');
+  expect(await lastReply(client, 'MGET written expiring text')).toBe('*3 $1 8 $5 owner $5 token');
+  expect(await lastReply(client, 'MULTI; STRLEN expiring; PTTL expiring; EXEC')).toMatch(
+    /^\*2 :5 :\d+$/,
+  );
   expect(await lastReply(client, 'SELECT 1; MGET text written')).toBe('*2 $-1 $1 2');
 }

@@ -3,6 +3,7 @@ import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../common/counters/format.ts
 import { encodingOf, type Payload } from '../../../common/counters/procedures.ts';
 import { parseRows, RowReader } from '../../../common/counters/row-reader.ts';
 import { joinRows } from '../../../common/counters/row-writer.ts';
+import type { Rows } from '../../../common/counters/rows.ts';
 import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { withRelativeTimes } from '../../../server/atomic/service/absolute-times.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
@@ -108,12 +109,19 @@ export class MemorySession {
       withRelativeTimes(forwarded, this.wallTimeMs).bytes,
       'member',
     );
-    const results = new Results(count);
     this.#startEntry();
-    this.counters.execute(new RowReader(bytes), count, results, 0);
+    const results = rows.hasWrites
+      ? this.#write({ bytes, count })
+      : this.#keyspace.read({ bytes, count }, this.state.timeMs, true).results;
     this.executions++;
     if (batch.needsProcedure(results, 0)) return this.#evaluate(batch.moveTo(procedure));
     return batch.takeReplies(results, 0);
+  }
+
+  #write({ bytes, count }: Rows): Results {
+    const results = new Results(count);
+    this.counters.execute(new RowReader(bytes), count, results, 0);
+    return results;
   }
 
   #startEntry(): void {

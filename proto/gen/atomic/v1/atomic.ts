@@ -600,7 +600,11 @@ export interface OperationBatch {
     | OperationBatch_Lock
     | undefined;
   /** For KIND_CANCEL_LOCK: the number of the batch. */
-  cancelledNumber?: number | undefined;
+  cancelledNumber?:
+    | number
+    | undefined;
+  /** For reads: requests `packed_texts`. It is ignored unless a member sets it. */
+  withTexts?: boolean | undefined;
 }
 
 /** In place of operations, a batch can hold one of the other calls of the service. */
@@ -697,7 +701,14 @@ export interface BatchResult {
     | Uint8Array
     | undefined;
   /** The result of KIND_LIST_RESERVATIONS. */
-  reservations?: ListReservationsResponse | undefined;
+  reservations?:
+    | ListReservationsResponse
+    | undefined;
+  /**
+   * The texts and hashes that a read has found; see common/counters/read-texts.ts. A member of
+   * version 0.3.0 returns none.
+   */
+  packedTexts?: Uint8Array | undefined;
 }
 
 /**
@@ -4825,6 +4836,7 @@ function createBaseOperationBatch(): OperationBatch {
     reservations: undefined,
     lock: undefined,
     cancelledNumber: undefined,
+    withTexts: undefined,
   };
 }
 
@@ -4877,6 +4889,9 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     }
     if (message.cancelledNumber !== undefined) {
       writer.uint32(152).uint32(message.cancelledNumber);
+    }
+    if (message.withTexts !== undefined) {
+      writer.uint32(160).bool(message.withTexts);
     }
     return writer;
   },
@@ -5014,6 +5029,14 @@ export const OperationBatch: MessageFns<OperationBatch> = {
             message.cancelledNumber = reader.uint32();
             continue;
           }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.withTexts = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5054,6 +5077,7 @@ export const OperationBatch: MessageFns<OperationBatch> = {
       ? OperationBatch_Lock.fromPartial(object.lock)
       : undefined;
     message.cancelledNumber = object.cancelledNumber ?? undefined;
+    message.withTexts = object.withTexts ?? undefined;
     return message;
   },
 };
@@ -5240,6 +5264,7 @@ function createBaseBatchResult(): BatchResult {
     page: undefined,
     outputs: undefined,
     reservations: undefined,
+    packedTexts: undefined,
   };
 }
 
@@ -5277,6 +5302,9 @@ export const BatchResult: MessageFns<BatchResult> = {
     }
     if (message.reservations !== undefined) {
       ListReservationsResponse.encode(message.reservations, writer.uint32(82).fork()).join();
+    }
+    if (message.packedTexts !== undefined) {
+      writer.uint32(90).bytes(message.packedTexts);
     }
     return writer;
   },
@@ -5374,6 +5402,14 @@ export const BatchResult: MessageFns<BatchResult> = {
             message.reservations = ListReservationsResponse.decode(reader, reader.uint32());
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.packedTexts = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5407,6 +5443,7 @@ export const BatchResult: MessageFns<BatchResult> = {
     message.reservations = (object.reservations !== undefined && object.reservations !== null)
       ? ListReservationsResponse.fromPartial(object.reservations)
       : undefined;
+    message.packedTexts = object.packedTexts ?? undefined;
     return message;
   },
 };

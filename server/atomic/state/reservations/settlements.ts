@@ -7,7 +7,6 @@ import { HOLDS_MAX } from '../../../../common/counters/operations/reservation-ro
 import type { Environment } from '../environment.ts';
 import { NO_RECORD } from '../table/key-chunk.ts';
 import type { KeyTable, RecordTable } from '../table/key-table.ts';
-import { recordsFrom } from '../list.ts';
 import {
   expiryOf,
   hasEqualValue,
@@ -101,7 +100,9 @@ export class Settlements {
 export function forgetOldest(table: KeyTable, bytesMax: number, timeMs: number): number {
   let forgotten = 0;
   while (table.logicalBytes > bytesMax) {
-    const records = [...recordsFrom(table, 0)];
+    const records = [...table.chunks()].flatMap((chunk) =>
+      Array.from(chunk.sortedSlots(), (slot) => ({ words: chunk.words, at: chunk.recordAt(slot) })),
+    );
     const ranks = records.map(({ words, at }) =>
       isExpired(expiryOf(words, at), timeMs) ? 0 : numberOf(words, at),
     );

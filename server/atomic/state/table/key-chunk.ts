@@ -260,15 +260,20 @@ export class KeyChunk {
     return [zero, one];
   }
 
-  /** Returns the occupied slots by position and then by key, which is independent of the layout. */
-  sortedSlots(): Int32Array {
+  /**
+   * Returns the occupied slots by position and then by key, which is independent of the layout.
+   *
+   * @param selects - omits slots before they are sorted.
+   */
+  sortedSlots(selects?: (slot: number) => boolean): Int32Array {
     const packed = new Float64Array(this.count);
-    for (let slot = 0, filled = 0; slot < this.slotCount; slot++) {
-      if (this.recordAt(slot) === NO_RECORD) continue;
+    let filled = 0;
+    for (let slot = 0; slot < this.slotCount; slot++) {
+      if (this.recordAt(slot) === NO_RECORD || selects?.(slot) === false) continue;
       packed[filled++] = (this.hashAt(slot) >>> 0) * SLOT_RANGE + slot;
     }
-    packed.sort();
-    const slots = new Int32Array(this.count);
+    packed.subarray(0, filled).sort();
+    const slots = new Int32Array(filled);
     for (let at = 0; at < slots.length; at++) slots[at] = (packed[at] ?? 0) & (SLOT_RANGE - 1);
     this.#sortCollisions(slots);
     return slots;

@@ -333,7 +333,7 @@ function* takeAll(views: ChunkView[]): Generator<KeyChunk> {
 }
 
 /** Returns the first position after the chunk that holds `position`. */
-function endOf(chunk: KeyChunk, position: number): number {
+export function endOf(chunk: KeyChunk, position: number): number {
   const width = POSITIONS / 2 ** chunk.depth;
   return position - (position % width) + width;
 }

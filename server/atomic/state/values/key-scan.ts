@@ -45,6 +45,7 @@ export class PrefixTest {
 
   matches(words: Int32Array, at: number): boolean {
     const bytes = this.#bytes;
+    if (bytes.length === 0) return true;
     const length = nameLength(words, at);
     if (length === 0)
       return (bytes[0] ?? 0) <= DIGIT_NINE && keyText(words, at).startsWith(this.#text);

@@ -12,6 +12,7 @@ import {
 import { FORMAT_OF, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { lockRequestOf, type LockResult } from '../../../../common/counters/locks.ts';
 import { packParts } from '../../../../common/counters/procedures.ts';
+import { packTexts } from '../../../../common/counters/read-texts.ts';
 import { RowError } from '../../../../common/counters/row-reader.ts';
 import {
   isInOldestFormat,
@@ -210,15 +211,20 @@ export class ReceiverStream {
     const { number } = batch;
     const parsed = parseBatch(batch, this.#source);
     const { rows } = parsed;
+    const withTexts = parsed.isRead && this.#source === 'member' && batch.withTexts === true;
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
     const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
-      const { values, ttls } = results;
+      const { values, ttls, texts } = results;
+      const packedTexts = withTexts && texts !== undefined ? packTexts(texts) : undefined;
       const exactStatuses = results.statuses.every(isInOldestFormat)
         ? undefined
         : inFormat(results.statuses, this.#format);
       const statuses =
         exactStatuses === undefined ? results.statuses : inFormat(exactStatuses, OLDEST_FORMAT);
-      this.#finish({ number, statuses, exactStatuses, values, ttls, sessionId: 0 }, position);
+      this.#finish(
+        { number, statuses, exactStatuses, values, ttls, packedTexts, sessionId: 0 },
+        position,
+      );
     };
     const failed = (failure: Failure): void => {
       this.#fail(number, failure);
@@ -226,7 +232,7 @@ export class ReceiverStream {
     };
     if (parsed.isRead) {
       const consistency = consistencyOf(batch.consistency);
-      this.#service.read({ rows, consistency, deadline, seen, succeeded, failed });
+      this.#service.read({ rows, consistency, withTexts, deadline, seen, succeeded, failed });
     } else {
       const isOnlyCopy = batch.onlyCopy;
       this.#service.write({ batch: parsed, isOnlyCopy, deadline, seen, succeeded, failed });
@@ -380,8 +386,9 @@ export class ReceiverStream {
     if (this.#closed) return;
     this.#results.push(result);
     this.#position = laterPosition(this.#position, position);
-    // Several pages or outputs in one message could exceed the caller's size limit.
-    if ((result.page ?? result.reservations ?? result.outputs) !== undefined) this.#send();
+    // Several pages, outputs or texts in one message could exceed the caller's size limit.
+    if ((result.page ?? result.reservations ?? result.outputs ?? result.packedTexts) !== undefined)
+      this.#send();
     // Use nextTick: in the next event loop turn, new input would be processed before these results.
     else if (this.#results.length === 1) process.nextTick(this.#send);
   }

@@ -15,6 +15,18 @@ export function globMatcher(pattern: string): (bytes: string) => boolean {
   return (bytes) => matches(tokens, bytes);
 }
 
+/** Returns the longest run of bytes that every match of a pattern contains. */
+export function longestLiteral(pattern: string): string {
+  let longest = '';
+  let run = '';
+  for (const [text, , members, escaped] of pattern.matchAll(TOKEN)) {
+    const isWildcard = text === '*' || text === '?' || members !== undefined;
+    run = isWildcard ? '' : run + (escaped ?? text);
+    if (run.length > longest.length) longest = run;
+  }
+  return longest;
+}
+
 function tokenOf([text, negation, members, escaped]: RegExpExecArray): Token {
   if (text === '*') return text;
   const accepted = new Uint8Array(BYTE_VALUES);

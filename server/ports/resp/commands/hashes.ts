@@ -1,4 +1,4 @@
-// The commands on hashes. The leader reads the whole hash, and logs the whole new one.
+// The commands on hashes. Each reads the whole hash. For a write, the leader does so, and logs the whole new one.
 import { supports } from '../../../../common/counters/format.ts';
 import {
   FIELD_OVERHEAD_BYTES,
@@ -16,6 +16,7 @@ import {
 import { deletion } from '../../../../common/counters/operations/delete.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
 import { setHash } from '../../../../common/counters/operations/set-hash.ts';
+import type { ResultReader } from '../../../../common/counters/result-reader.ts';
 import {
   arityError,
   CommandError,
@@ -39,6 +40,7 @@ import { beginRow, integerAt } from './arguments.ts';
 import {
   READS_KEY,
   WRITES_KEY,
+  WRONG_TYPE,
   WRONG_TYPE_MESSAGE,
   type DataCommand,
   type DataCommands,
@@ -59,7 +61,7 @@ const HASHES_PENDING =
 
 export const HASH_COMMANDS: DataCommands = {
   hget: reads(3, (hash, request, protocol) => fieldReply(hash, request.text(2), protocol)),
-  hmget: reads(-3, fieldsReply),
+  hmget: reads(-3, fieldsReply, repeatsField),
   hgetall: reads(2, hashReply),
   hexists: reads(3, (hash, request) => Number(hash.has(request.text(2)))),
   hlen: reads(2, (hash) => hash.size),
@@ -76,15 +78,32 @@ export const HASH_COMMANDS: DataCommands = {
   hdel: writes(-3, deleteFields),
 };
 
+/** @param needsLeader - selects the requests that need the limits of a procedure. */
 function reads(
   arity: number,
   reply: (hash: Hash, request: Request, protocol: Protocol) => Returned,
+  needsLeader?: (request: Request) => boolean,
 ): DataCommand {
   const part: LeaderPart = {
     type: 'leader',
     run: (request, leader) => reply(load(request, leader), request, leader.protocol),
   };
-  return { ...READS_KEY, arity, decode: () => part };
+  const decode: DataCommand['decode'] = (request, { rows, server }) => {
+    // Only the leader knows whether a group that is being upgraded has hashes.
+    if (!supports(server.format(), 'hashes') || needsLeader?.(request) === true) return part;
+    beginRow(rows, get.layout, request);
+    return (results, protocol) => {
+      const hash = hashOf(results);
+      return hash === undefined ? WRONG_TYPE : reply(hash, request, protocol);
+    };
+  };
+  return { ...READS_KEY, arity, decode };
+}
+
+/** The reply to such a request can be far larger than the request and the hash together. */
+function repeatsField(request: Request): boolean {
+  const fields = request.texts(2);
+  return new Set(fields).size < fields.length;
 }
 
 function writes(arity: number, run: LeaderPart['run']): DataCommand {
@@ -97,10 +116,15 @@ function load(request: Request, leader: Leader): Hash {
   if (!supports(leader.server.format(), 'hashes'))
     throw new UnknownCommandError(request, HASHES_PENDING);
   beginRow(leader.rows, get.layout, request);
-  const results = leader.execute();
+  const hash = hashOf(leader.execute());
+  if (hash === undefined) throw new CommandError(WRONG_TYPE_MESSAGE);
+  return hash;
+}
+
+/** Returns what a get has found, or undefined if the key holds another type. */
+function hashOf(results: ResultReader): Hash | undefined {
   if (results.foundHash()) return unpackHash(results.text());
-  if (results.exists()) throw new CommandError(WRONG_TYPE_MESSAGE);
-  return new Map();
+  return results.exists() ? undefined : new Map();
 }
 
 /** Keeps the TTL, or deletes a hash without fields. @throws LimitError if the hash is too large. */

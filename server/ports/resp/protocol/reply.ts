@@ -75,7 +75,9 @@ export function verbatim(protocol: Protocol, bytes: string): Reply {
   return protocol === 3 ? `=${content.length}\r\n${content}\r\n` : bulk(bytes);
 }
 
+const NOT_ASCII = /[\x80-\uffff]/;
+
 /** Returns the UTF-8 encoding of text as a byte string. */
 export function utf8Bytes(text: string): string {
-  return Buffer.from(text).toString('latin1');
+  return NOT_ASCII.test(text) ? Buffer.from(text).toString('latin1') : text;
 }

@@ -46,7 +46,7 @@ describe('list', () => {
   });
 
   it('examines a bounded number of keys for a rare prefix', () => {
-    const log = logWith([...named('common', 10_000), 'rare']);
+    const log = logWith([...named('common', 70_000), 'rare']);
     const { nextPosition } = defaultOf(log.state).list({
       prefix: 'rare',
       position: 0,

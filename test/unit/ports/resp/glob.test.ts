@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { globMatcher } from '../../../../server/ports/resp/commands/glob.ts';
+import { globMatcher, longestLiteral } from '../../../../server/ports/resp/commands/glob.ts';
 
 const KEYS = ['a', 'b', 'c', 'ab', 'abab', 'a/b', 'a\nb', '*', '-', ']', '\\', '\xc3\xa9'];
 
@@ -21,6 +21,7 @@ it.each([
   ['[a-\xff]?', ['ab', '\xc3\xa9']],
 ])('the pattern %j matches %j', (pattern, expected) => {
   expect(KEYS.filter(globMatcher(pattern))).toEqual(expected);
+  for (const key of expected) expect(key).toContain(longestLiteral(pattern));
 });
 
 it('terminates for long patterns with many stars or unclosed classes', () => {
