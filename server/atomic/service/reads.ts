@@ -65,6 +65,7 @@ export class ReadBatcher {
     const { stateMachine, leader } = this.#deps;
     const isFollower = stateMachine.leaderTerm === undefined && leader() !== undefined;
     if (!isFollower || !('rows' in request)) return false;
+    if (stateMachine.interruption !== undefined) return false;
     const { counters } = stateMachine.state.keyspaces.view(keyspace);
     return counters.dependsOnTime(request.rows, PREVIEWED_ROWS_MAX);
   }

@@ -177,6 +177,7 @@ const HASH_CASES = [
     ],
     HAS_HASHES,
   ),
+  fixed(['HGETALL', 'hash'], { ...HAS_HASHES, shapes: ['connections'] }),
   redis('hmget', (_, width) => [['HMGET', 'long', ...fill(width, 'f')]], HAS_HASHES),
   redis(
     'hset too many fields',
@@ -217,7 +218,7 @@ const MANY_KEY_CASES = [
   ...[15, 127, 500].map((length) =>
     redis(
       `scan for ${length} bytes that nearly match`,
-      () => [['SCAN', '0', 'COUNT', '1000', 'MATCH', `*${'a'.repeat(length)}b`]],
+      () => [['SCAN', '0', 'COUNT', '1000', 'MATCH', `*${'a'.repeat(length)}[b]`]],
       { ...LONG_KEYS, shapes: ['single', 'pipeline', 'connections'] },
     ),
   ),
