@@ -38,9 +38,14 @@ export type PortConnections = {
   readonly size: number;
   /** Returns the number of connections that are known to belong to clients. */
   countClients(): number;
-  /** Closes the oldest connection that is neither a client's nor a peer's. Returns false if there is none. */
+  /** Returns the number of connections that are neither a client's nor a peer's. */
+  countReplaceable(): number;
+  /** Closes the oldest of those. Returns false if there is none. */
   closeReplaceable(reason: string): boolean;
 };
+
+/** Other ports never take a port's last replaceable connections, because each probe and new peer is one. */
+const REPLACEABLE_MIN = 4;
 
 const ALLOWANCE_USED =
   'the ports have used up their memory for connections; use fewer connections or raise the memory limit of the server';
@@ -72,16 +77,20 @@ export class ConnectionMemory {
     }
     const within = (bytes: number): number =>
       Math.floor((bytes - othersBytes) / port.connectionBytes);
-    return { total: within(this.#bytesMax), clients: within(this.#bytesMax * CLIENTS_SHARE) };
+    return {
+      total: Math.max(REPLACEABLE_MIN, within(this.#bytesMax)),
+      clients: within(this.#bytesMax * CLIENTS_SHARE),
+    };
   }
 
   /** Call it after a port has accepted a connection. The port with the most replaceable ones loses them. */
   closeExcess(): void {
-    const bytesOfOthers = (port: PortConnections): number =>
-      (port.size - port.countClients()) * port.connectionBytes;
     while (this.#usedBytes() > this.#bytesMax) {
-      const ports = this.#ports.toSorted((one, other) => bytesOfOthers(other) - bytesOfOthers(one));
-      if (!ports.some((port) => port.closeReplaceable(ALLOWANCE_USED))) return;
+      const port = this.#ports.reduce((one, other) =>
+        other.countReplaceable() > one.countReplaceable() ? other : one,
+      );
+      if (port.countReplaceable() <= REPLACEABLE_MIN) return;
+      port.closeReplaceable(ALLOWANCE_USED);
     }
   }
 

@@ -92,8 +92,12 @@ export class ClientSlots implements PortConnections {
   }
 
   countClients(): number {
+    return this.size - this.countReplaceable();
+  }
+
+  countReplaceable(): number {
     for (const slot of this.#unverified.keys()) this.#verify(slot);
-    return this.size - this.#unverified.size;
+    return this.#unverified.size;
   }
 
   closeReplaceable(reason: string): boolean {

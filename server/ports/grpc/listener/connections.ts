@@ -69,6 +69,10 @@ export class Connections implements PortConnections {
     return this.#sockets.client.size;
   }
 
+  countReplaceable(): number {
+    return this.#sockets.unidentified.size + this.#sockets.admin.size;
+  }
+
   closeReplaceable(reason: string): boolean {
     const [oldest] = this.#replaceable();
     if (oldest !== undefined) this.#close(oldest, reason);

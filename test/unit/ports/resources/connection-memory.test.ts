@@ -14,7 +14,7 @@ import { systemClock } from '../../../../server/raft/index.ts';
 
 const MIB = 1 << 20;
 
-/** A gRPC port and a Redis port with TLS. The functions return how many connections were admitted. */
+/** A gRPC port, a health port and a Redis port with TLS. The functions return how many connections were admitted. */
 function portsIn(limitBytes: number) {
   const memory = new ConnectionMemory(limitBytes);
   const common = {
@@ -24,6 +24,7 @@ function portsIn(limitBytes: number) {
     memory,
   };
   const grpc = new Connections({ ...common, isPublic: false, onLimit: () => undefined });
+  const health = new Connections({ ...common, isPublic: true, onLimit: () => undefined });
   const redis = new ClientSlots({
     ...common,
     connectionBytes: CONNECTION_BYTES.tls,
@@ -37,6 +38,7 @@ function portsIn(limitBytes: number) {
   return {
     grpc: (count: number, kind: ConnectionKind = 'client') =>
       open(count, (socket) => grpc.add(socket) && grpc.identify(socket, kind) === undefined),
+    health: (count: number) => open(count, (socket) => health.add(socket)),
     redis: (count: number, isAuthenticated = true) =>
       open(count, (socket) => {
         const slot = redis.add(socket) ? redis.get(socket) : undefined;
@@ -76,4 +78,16 @@ it("lets clients replace the other port's callers without credentials", () => {
   second.redis(400, false);
   expect([first.redis(400), second.grpc(400)]).toEqual([218, 307]);
   for (const { usedBytes } of [first, second]) expect(usedBytes()).toBeLessThanOrEqual(32 * MIB);
+});
+
+it('admits probes when clients and peers have used up the allowance', () => {
+  const { grpc, health } = portsIn(128 * MIB);
+  expect([grpc(17, 'peer'), grpc(153), health(3)]).toEqual([17, 153, 3]);
+});
+
+it('admits peers beside many clients while the health port is flooded', () => {
+  const { grpc, health } = portsIn(256 * MIB);
+  grpc(307);
+  health(100);
+  expect(grpc(30, 'peer')).toBe(30);
 });
