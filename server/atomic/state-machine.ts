@@ -370,8 +370,8 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   #deleteKeyspace(name: string, proposal: Proposal | undefined): void {
-    const state = this.#state;
-    const existed = this.#readers.countDeletion(state, () => state.keyspaces.delete(name));
+    this.#readers.countDeletion(this.#state, name);
+    const existed = this.#state.keyspaces.delete(name);
     this.outputs.delete(name);
     if (proposal !== undefined) proposal.existed = existed;
   }

@@ -6,6 +6,14 @@ const BOUND_BYTES_MIN = 8 << 20;
 /** A larger state takes longer to read, so the same rate of writes needs a larger bound. */
 const BOUND_SHARE = 1 / 32;
 
+/** The keyspaces that were deleted while a reader was running. */
+type Deletions = {
+  readonly state: AtomicState;
+  /** The size of all keys before the first of them. */
+  readonly keyBytesBefore: number;
+  keyBytes: number;
+};
+
 /**
  * The saves and checks that read a frozen state while entries are applied, and the bound on the memory
  * that those entries cost them. From half of the bound, the readers do not rest. At the bound, apply
@@ -15,7 +23,7 @@ export class FrozenReaders {
   readonly #memory = new ViewMemory();
   readonly #running = new Set<Promise<void>>();
   #boundBytes = BOUND_BYTES_MIN;
-  #bytesSinceDeletion: (() => number) | undefined;
+  #deleted: Deletions | undefined;
 
   get isUrgent(): boolean {
     return this.#bytes >= this.#boundBytes / 2;
@@ -41,25 +49,28 @@ export class FrozenReaders {
     } finally {
       frozen.release();
       this.#running.delete(reading);
-      if (this.#running.size === 0) this.#bytesSinceDeletion = undefined;
+      if (this.#running.size === 0) this.#deleted = undefined;
     }
   }
 
   /**
-   * Runs the deletion of a keyspace. The readers keep its tables, so the keys that take its place in
-   * the budget count towards the bound.
+   * Call it before a keyspace is deleted. The readers keep its tables, so the keys that take its place
+   * in the budget count towards the bound.
    */
-  countDeletion<Result>({ keyspaces }: AtomicState, deleteKeyspace: () => Result): Result {
-    if (this.#running.size === 0) return deleteKeyspace();
-    const keyBytes = (): number => keyspaces.all.reduce((sum, each) => sum + each.keyBytes, 0);
-    const earlierBytes = this.#bytesSinceDeletion?.() ?? 0;
-    const result = deleteKeyspace();
-    const baseBytes = keyBytes() - earlierBytes;
-    this.#bytesSinceDeletion = () => Math.max(0, keyBytes() - baseBytes);
-    return result;
+  countDeletion(state: AtomicState, name: string): void {
+    if (this.#running.size === 0) return;
+    this.#deleted ??= { state, keyBytesBefore: keyBytesOf(state), keyBytes: 0 };
+    this.#deleted.keyBytes += state.keyspaces.view(name).keyBytes;
   }
 
   get #bytes(): number {
-    return this.#memory.bytes + (this.#bytesSinceDeletion?.() ?? 0);
+    if (this.#deleted === undefined) return this.#memory.bytes;
+    const { state, keyBytesBefore, keyBytes } = this.#deleted;
+    const addedBytes = keyBytesOf(state) + keyBytes - keyBytesBefore;
+    return this.#memory.bytes + Math.min(keyBytes, Math.max(0, addedBytes));
   }
+}
+
+function keyBytesOf({ keyspaces }: AtomicState): number {
+  return keyspaces.all.reduce((sum, { keyBytes }) => sum + keyBytes, 0);
 }

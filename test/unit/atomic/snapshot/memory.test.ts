@@ -52,6 +52,17 @@ it.each([
   expect(log.state.hash()).toBe(hash);
 });
 
+it('delays no writes after the deletion of a small keyspace during a save', async () => {
+  const log = new StateLog().configure();
+  log.write([increment('small')]);
+  await using folder = await SnapshotFolder.create();
+  const saving = log.machine.onSnapshotSave(folder);
+  log.apply(encodeDeleteKeyspace(DEFAULT_KEYSPACE));
+  const waiting = createKeys(log);
+  await saving;
+  expect(waiting).toBeUndefined();
+});
+
 it('frees the old records during a load, and holds back their readers until one succeeds', async () => {
   const log = new StateLog().configure();
   const { machine } = log;
