@@ -27,7 +27,8 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
   const terminal = processTerminal();
   const badInput = BRAFT_COMMANDS.has(argv[0] ?? '') ? EXIT.braftFailure : EXIT.badInput;
   try {
-    await programOf(terminal, argv).parseAsync(argumentsOf(argv), { from: 'user' });
+    const converted = argumentsOf(argv);
+    await programOf(terminal, converted).parseAsync(converted, { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError) {
       if (error.exitCode !== 0) terminal.warn(usageErrorText(error, argv));

@@ -23,14 +23,20 @@ type LockFlags = CounterFlags & {
 const GRACE_SHARE = 0.05;
 const GRACE_MS_MAX = 10_000;
 
-/** Creates `atomic lock`. It needs the process's arguments, because commander drops `--`. */
+const USAGE = 'expected one name, then -- and a command: atomic lock NAME -- COMMAND';
+
+/**
+ * Creates `atomic lock`. It needs the process's arguments, because commander drops `--`.
+ *
+ * @throws ExitError if they call it with a command that does not follow `--`.
+ */
 export function lockCommand(terminal: Terminal, argv: readonly string[]): Command {
   const ttl = new Option('--ttl <duration>', 'how long the lock lasts without a renewal');
   const command = new Command('lock')
     .description('Wait for a lock, and run a command while holding it.')
     .usage('[options] <name> -- <command>')
     .argument('<name>', 'name of the lock', parseName)
-    .argument('<command...>', 'gets ATOMIC_LOCK_FENCE, and is ended if the lock is lost')
+    .argument('[command...]', 'gets ATOMIC_LOCK_FENCE, and is ended if the lock is lost')
     .addOption(ttl.argParser(duration).default(DEFAULT_LOCK_TTL_MS, '30s'))
     .option('--wait <duration>', 'give up after this time; 0 tries once (default: never)', waitOf)
     .option('--permits <n>', 'allow this many holders (default: 1)', wholeNumber(1, PERMITS_MAX))
@@ -38,10 +44,10 @@ export function lockCommand(terminal: Terminal, argv: readonly string[]): Comman
   withCounterFlags(command, DEFAULT_TIMEOUT_MS);
   // The output is the command's.
   command.options.find(({ long }) => long === '--json')?.hideHelp();
+  if (argv[0] === command.name()) checkSeparator(argv.slice(1), command.options);
   return command.action(async (name: string, words: string[]) => {
-    if (argv.indexOf('--') !== argv.length - words.length - 1 || words[0] === '') {
-      const message = 'expected one name, then -- and a command: atomic lock NAME -- COMMAND';
-      throw new ExitError(message, EXIT.badInput);
+    if (argv.indexOf('--') !== argv.length - words.length - 1 || (words[0] ?? '') === '') {
+      throw new ExitError(USAGE, EXIT.badInput);
     }
     terminal.setExitCode(await runWithLock(name, words, command.opts<LockFlags>()));
   });
@@ -60,6 +66,27 @@ export function unlockCommand(terminal: Terminal): Command {
     return { json: { token, applied }, text: undefined, failure };
   };
   return withAction(command, terminal, run, () => 'repeating the command is safe');
+}
+
+/**
+ * Rejects a second operand before `--`. Commander would take that command's flags as ours, so
+ * `atomic lock k df -h` would print our help and succeed.
+ */
+function checkSeparator(args: readonly string[], options: readonly Option[]): void {
+  let operands = 0;
+  for (let at = 0; at < args.length; at += 1) {
+    const argument = args[at] ?? '';
+    if (argument.startsWith('-')) {
+      const [flag] = argument.split('=');
+      const option = options.find(({ long, short }) => flag === long || flag === short);
+      // This is `--`, or a flag for which commander has a better response.
+      if (option === undefined) return;
+      if (option.required && flag === argument) at += 1;
+    } else {
+      operands += 1;
+      if (operands > 1) throw new ExitError(USAGE, EXIT.badInput);
+    }
+  }
 }
 
 /** Returns the exit code. @throws ExitError */
