@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { compiledModules, modules, root } from './paths.mjs';
+import { compiledModules, modules } from './paths.mjs';
 
 const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
@@ -10,7 +10,7 @@ const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP'];
  * termination signals to the child and waits for it to exit.
  */
 export function run(command, runtime) {
-  const { program, args } = command;
+  const { program, args, cwd } = command;
   const { node } = runtime;
   const path = [dirname(node), join(modules, '.bin'), process.env.PATH ?? ''].join(delimiter);
   const env = { ...process.env, PATH: path };
@@ -20,7 +20,7 @@ export function run(command, runtime) {
   const nodeOptions = [env.NODE_OPTIONS ?? '', ...runtime.nodeOptions, ...command.nodeOptions];
   env.NODE_OPTIONS = nodeOptions.join(' ').trim();
   const child = spawn(program === 'node' ? node : program, args, {
-    cwd: root,
+    cwd,
     env,
     stdio: 'inherit',
   });

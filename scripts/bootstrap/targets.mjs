@@ -1,6 +1,12 @@
+import { join } from 'node:path';
+import { root } from './paths.mjs';
+
 const JEST_NODE_OPTIONS = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
 
-/** The program and the leading arguments of each npm script. */
+/** npm runs scripts in the project's root, and puts the user's folder in INIT_CWD. */
+const CALLER_FOLDER = process.env.npm_lifecycle_event === 'atomic' ? process.env.INIT_CWD : '.';
+
+/** The program, the leading arguments and the folder (default: the root) of each npm script. */
 const TARGETS = {
   start: { program: 'node', args: ['scripts/start.ts'] },
   stop: { program: 'node', args: ['scripts/stop.ts'] },
@@ -19,7 +25,7 @@ const TARGETS = {
   'test:faults': { program: 'node', args: ['test/faults/main.ts'] },
   'test:cluster': { program: 'node', args: ['test/cluster/run.ts'] },
   cluster: { program: 'node', args: ['scripts/cluster.ts'] },
-  atomic: { program: 'node', args: ['server/cli/main.ts'] },
+  atomic: { program: 'node', args: [join(root, 'server/cli/main.ts')], cwd: CALLER_FOLDER },
   'atomic-operator': { program: 'node', args: ['operator/main.ts'] },
   'atomic-server': { program: 'node', args: ['server/main.ts'] },
 };
@@ -38,7 +44,7 @@ export function commandFor(target, rest) {
   );
 }
 
-function command({ program, args }, rest) {
+function command({ program, args, cwd = root }, rest) {
   const nodeOptions = program === 'jest' ? JEST_NODE_OPTIONS : [];
-  return { program, args: [...args, ...rest], nodeOptions };
+  return { program, args: [...args, ...rest], cwd, nodeOptions };
 }

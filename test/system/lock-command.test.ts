@@ -68,6 +68,17 @@ describe('the command', () => {
     return text(child.stdout);
   }
 
+  it.each([
+    ['npm', ['run', '-s', 'atomic', '--']],
+    ['node', ['../../scripts/bootstrap.mjs', 'atomic']],
+  ])("runs in the caller's folder if %s starts atomic in a clone", async (program, args) => {
+    const cwd = import.meta.dirname;
+    const child = spawn(program, [...args, 'lock', CONF, '--ttl', '1h', 'folder', '--', 'pwd'], {
+      cwd,
+    });
+    expect(await text(child.stdout)).toBe(`${cwd}\n`);
+  });
+
   it('reads the input', async () => {
     expect(await outputFor('piped\n', [], 'read line; echo got $line')).toBe('got piped\n');
   });
@@ -133,6 +144,17 @@ describe('the command is not run', () => {
     expect(await lock(line, program).ended).toMatchObject({ code, stdout: '' });
     expect(await isHeld('free')).toBe(false);
   });
+
+  it.each(['free ls -l', 'free df -h', '--timeout_ms 100 free node --version', 'free', 'free --'])(
+    'after "lock %s", whose error shows where -- belongs',
+    async (line) => {
+      expect(await cluster.atomic('lock', CONF, ...line.split(' '))).toMatchObject({
+        code: 2,
+        stdout: '',
+        stderr: expect.stringContaining('atomic lock NAME -- COMMAND'),
+      });
+    },
+  );
 
   it('if the lock stays taken, or after Ctrl-C, which leaves the queue', async () => {
     await using reader = await client.lock('taken', { shared: true });
