@@ -4,6 +4,8 @@ import { expect, it } from '@jest/globals';
 it.each([
   ['--max', '10'],
   ['--ttl', '1m'],
+  ['--dry-run', 'true'],
+  ['--url', 'atomicraft://127.0.0.1:1'],
 ])('does not run a write whose %s was taken by npm', (flag, value) => {
   const args = ['run', '--silent', 'atomic', 'add', 'seats', flag, value];
   const { status, stderr } = spawnSync('npm', args, { encoding: 'utf8' });
