@@ -144,7 +144,7 @@ export const REJECTIONS: ReadonlyMap<number | undefined, Failure> = new Map([
       code: 'invalid',
       reason: 'USED_BY_LOCKS',
       message:
-        'the key is a held lock, or the counter of fencing numbers, which can only be incremented; ' +
+        'the key is a held lock, or the counter fence:atomic.lock, which can only be incremented; ' +
         'use another key for data, and to break a lock, list its holders and unlock their tokens',
     }),
   ],

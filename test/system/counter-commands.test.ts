@@ -111,6 +111,16 @@ describe('the counter commands', () => {
     expect(await jsonOf('list', '--prefix=list:\u009b')).toEqual({ name: names[2], value: '2' });
   });
 
+  it('explain why a pattern as the prefix lists nothing', async () => {
+    expect(await atomic('list', '--prefix=star:*')).toMatchObject({
+      code: 0,
+      stdout: '',
+      stderr: expect.stringContaining('not a pattern'),
+    });
+    await client.add('star:*', 1n);
+    expect(await atomic('list', '--prefix=star:*')).toMatchObject({ code: 0, stderr: '' });
+  });
+
   it('reject a name in which invalid bytes were replaced', async () => {
     expect(await atomic('add', 'a\uFFFD')).toMatchObject(failed(2, 'not valid UTF-8'));
   });

@@ -58,11 +58,17 @@ function listCommand(terminal: Terminal): Command {
     const signal = terminal.stopSignal();
     const counters = client.list({ prefix: flags.prefix, pageSize: LIST_PAGE_SIZE, signal });
     try {
+      let isEmpty = true;
       for await (const counter of counters) {
+        isEmpty = false;
         const { name, value, ttlMs, isText } = counter;
         const columns = [printableName(name), isText ? 'text' : value, ttlText(ttlMs)];
         terminal.print(flags.json === true ? jsonOf(counter) : columns.join('\t'));
       }
+      if (isEmpty && flags.prefix?.includes('*') === true)
+        terminal.warn(
+          'atomic: no name starts with this text; --prefix is not a pattern, so omit the *',
+        );
     } catch (error) {
       if (!signal.aborted) throw error;
       // No message, because this is the normal end of `atomic list | head`.

@@ -187,7 +187,9 @@ class Copy {
         'no key is selected; check --match, and the server, user and database of --from',
       );
     if (counts.unsupported > 0 && !this.#options.skipUnsupported)
-      problems.push('some keys cannot be copied; narrow --match, or add --skip-unsupported');
+      problems.push(
+        'some keys cannot be copied; wait for any that are held, and leave the others behind with --match or --skip-unsupported',
+      );
     if (counts.different > 0 && !this.#options.replace) problems.push(DIFFERENT_KEYS);
     if (neededBytes > freeBytes)
       problems.push("the keys do not fit; raise the target's memory limit");
