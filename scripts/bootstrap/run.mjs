@@ -27,11 +27,9 @@ export function run(command, runtime) {
   forwardSignals(child);
   return new Promise((resolve, reject) => {
     child.once('error', (error) => {
-      reject(
-        error.code === 'ENOENT'
-          ? new Error(`cannot run "${program}": it is neither in node_modules/.bin nor on PATH`)
-          : error,
-      );
+      const cause =
+        error.code === 'ENOENT' ? 'it is neither in node_modules/.bin nor on PATH' : error.message;
+      reject(new Error(`cannot run "${program}": ${cause}`));
     });
     child.once('exit', (code, signal) => {
       resolve(code ?? 128 + (constants.signals[signal] ?? 0));
