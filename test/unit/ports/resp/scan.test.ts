@@ -47,9 +47,9 @@ function countSorted(): () => number {
 
 const CASES = [
   { options: '', keys: ALL, pagesMax: 21, sortedMax: 20_000 },
-  { options: 'COUNT 1', keys: ALL, pagesMax: 41, sortedMax: 20_000 },
+  { options: 'COUNT 250', keys: ALL, pagesMax: 41, sortedMax: 20_000 },
   { options: 'COUNT 1000000', keys: ALL, pagesMax: 11, sortedMax: 20_000 },
-  { options: 'MATCH rare:* COUNT 10', keys: RARE, pagesMax: 1, sortedMax: 20 },
+  { options: 'MATCH rare:* COUNT 30', keys: RARE, pagesMax: 1, sortedMax: 20 },
   { options: 'MATCH rare:1', keys: ['rare:1'], pagesMax: 1, sortedMax: 11 },
   { options: 'MATCH 7*', keys: ['77'], pagesMax: 1, sortedMax: 1 },
   { options: 'MATCH caf?? TYPE string', keys: [ACCENTED], pagesMax: 1, sortedMax: 1 },
@@ -89,6 +89,10 @@ it('a small page of a list sorts few more keys than it returns', () => {
   const { counters } = defaultOf(session.state).list({ prefix: '', position: 0, pageSize: 10 });
   expect(counters).toHaveLength(10);
   expect(sorted()).toBeLessThan(150);
+});
+
+it('keeps to a small COUNT, so that the commands for a page fit in a transaction', () => {
+  expect(scan('MATCH rare:* COUNT 8').map(({ length }) => length)).toEqual([8, 8, 4]);
 });
 
 it('long names and costly patterns shorten a page', () => {
