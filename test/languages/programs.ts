@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { cpSync, globSync, readFileSync, rmSync } from 'node:fs';
 import { basename, delimiter, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { strictPython } from '../support/requires.ts';
+import { strictPython } from '../support/processes/strict-python.ts';
 
 export const run = promisify(execFile);
 

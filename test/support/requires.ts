@@ -1,8 +1,8 @@
 import { it } from '@jest/globals';
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { strictPython } from './processes/strict-python.ts';
 import { hasMemoryCgroups } from './processes/memory-cgroup.ts';
 import { REFERENCES, referenceFolder, type Reference } from './resp/reference-programs.ts';
 
@@ -117,13 +117,6 @@ function referenceRequirement(reference: Reference): Requirement {
 function isOnPath(program: string): boolean {
   const folders = (process.env['PATH'] ?? '').split(delimiter);
   return folders.some((folder) => existsSync(join(folder, program)));
-}
-
-/** Returns a Python that verifies certificates strictly by default, or undefined. */
-export function strictPython(): string | undefined {
-  const python = process.env['STRICT_PYTHON'] ?? 'python3';
-  const { status } = spawnSync(python, ['-c', 'import sys; sys.exit(sys.version_info < (3, 13))']);
-  return status === 0 ? python : undefined;
 }
 
 /** Returns the path of an installed Chromium, or undefined. */
