@@ -1,8 +1,8 @@
 // A `testRunner` that runs Jest's usual test framework outside its sandbox. Node loads the modules, so
 // the test files of a worker share them and their optimized code. See docs/adr/0002.
-import { ModernFakeTimers } from '@jest/fake-timers';
 import runWithCircus from 'jest-circus/runner';
 import { ModuleMocker } from 'jest-mock';
+import { readFile } from 'node:fs/promises';
 import { createRequire, enableCompileCache, flushCompileCache, registerHooks } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { compiledModules } from './bootstrap/paths.mjs';
@@ -21,19 +21,21 @@ registerHooks({
     next(specifier === '@jest/globals' ? GLOBALS : specifier, context),
 });
 
-/** Runs one test file. Afterwards it restores the mocks, the timers and the environment variables. */
+/** Runs one test file. Afterwards it restores the mocks and the environment variables. */
 export default async function runFile(...parameters) {
   const [globalConfig, config, , , path, send] = parameters;
+  // Fake timers need their own globals, or they capture the timers of earlier files' closing connections.
+  if ((await readFile(path, 'utf8')).includes('useFakeTimers')) {
+    return runWithCircus.default(...parameters);
+  }
   const mocker = new ModuleMocker(globalThis);
-  const timers = new ModernFakeTimers({ config, global: globalThis });
   const variables = { ...process.env };
-  const loader = nativeLoader(jestObject(mocker, timers));
+  const loader = nativeLoader(jestObject(mocker));
   try {
     return await runWithCircus.default(globalConfig, config, { global: {} }, loader, path, send);
   } finally {
     flushCompileCache();
     mocker.restoreAllMocks();
-    timers.useRealTimers();
     for (const name of Object.keys(process.env)) delete process.env[name];
     Object.assign(process.env, variables);
     for (const symbol of Object.getOwnPropertySymbols(globalThis)) {
@@ -61,12 +63,10 @@ function nativeLoader(jest) {
 }
 
 /** The methods of `jest` that our tests use. */
-function jestObject(mocker, timers) {
-  const bound = (target, names) => names.map((name) => [name, target[name].bind(target)]);
-  return Object.fromEntries([
-    ...bound(mocker, ['fn', 'spyOn', 'replaceProperty', 'restoreAllMocks']),
-    ...bound(timers, ['useFakeTimers', 'useRealTimers', 'setSystemTime']),
-    ...bound(timers, ['advanceTimersByTimeAsync', 'getTimerCount']),
-    ['setTimeout', (ms) => (globalThis[Symbol.for(TIMEOUT)] = ms)],
-  ]);
+function jestObject(mocker) {
+  const names = ['fn', 'spyOn', 'replaceProperty', 'restoreAllMocks'];
+  return {
+    ...Object.fromEntries(names.map((name) => [name, mocker[name].bind(mocker)])),
+    setTimeout: (ms) => (globalThis[Symbol.for(TIMEOUT)] = ms),
+  };
 }
