@@ -47,3 +47,5 @@ spec:
   # docs/guides/sequences.md.
   sequences:
     - { keyspace: shop, prefix: orders, step: 1000000 }
+    # The fencing numbers of locks; see docs/guides/locks.md.
+    - { keyspace: shop, prefix: 'fence:', step: 1000000 }
