@@ -44,6 +44,9 @@ spec:
   - keyspace: shop
     prefix: orders
     step: 1000000
+  - keyspace: shop
+    prefix: 'fence:'
+    step: 1000000
   storage:
     size: 20Gi
   tls: {}
