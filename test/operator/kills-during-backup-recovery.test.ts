@@ -95,5 +95,4 @@ it.each(SCENARIOS)(
     for (const fault of faults.filter((_, at) => (at + 1) % STRIDE === 0))
       await recover(scenario, fault);
   },
-  600_000,
 );

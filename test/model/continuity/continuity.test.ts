@@ -11,6 +11,8 @@ import { Group, RULE, type Draw, type Member } from './group.ts';
 import { runRandomFaults } from './random-faults.ts';
 
 const SEEDS = budget({ short: 32, long: 1_000 });
+/** A seed takes about a second, and several on a busy machine. */
+const SEARCH_TIMEOUT_MS = budget({ short: undefined, long: 10_800_000 });
 
 type Election = NonNullable<LogContinuity['election']>;
 
@@ -359,15 +361,19 @@ it('a group that cannot close its rule is ready for reads, and closes it before 
 });
 
 describe('random faults with older disks', () => {
-  it('repeat no number', async () => {
-    let issued = 0;
-    for (let seed = 1; seed <= SEEDS; seed++) {
-      const group = await runRandomFaults(seed);
-      expect({ seed, repeated: group.repeated }).toEqual({ seed, repeated: [] });
-      issued += group.issued.size;
-    }
-    expect(issued).toBeGreaterThan(SEEDS * 50);
-  });
+  it(
+    'repeat no number',
+    async () => {
+      let issued = 0;
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        const group = await runRandomFaults(seed);
+        expect({ seed, repeated: group.repeated }).toEqual({ seed, repeated: [] });
+        issued += group.issued.size;
+      }
+      expect(issued).toBeGreaterThan(SEEDS * 50);
+    },
+    SEARCH_TIMEOUT_MS,
+  );
 
   it('repeat one if leaders trust the disks', async () => {
     trustDisks();
