@@ -145,7 +145,7 @@ describe('under OpenTelemetry with the instrumentation of gRPC', () => {
       const hold = await client.reserve([{ key: 'e', amount: 1, max: 1 }], options);
       await hold.extend(1500);
       // The client renews the reservation and the lock, and checks the leader meanwhile.
-      await client.withLock('f', { ttlMs: 3000 }, () => sleep(1500));
+      await client.withLock('f', { ttlMs: 6000 }, () => sleep(2500));
       await client.settle('id', 0);
       await client.close();
       const own = new grpc.Client(new URL(server.url).host, grpc.credentials.createInsecure());

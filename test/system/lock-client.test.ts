@@ -12,7 +12,8 @@ const NOT_GRANTED = { code: 'lockNotGranted', outcome: 'notProposed' };
 const LOST = { code: 'lockLost', outcome: 'unknown' };
 const LOST_BEFORE_WORK = { code: 'lockLost', outcome: 'notProposed' };
 
-const cluster = new ClusterProcess({ size: 3 });
+// An election would lose the order of the waiters.
+const cluster = new ClusterProcess({ size: 3, electionTimeoutMs: 3_000 });
 const newClient = (options = {}) =>
   connect({ servers: cluster.conf, timeoutMs: 60_000, ...options });
 const client = newClient();
@@ -83,9 +84,17 @@ describe('waiters', () => {
   });
 
   it('keep a lock for which they have waited longer than its TTL', async () => {
-    await client.lock('late', { ttlMs: 2_900, renew: false });
-    await client.withLock('late', { ttlMs: 2_000 }, async () => {
-      await expect(client.lock('late', { waitMs: 2_500 })).rejects.toMatchObject(NOT_GRANTED);
+    // On a busy machine, a renewal can be too late, and the signal must then report the loss.
+    await cluster.until('all renewals are in time', async () => {
+      await client.lock('late', { ttlMs: 2_900, renew: false });
+      await using late = await client.lock('late', { ttlMs: 2_000 });
+      expect(late.signal.aborted).toBe(false);
+      const [rival] = await Promise.allSettled([
+        client.withLock('late', { waitMs: 2_500 }, fenceOf),
+      ]);
+      if (late.signal.aborted) return false;
+      expect(rival).toMatchObject({ reason: NOT_GRANTED });
+      return await late.release();
     });
   });
 

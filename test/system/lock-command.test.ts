@@ -16,6 +16,9 @@ import { requires } from '../support/requires.ts';
 const STUBBORN = `trap '' TERM; sleep 600 & (env -i sleep 600 &); (setsid sleep 600 &); setsid env -i sleep 600 &
   trap 'echo terminated; exit' TERM; echo $ATOMIC_LOCK_TOKEN; wait`;
 
+/** Waits for a forwarded signal, which shows that atomic has passed the script's PID to its watchdog. */
+const UNTIL_WATCHED = `trap 'watched=1' WINCH; kill -s WINCH $PPID; until [ "$watched" ]; do sleep 0.02; done`;
+
 const cluster = new ClusterProcess({ size: 1 });
 const client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
 const CONF = `--conf=${cluster.conf}`;
@@ -106,7 +109,8 @@ describe('the command', () => {
   });
 
   it('ends with its descendants when the lock is broken', async () => {
-    const { ended, firstLine: token } = await started('broken --ttl=6s', STUBBORN);
+    // A twentieth of the TTL must suffice to find the descendants and to run the trap.
+    const { ended, firstLine: token } = await started('broken --ttl=45s', STUBBORN);
     const { stdout } = await cluster.atomic('reservations', 'broken', CONF);
     expect(stdout).toMatch(new RegExp(`^${token}\t.*\tfence \\d+\n$`));
     expect(await cluster.atomic('unlock', token, CONF)).toMatchObject({ code: 0 });
@@ -118,7 +122,7 @@ describe('the command', () => {
   });
 
   it('ends with its descendants, before the lock, when atomic is killed', async () => {
-    const { child, ended } = await started('killed --ttl=20s', STUBBORN);
+    const { child, ended } = await started('killed --ttl=60s', `${UNTIL_WATCHED}; ${STUBBORN}`);
     child.kill('SIGKILL');
     expect((await ended).stdout).toContain('terminated');
     expect(await isHeld('killed')).toBe(true);

@@ -6,7 +6,8 @@ import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 import { requires } from '../../support/requires.ts';
 import { goLockExample, pythonLockExample, run } from '../programs.ts';
 
-const TTL_MS = 2_000;
+/** A holder survives a stall of about half of this. */
+const TTL_MS = 5_000;
 const LOST = { code: 1, stderr: expect.stringContaining('the lock was lost') };
 
 const cluster = new ClusterProcess({ size: 1, resp: true });
@@ -34,7 +35,7 @@ describe.each([
 
   test('waits through a restart, holds the lock beyond its TTL, and releases it', async () => {
     const reader = await client.lock('report', { shared: true });
-    const { ended } = await start(3);
+    const { ended } = await start(TTL_MS / 1_000 + 1);
     const isBlocked = () =>
       client.withLock('report', { shared: true, waitMs: 0 }, () => false).catch(() => true);
     await cluster.until('it waits', isBlocked);

@@ -55,18 +55,23 @@ export class MemorySession {
     format: () => (this.isBehind ? OLDEST_FORMAT : this.state.format),
     scripts: this.#scripts.of(DEFAULT_KEYSPACE),
   });
-  readonly #evaluator = new StepEvaluator({
-    scripts: this.#scripts,
-    entryBytesMax: 4 << 20,
-    clock: systemClock,
-    logger: silentLogger,
-  });
+  readonly #evaluator: StepEvaluator;
   readonly #commands = new CommandReader({
     id: 1,
     login: LOGIN,
     server: () => this.#server,
     unsupported: (label) => this.unsupported.push(label),
   });
+
+  /** @param clock - measures the time limit of scripts. */
+  constructor(clock = systemClock) {
+    this.#evaluator = new StepEvaluator({
+      scripts: this.#scripts,
+      entryBytesMax: 4 << 20,
+      clock,
+      logger: silentLogger,
+    });
+  }
 
   call(...request: readonly string[]): string {
     return this.send(encodeRequest(request)).join('');

@@ -87,7 +87,11 @@ it('removes an abandoned transfer', async () => {
   await begin();
   expect(holds('incoming')).toBe(true);
   await untilExpired();
-  await expect(finish()).rejects.toThrow('start it again');
+  // The folder is gone before the removal has reported its end.
+  let error: string;
+  do error = await finish().then(() => 'none', String);
+  while (error.includes('another backup is being staged'));
+  expect(error).toContain('start it again');
 });
 
 it('removes an unused backup, but not that of a prepared reset', async () => {

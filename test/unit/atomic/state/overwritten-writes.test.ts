@@ -21,6 +21,7 @@ import { SimulationRandom } from '../../../simulation/random.ts';
 import { budget } from '../../../support/budget.ts';
 import { openDefault } from '../../../support/counters/default-keyspace.ts';
 import { StateLog } from '../../../support/counters/state-log.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
 
 const SEEDS = budget({ short: 40, long: 2_000 });
@@ -181,7 +182,8 @@ it.each([
   ["call('MSET', 'k', i, 'other' .. i % 2, i)", 'GET other1', '$3\r\n299'],
   ["call('SET', 'other', i) call('RENAME', 'other', 'k')", 'GET k', '$3\r\n300'],
 ])('logs only the result of a loop of %s', (body, query, reply) => {
-  const session = new MemorySession();
+  // Before its code is optimized, such a loop can reach the time limit on a slow machine.
+  const session = new MemorySession(new ManualClock());
   session.call('EVAL', `local call = redis.call for i = 1, 300 do ${body} end`, '0');
   expect(session.call(...query.split(' '))).toBe(`${reply}\r\n`);
   expect(session.loggedBytes).toBeLessThan(100);
