@@ -116,8 +116,6 @@ const REQUEST_TIMEOUT_MS = 15_000;
  * client's timeout.
  */
 const HELD_MS_MAX = 250;
-/** A new group raises its format when all members have responded, or about a second after the election. */
-const FORMAT_RAISE_MS = 2_000;
 const HASH_SEED_BYTES = 8;
 const TOKEN_BYTES = 12;
 /** How often the service checks whether it must propose an entry of its own. */
@@ -146,8 +144,6 @@ export class AtomicServiceCore implements GroupService {
   readonly #locks: LockQueues;
   readonly #closeListeners = new Set<() => void>();
   #cancelPoll: () => void;
-  /** Until then, callers retry a lock that the group's format does not allow yet. */
-  #formatDueAt: number | undefined;
   #stopped = false;
 
   constructor(options: AtomicServiceOptions) {
@@ -319,15 +315,13 @@ export class AtomicServiceCore implements GroupService {
   }
 
   #checkLocksEnabled({ request }: LockCall): Failure | undefined {
-    const { stateMachine, node, clock } = this.#options;
+    const { stateMachine, clock } = this.#options;
     const { state, leaderTerm } = stateMachine;
     if (supports(state.format, 'locks')) return undefined;
     const cause = this.#formats.check(encodeRows(lockOperations(request)), leaderTerm);
     if (cause === undefined) return undefined;
     const failure = { ...cause, message: `${LOCKS_PENDING.message} (${cause.message})` };
-    if (node.formatStatus(FORMAT_OF.locks).older.length > 0) return failure;
-    this.#formatDueAt ??= clock.now() + FORMAT_RAISE_MS;
-    const isImminent = clock.now() < this.#formatDueAt;
+    const isImminent = this.#formats.isImminent(FORMAT_OF.locks, leaderTerm, clock.now());
     return isImminent ? { ...failure, code: 'unavailable', reason: 'EAGAIN' } : failure;
   }
 

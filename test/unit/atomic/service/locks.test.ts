@@ -7,6 +7,7 @@ import {
 } from '../../../../common/counters/locks.ts';
 import { settleOperations } from '../../../../common/counters/reservations.ts';
 import { DONE, MISMATCH, NOT_APPLIED } from '../../../../common/counters/results.ts';
+import { Term } from '../../../../common/model/ids.ts';
 import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 import { acquireLock } from '../../../../common/session/acquire-lock.ts';
 import type { AtomicServiceOptions } from '../../../../server/atomic/service/service-core.ts';
@@ -183,13 +184,15 @@ describe('the queue of a lock', () => {
     expect(ends).toEqual(['a=1', 'b=2', `c ${NOT_APPLIED}`]);
   });
 
-  it('lets callers retry for a while if a new group has not raised its format', async () => {
+  it('lets callers retry for a while in each term if a new group has not raised its format', async () => {
     const { rig, ends, pass, lock } = await leader();
     rig.node.formats = { ...rig.node.formats, version: FORMAT_OF.sequences, older: [] };
     await lock('a');
     await pass(2_000);
     await lock('a');
-    expect(ends).toEqual(['a EAGAIN', 'a UPGRADE_PENDING']);
+    rig.machine.onLeaderStart(Term(99));
+    await lock('a');
+    expect(ends).toEqual(['a EAGAIN', 'a UPGRADE_PENDING', 'a EAGAIN']);
   });
 
   it.each([
