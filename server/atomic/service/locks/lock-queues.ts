@@ -41,9 +41,6 @@ const BATCH_GRANTS_MAX = 128;
 const GRANT_TIMEOUT_MS = 15_000;
 const TOKEN_CALLS_MAX = 16;
 
-const tooManyWaiters = (message: string): Failure =>
-  notProposed({ code: 'exhausted', reason: 'TOO_MANY_WAITERS', message });
-
 /**
  * The callers that wait for locks, in the leader's memory. It only decides whose rows are proposed
  * next, and the state machine decides whether they succeed, so no fault here can break exclusion.
@@ -158,24 +155,43 @@ export class LockQueues {
   #admit(keyspace: string, call: LockCall): Waiter | undefined {
     const { name, token, permits, database } = call.request;
     const known = this.#keyspaces.get(keyspace)?.tokens.get(idOf(database, token));
-    let problem: string;
     if (known?.request.name === name && known.request.permits === permits) {
       if (known.calls.size < TOKEN_CALLS_MAX) return known;
-      problem = `${TOKEN_CALLS_MAX} calls already wait with this token; give each caller its own`;
+      const problem = `${TOKEN_CALLS_MAX} calls already wait with this token; give each caller its own`;
+      this.#reject(keyspace, call, problem);
     } else if (known !== undefined && known.calls.size > 0) {
       call.succeeded({ status: MISMATCH, value: 0n });
-      return undefined;
     } else {
       if (known !== undefined) this.#forget(known);
       if (this.#makeRoom(keyspace)) return this.#add(keyspace, call.request);
-      problem =
-        `the keyspace has used its share of the group's ${this.#deps.waitersMax} waiters for locks; ` +
-        'let fewer callers wait at a time, or try again later';
+      this.#serveWithoutRoom(keyspace, call);
     }
-    const failure = tooManyWaiters(problem);
+    return undefined;
+  }
+
+  /** A caller that finds its lock free does not wait, so the limit on waiters must not reject it. */
+  #serveWithoutRoom(keyspace: string, call: LockCall): void {
+    const { name, database } = call.request;
+    const problem =
+      `the keyspace has used its share of the group's ${this.#deps.waitersMax} waiters for locks; ` +
+      'let fewer callers wait at a time, or try again later';
+    if (this.#keyspaces.get(keyspace)?.queues.has(idOf(database, name)) === true) {
+      this.#reject(keyspace, call, problem);
+      return;
+    }
+    this.#tryOnce(keyspace, {
+      ...call,
+      succeeded: (result, position) => {
+        if (result.status === STILL_WAITING) this.#reject(keyspace, call, problem);
+        else call.succeeded(result, position);
+      },
+    });
+  }
+
+  #reject(keyspace: string, call: LockCall, message: string): void {
+    const failure = notProposed({ code: 'exhausted', reason: 'TOO_MANY_WAITERS', message });
     this.#deps.counts.recordRejection(keyspace, failure);
     call.failed(failure);
-    return undefined;
   }
 
   /**

@@ -161,6 +161,19 @@ describe('the queue of a lock', () => {
     expect(ends).toEqual(['a=1', 'd TOO_MANY_WAITERS', 'a=1', 'e=1', 'c ECANCELED']);
   });
 
+  it('grants a free lock while the waiters of another fill the limit', async () => {
+    const { ends, lock } = await leader({ limits: { lockWaitersMax: 2 } });
+    for (const token of 'abc') await lock(token);
+    for (const token of 'de') await lock(token, { name: 'other' });
+    expect(ends).toEqual(['a=1', 'd=2', 'e TOO_MANY_WAITERS']);
+  });
+
+  it('grants more free locks at once than it has room for waiters', async () => {
+    const { ends, lock } = await leader({ limits: { lockWaitersMax: 2 } });
+    await Promise.all(['a', 'b', 'c'].map((name) => lock(name, { name })));
+    expect(ends).toEqual(['a=1', 'b=2', 'c=3']);
+  });
+
   it('replaces the token that has been absent longest, whatever its rank', async () => {
     const { ends, lock, unlock } = await leader({ limits: { lockWaitersMax: 2 } });
     await lock('a');
