@@ -301,6 +301,14 @@ describe('the keys of locks', () => {
     }
   });
 
+  it('keeps what a plain reservation has spent, until the key is deleted', () => {
+    const session = new MemorySession();
+    call(session, 'ATOMIC.LOCK k ada 9000 PERMITS 2', 'ATOMIC.RESERVE r 9000 RELEASE k 1 2');
+    expect(call(session, 'ATOMIC.SETTLE r 1', 'ATOMIC.LOCK k bob 9000 PERMITS 2')).toBe('nil');
+    expect(call(session, 'ATOMIC.UNLOCK ada', 'ATOMIC.LOCK k bob 9000 PERMITS 2')).toBe('-ERR');
+    expect(call(session, 'DEL k', 'ATOMIC.LOCK k bob 9000 PERMITS 2')).toBe('2');
+  });
+
   it('raises the fencing numbers at a restore, but not a held lock', () => {
     const session = new MemorySession();
     call(session, 'ATOMIC.LOCK f ada 9000');
