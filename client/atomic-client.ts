@@ -39,6 +39,7 @@ import {
   requestIdOf,
   reservationOperations,
   transactionOperations,
+  UPKEEP,
 } from './api/arguments.ts';
 import { settingsOf, type ConnectOptions } from './api/connect-options.ts';
 import { checkNames, invalidArgument } from './api/option-names.ts';
@@ -376,7 +377,7 @@ export class AtomicClient implements AsyncDisposable {
     } catch (error) {
       const mayHold = error instanceof AtomicError && error.outcome === 'unknown';
       // The caller has no handle. If this call fails too, the reservation expires.
-      if (mayHold && !mayExist) untraced(() => this.settle(id, 0n)).catch(() => undefined);
+      if (mayHold && !mayExist) untraced(() => this.settle(id, 0n, UPKEEP)).catch(() => undefined);
       throw error;
     }
   }
@@ -701,7 +702,7 @@ export class AtomicClient implements AsyncDisposable {
   /** Returns the deadline of a new call. @throws AtomicError if the call must fail at once. */
   #admit(dispatcher: Dispatcher, options: CallOptions): number {
     checkCallOptions(options);
-    const rejection = dispatcher.check(options.signal);
+    const rejection = dispatcher.check(options.signal, options === UPKEEP);
     if (rejection !== undefined) throw errorOf(rejection);
     return performance.now() + (options.timeoutMs ?? this.#timeoutMs);
   }

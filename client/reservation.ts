@@ -1,5 +1,5 @@
 import { extendOperations, type ReserveResult } from '../common/counters/reservations.ts';
-import { DIALECT } from './api/arguments.ts';
+import { DIALECT, UPKEEP } from './api/arguments.ts';
 import type { CallOptions, Int64 } from './api/call-types.ts';
 import type { ElapsedClock } from './elapsed-clock.ts';
 import { AtomicError } from './errors/atomic-error.ts';
@@ -196,11 +196,11 @@ export class Reservation implements AsyncDisposable {
 
   async #settleOwed(): Promise<void> {
     try {
-      await this.#settle(this.#owed);
+      await this.#settle(this.#owed, UPKEEP);
     } catch (error) {
       if (!(error instanceof AtomicError) || error.code !== 'invalidArgument') throw error;
       // The cost is not known, so the estimate is the best substitute.
-      await this.#settle(this.#terms.amounts);
+      await this.#settle(this.#terms.amounts, UPKEEP);
     }
   }
 
@@ -219,7 +219,7 @@ export class Reservation implements AsyncDisposable {
     // A failed extension schedules the next one, until the signal fires.
     this.#renewal.set(
       at,
-      () => void untraced(() => this.extend(this.#ttlMs)).catch(() => undefined),
+      () => void untraced(() => this.extend(this.#ttlMs, UPKEEP)).catch(() => undefined),
     );
   }
 

@@ -90,6 +90,12 @@ export const PAGE_SIZE_MAX = 1_000;
 /** The default of every method's `options`. */
 export const NO_OPTIONS = Object.freeze({});
 
+/**
+ * The options with which the client renews or releases what it holds. A full queue admits these calls,
+ * because no caller could repeat them. The number of holders bounds them.
+ */
+export const UPKEEP = Object.freeze({});
+
 /** Converts the arguments of an operation's method. `unchecked` has the positional ones. */
 export function methodOperation(unchecked: UncheckedOperation, options: CallOptions): Operation {
   if (options !== NO_OPTIONS) {

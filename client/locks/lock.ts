@@ -1,3 +1,4 @@
+import { UPKEEP } from '../api/arguments.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import type { Loss, Reservation } from '../reservation.ts';
 
@@ -66,7 +67,7 @@ export class Lock implements AsyncDisposable {
 
   async #release(): Promise<boolean> {
     const isTrusted = !this.signal.aborted;
-    const applied = await this.#reservation.settle(HOLDER_AMOUNT).catch(() => true);
+    const applied = await this.#reservation.settle(HOLDER_AMOUNT, UPKEEP).catch(() => true);
     return isTrusted && applied;
   }
 }

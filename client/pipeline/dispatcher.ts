@@ -73,12 +73,12 @@ export class Dispatcher implements Route {
   }
 
   /** Returns why a new call must fail at once, if it must. */
-  check(signal: AbortSignal | undefined): Failure | undefined {
+  check(signal: AbortSignal | undefined, mayExceedLimit = false): Failure | undefined {
     if (signal?.aborted === true) return CANCELLED;
     if (this.#isClosed) return CLOSED;
     const { operationsWaitingMax } = this.#options;
     const { forming, held } = this.sender.operations;
-    if (forming + held < operationsWaitingMax) return undefined;
+    if (mayExceedLimit || forming + held < operationsWaitingMax) return undefined;
     const cause = `more than ${operationsWaitingMax} operations are waiting`;
     const remedy = 'make fewer concurrent calls or raise operationsWaitingMax';
     return clientFailure('busy', `${cause}; ${remedy}`);
