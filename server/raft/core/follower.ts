@@ -22,6 +22,12 @@ import {
 } from './state.ts';
 import { becomeFollower, reasonOf } from './step-down.ts';
 
+/**
+ * The leader does not wait for a follower's state machine, which can be busy with a snapshot for seconds.
+ * This many bytes of its backlog stay in memory, or up to twice as many, and it reads the rest from disk.
+ */
+const BACKLOG_BYTES = 4 * (1 << 20);
+
 /** Handles AppendEntries (figure 2). */
 export function handleAppendRequest(state: RaftState, out: Outbox, request: AppendRequest): void {
   const followed = followLeader(state, out, request);
@@ -217,6 +223,7 @@ function appendAsFollower(state: RaftState, out: Outbox, write: LogWrite): void 
     if (state.configurations.truncateFrom(truncateFrom)) out.configurationChanged();
     out.truncate(truncateFrom);
   }
+  state.log.evict(LogIndex(Math.min(state.commitIndex, state.durableIndex)), BACKLOG_BYTES);
   state.log.append(entries);
   out.append(entries);
   for (const entry of entries) {

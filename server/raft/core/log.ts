@@ -166,7 +166,7 @@ export class RaftLog {
 
   /**
    * Shrinks the in-memory entries to `bytesMax` once they exceed twice that size. Only evicts
-   * entries up to `index`, which must be durable and applied.
+   * entries up to `index`, which must be durable and committed.
    */
   evict(index: LogIndex, bytesMax: number): void {
     if (this.#recentBytes <= 2 * bytesMax) return;
