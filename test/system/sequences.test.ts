@@ -39,8 +39,8 @@ afterEach(async () => {
 
 afterAll(async () => (await starting)?.stop());
 
-function newCluster(size: number, clusterId: string): ClusterProcess {
-  const flags = [RULES, `--cluster_id=${clusterId}`];
+function newCluster(size: number, clusterId: string, rules = RULES): ClusterProcess {
+  const flags = [rules, `--cluster_id=${clusterId}`];
   // An election would fail commands that these tests do not repeat.
   const cluster = new ClusterProcess({ size, resp: true, flags, electionTimeoutMs: 3_000 });
   resources.defer(() => cluster.stop());
@@ -167,6 +167,32 @@ it('continues above the ranges of its source when it is restored into another de
     warnings: [],
   });
   expect(await redis.call('INCR', 'orders')).toBe(':201\r\n');
+});
+
+it('raises fencing numbers across a restore, and renews and releases locks while their rule is closed', async () => {
+  const rules = RULES.replace('orders', 'fence:');
+  const lock = (redis: RawClient, name: string, token: string): Promise<string> =>
+    redis.call('ATOMIC.LOCK', name, token, '600000');
+  const first = newCluster(1, 'fenced', rules);
+  await first.start();
+  await take(first, 'fences');
+  const original = await redisAt(first, 0);
+  expect(await lock(original, 'report', 'ada')).toBe(':1\r\n');
+  const [location] = (await admin(first, 'backup', '--into=s3://backups/fences')).split(': ');
+  expect(await lock(original, 'export', 'bob')).toBe(':2\r\n');
+
+  const second = newCluster(1, 'restored', rules);
+  const target = [`--data-path=${join(second.folder, '0')}`, '--restore-id=r'];
+  expect(await admin(second, 'restore', `--from=${location ?? ''}`, ...target)).toContain('ready');
+  await second.start();
+  const restored = await redisAt(second, 0);
+  expect(await lock(restored, 'export', 'eve')).toMatch(EXHAUSTED);
+  expect(await lock(restored, 'report', 'ada')).toBe(':1\r\n');
+  expect(await restored.call('ATOMIC.UNLOCK', 'ada')).toBe(':1\r\n');
+
+  const client = resources.use(connect({ servers: second.conf, timeoutMs }));
+  const [{ fence }] = await Promise.all([client.lock('export'), take(second, 'restored-fences')]);
+  expect(fence).toBe(101n);
 });
 
 it('closes a rule that is added after the restore of a backup from before the rule', async () => {
