@@ -8,7 +8,8 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 let cluster: ClusterProcess;
 
 beforeEach(async () => {
-  cluster = new ClusterProcess({ size: 3 });
+  // An election that a test has not caused would leave the outcome of a write unknown.
+  cluster = new ClusterProcess({ size: 3, electionTimeoutMs: 3_000 });
   await cluster.start();
 });
 
@@ -19,7 +20,8 @@ afterEach(async () => {
 /** Increments one counter until stopped. A write with an unknown outcome may have been applied. */
 class Counting {
   acknowledged = 0;
-  unknown = 0;
+  /** The message of each write with an unknown outcome. */
+  readonly unknown: string[] = [];
   #running = true;
   readonly ended: Promise<void>;
 
@@ -45,7 +47,7 @@ class Counting {
         value = result.exchanged ? value + 1n : result.oldValue;
       } catch (error) {
         if (!(error instanceof AtomicError)) throw error;
-        if (error.outcome === 'unknown') this.unknown++;
+        if (error.outcome === 'unknown') this.unknown.push(error.message);
         value = await client.get(1n, { timeoutMs: 30_000 });
       }
     }
@@ -72,7 +74,7 @@ describe('three real servers', () => {
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     const value = Number(await client.get(1n));
     expect(value).toBeGreaterThanOrEqual(counting.acknowledged);
-    expect(value).toBeLessThanOrEqual(counting.acknowledged + counting.unknown);
+    expect(value).toBeLessThanOrEqual(counting.acknowledged + counting.unknown.length);
   });
 
   it('recover from their disks after all are killed at once', async () => {
@@ -125,7 +127,7 @@ describe('three real servers', () => {
     expect(await cluster.kill(leader, 'SIGTERM')).toBe(0);
     await moves(counting.acknowledged + 10);
     await counting.stop();
-    expect(counting.unknown).toBe(0);
+    expect(counting.unknown).toEqual([]);
   });
 
   it('apply each exactly-once increment once when the leader is killed', async () => {
