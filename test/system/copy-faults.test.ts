@@ -83,6 +83,12 @@ it('explains swapped URLs, a wrong port and a wrong scheme', async () => {
   expect(await copy(3, old.url, `rediss://127.0.0.1:${group.port}`)).toContain('does not use TLS');
 });
 
+it('rejects a second pattern or URL, which would replace the first', async () => {
+  const url = 'redis://127.0.0.1:1';
+  for (const flags of [['--match=*', '--match=b*'], [`--from=${url}/1`], [`--to=${url}/1`]])
+    expect(await copy(2, url, url, ...flags)).toContain('is given twice');
+});
+
 it('fails if a writer was not stopped', async () => {
   await using resources = new AsyncDisposableStack();
   const { old, group, proxy } = await startSides(resources);

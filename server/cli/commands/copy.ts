@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
 import { endpointOf } from '../copy/endpoint.ts';
+import { EXIT, ExitError } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
 import { withAccessFlags } from './access-flags.ts';
 import { groupOption, wholeNumber, type GroupFlags } from './arguments.ts';
@@ -8,8 +9,8 @@ import { groupClientOf } from './keyspaces.ts';
 type Side = 'from' | 'to';
 
 type CopyFlags = Omit<GroupFlags, 'conf'> &
-  Readonly<Record<Side | 'match', string>> &
-  Readonly<Partial<Record<`${Side}Tls${'Path' | 'CaFile'}` | 'conf', string>>> &
+  Readonly<Record<Side, string>> &
+  Readonly<Partial<Record<`${Side}Tls${'Path' | 'CaFile'}` | 'conf' | 'match', string>>> &
   Readonly<Record<'dryRun' | 'replace' | 'skipUnsupported', boolean>>;
 
 /** Outlasts a failover, and the time that a Service needs to drop the failed member. */
@@ -29,7 +30,7 @@ export function copyCommand(terminal: Terminal): Command {
   addSideFlags(command, 'from', 'source');
   addSideFlags(command, 'to', 'target');
   command
-    .option('--match <pattern>', 'copy only these keys, as in SCAN', '*')
+    .option('--match <pattern>', 'copy only these keys, as in SCAN (default: all)', once('match'))
     .option('--dry-run', 'report what would happen, and write nothing', false)
     .option('--replace', 'replace different values at the target, but lower no sequence', false)
     .option('--skip-unsupported', 'leave out the keys that cannot be copied', false)
@@ -37,21 +38,29 @@ export function copyCommand(terminal: Terminal): Command {
   withAccessFlags(command).addOption(groupOption());
   return command.action(async () => {
     const flags = command.opts<CopyFlags>();
-    const { conf } = flags;
+    const { conf, match = '*' } = flags;
     const endpoint = (side: Side) =>
       endpointOf(side, flags[side], flags[`${side}TlsPath`], flags[`${side}TlsCaFile`]);
     const ends = { from: endpoint('from'), to: endpoint('to') };
     await using admin = conf === undefined ? undefined : groupClientOf({ ...flags, conf });
     // No other command loads the Redis client.
     const { copyKeys } = await import('../copy/copy.ts');
-    await copyKeys({ ...flags, ...ends, admin, signal: terminal.stopSignal() }, terminal);
+    await copyKeys({ ...flags, ...ends, match, admin, signal: terminal.stopSignal() }, terminal);
   });
 }
 
 function addSideFlags(command: Command, side: Side, role: string): void {
   const url = new Option(`--${side} <url>`, `the Redis port of the ${role}`);
   command
-    .addOption(url.env(`ATOMIC_${side.toUpperCase()}`).makeOptionMandatory())
+    .addOption(url.env(`ATOMIC_${side.toUpperCase()}`).argParser(once(side)).makeOptionMandatory())
     .option(`--${side}-tls-ca-file <file>`, `CAs to trust for the ${role}`)
     .option(`--${side}-tls-path <folder>`, 'directory with tls.crt, tls.key and ca.crt');
+}
+
+/** The last value would win, and the copy would succeed without the keys that the others select. */
+function once(flag: string): (text: string, previous: string | undefined) => string {
+  return (text, previous) => {
+    if (previous === undefined) return text;
+    throw new ExitError(`--${flag} is given twice; run one copy for each`, EXIT.badInput);
+  };
 }
