@@ -124,6 +124,16 @@ it('copies from a server that has disabled its administration commands', async (
   expect(Number(sentBytes)).toBeLessThan(1_000_000);
 });
 
+it('copies a small hash that still has the memory of its deleted fields', async () => {
+  await using resources = new AsyncDisposableStack();
+  const [old, group] = [await startRedis(resources), await startGroup(resources)];
+  const fields = Array.from({ length: 5_000 }, (_, n) => n);
+  await old.call(`HSET jobs last 1 ${fields.join(' 1 ')} 1`, `HDEL jobs ${fields.join(' ')}`);
+  expect(Number(await old.call('MEMORY USAGE jobs SAMPLES 0'))).toBeGreaterThan(50_000);
+  await copy(0, old.url, group.url);
+  expect(await group.call('HGETALL jobs')).toBe('last 1');
+});
+
 it('copies sequences only as the administrator of their group, and never lowers one', async () => {
   await using resources = new AsyncDisposableStack();
   const flags = [`--sequences=${JSON.stringify([RULE])}`];

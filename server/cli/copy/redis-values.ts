@@ -10,8 +10,10 @@ import { entryOf, expiryOf, TOO_LARGE, unsupported, type Entry, type Expiry } fr
 /** Sends a pipeline to one database. */
 type Send = (requests: readonly Request[]) => Promise<unknown[]>;
 
-/** No encoding needs this much memory for a hash that fits in a value. */
+/** No encoding needs this much memory for a hash that has always fitted in a value. */
 const HASH_MEMORY_BYTES_MAX = 32 * TEXT_BYTES_MAX;
+/** A hash that has lost most fields can keep their table. This covers a million, and bounds HKEYS. */
+const SHRUNK_HASH_BYTES_MAX = 16 << 20;
 const EXPIRY_ATTEMPTS_MAX = 100;
 
 /** See `Store.read`. */
@@ -53,20 +55,22 @@ async function smallHashes(send: Send, keys: readonly string[]): Promise<string[
   const lengths = await send(keys.map((key) => ['HLEN', key]));
   const short = keys.filter((_, at) => numberOf(lengths[at]) <= FIELDS_MAX);
   const measuring = send(short.map((key) => ['MEMORY', 'USAGE', key, 'SAMPLES', 0]));
-  const sizes =
-    (await unlessRejected(/rejected MEMORY/, measuring)) ?? (await contentSizes(send, short));
-  return short.filter((_, at) => numberOf(sizes[at] ?? 0) <= HASH_MEMORY_BYTES_MAX);
+  const sizes = await unlessRejected(/rejected MEMORY/, measuring);
+  const small: string[] = [];
+  for (const [at, key] of short.entries()) {
+    let bytes = sizes === undefined ? undefined : numberOf(sizes[at] ?? 0);
+    if (bytes === undefined || (bytes > HASH_MEMORY_BYTES_MAX && bytes <= SHRUNK_HASH_BYTES_MAX))
+      bytes = await contentSize(send, key);
+    if (bytes <= HASH_MEMORY_BYTES_MAX) small.push(key);
+  }
+  return small;
 }
 
-/** Measures hashes on a server that has disabled MEMORY. It holds the field names of one at a time. */
-async function contentSizes(send: Send, keys: readonly string[]): Promise<number[]> {
-  const sizes: number[] = [];
-  for (const key of keys) {
-    const fields = listOf((await send([['HKEYS', key]]))[0]).map(textOf);
-    const values = await send(fields.map((field) => ['HSTRLEN', key, field]));
-    sizes.push(fields.reduce((sum, field, at) => sum + field.length + numberOf(values[at]), 0));
-  }
-  return sizes;
+/** Measures a hash without MEMORY, which a server may have disabled. It loads the names of the fields. */
+async function contentSize(send: Send, key: string): Promise<number> {
+  const fields = listOf((await send([['HKEYS', key]]))[0]).map(textOf);
+  const values = await send(fields.map((field) => ['HSTRLEN', key, field]));
+  return fields.reduce((sum, field, at) => sum + field.length + numberOf(values[at]), 0);
 }
 
 async function markExpiringFields(send: Send, entries: Map<string, Entry>): Promise<void> {
