@@ -422,6 +422,7 @@ export class AtomicClient implements AsyncDisposable {
    * `signal` aborts.
    *
    * @throws what `lock` or `work` throws, or else AtomicError `lockLost` if the lock was lost meanwhile.
+   * That error also replaces the `AbortError` or `cancelled` of work that the signal has stopped.
    */
   withLock<Value>(name: string, work: LockedWork<Value>): Promise<Value>;
   withLock<Value>(name: string, options: LockOptions, work: LockedWork<Value>): Promise<Value>;

@@ -75,14 +75,25 @@ export class Lock implements AsyncDisposable {
 /** What `AtomicClient.withLock` runs. */
 export type LockedWork<Value> = (lock: Lock) => Value | PromiseLike<Value>;
 
-/** Runs `work` and releases the lock. @throws the error of `work`, or else AtomicError `lockLost`. */
+/** Runs `work` and releases the lock. See `AtomicClient.withLock`. */
 export async function runLocked<Value>(lock: Lock, work: LockedWork<Value>): Promise<Value> {
   try {
     const value = await work(lock);
     if (await lock.release()) return value;
     lock.signal.throwIfAborted();
     throw lockLost(lock.name, 'ended');
+  } catch (error) {
+    if (isCancellation(error)) lock.signal.throwIfAborted();
+    throw error;
   } finally {
     await lock.release();
   }
+}
+
+/** Node's APIs and our client reject with an error of their own, instead of the signal's reason. */
+function isCancellation(error: unknown): boolean {
+  if (error instanceof AtomicError) return error.code === 'cancelled';
+  return (
+    typeof error === 'object' && error !== null && 'name' in error && error.name === 'AbortError'
+  );
 }

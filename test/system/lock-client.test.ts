@@ -148,6 +148,24 @@ describe('withLock', () => {
     await expect(running).rejects.toBe(own);
   });
 
+  it.each([
+    ['a timer', (signal: AbortSignal) => sleep(LONG.ttlMs, undefined, { signal })],
+    [
+      'a call',
+      (signal: AbortSignal) => once(signal, 'abort').then(() => client.get('a', { signal })),
+    ],
+  ])('reports the loss of the lock if its signal has stopped %s', async (name, stoppable) => {
+    const running = client.withLock(name, { ttlMs: 2_000 }, ({ token, signal }) =>
+      Promise.all([stoppable(signal), client.unlock(token)]),
+    );
+    await expect(running).rejects.toMatchObject(LOST);
+  });
+
+  it('keeps the AbortError of another signal', async () => {
+    const work = () => sleep(0, undefined, { signal: AbortSignal.abort() });
+    await expect(client.withLock('other', LONG, work)).rejects.toHaveProperty('name', 'AbortError');
+  });
+
   it('releases the lock if the work fails', async () => {
     const fail = () => Promise.reject(new Error('failed'));
     await expect(client.withLock('failing', LONG, fail)).rejects.toThrow('failed');
