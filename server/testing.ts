@@ -53,9 +53,17 @@ const OUTPUT_LENGTH_MAX = 4_096;
  * server does not keep this process alive. If this process ends first, even by SIGKILL, the server
  * stops and deletes its data.
  *
- * @throws Error with the server's output, if it exits or is not ready within two minutes.
+ * @throws TypeError if an option is invalid, or Error with the server's output, if it exits or is not
+ * ready within two minutes.
  */
-export async function startServer({ flags = [] }: TestServerOptions = {}): Promise<TestServer> {
+export async function startServer(options: TestServerOptions = {}): Promise<TestServer> {
+  const { flags = [], ...unknown } = options;
+  if (Object.keys(unknown).length > 0 || typeof flags === 'string') {
+    const example = "{ flags: ['--memory_budget_mib=16'] }";
+    throw new TypeError(
+      `startServer chooses its own ports, and takes only flags, as in ${example}`,
+    );
+  }
   const server = new ServerProcess(flags);
   try {
     const { port, respPort, httpPort } = await server.ready();

@@ -84,6 +84,8 @@ describe('startServer', () => {
           await server.stop();
         }
         await assert.rejects(startServer({ flags: ['--wrong'] }), /unknown flag '--wrong/);
+        for (const wrong of [{ port: 1234 }, { flags: '--wrong' }])
+          await assert.rejects(startServer(wrong as object), /takes only flags/);
       });`,
     );
     await project.compile('--skipLibCheck', 'parallel.ts');
