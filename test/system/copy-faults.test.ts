@@ -1,9 +1,11 @@
 // `atomic copy` with sources that are incomplete or change, and with failures during a run.
 import { expect } from '@jest/globals';
 import { leasePort } from '../support/network/port-lease.ts';
+import type { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { copy, sideAt, startGroup, startRedis, type Side } from '../support/resp/copy-sides.ts';
 import { PausingProxy } from '../support/resp/pausing-proxy.ts';
+import type { Reference } from '../support/resp/reference-programs.ts';
 
 const it = requires('valkey');
 const KEYS = Array.from({ length: 1_500 }, (_, n) => `key:${n}`);
@@ -14,17 +16,25 @@ async function startSides(resources: AsyncDisposableStack, size = 1) {
   return { old, group, proxy: resources.use(await PausingProxy.start(group.port)) };
 }
 
-it('copies all primaries and databases of a cluster both ways, unless its slots move or are missing', async () => {
-  await using resources = new AsyncDisposableStack();
-  const { group, proxy } = await startSides(resources);
+/** An empty cluster of Redis or Valkey, whose files are in the folder of `group`. */
+function clusterBeside(
+  group: ClusterProcess,
+  resources: AsyncDisposableStack,
+  reference: Reference,
+) {
   const nodes: Side[] = [];
   const addNode = async (slots: string): Promise<Side & { readonly id: string }> => {
     const bus = String(leasePort());
-    const node = await startRedis(resources, [
-      ...['--cluster-enabled', 'yes', '--cluster-port', bus, '--cluster-databases', '2'],
-      ...['--cluster-config-file', `${group.cluster.folder}/${bus}.conf`],
-      ...['--cluster-require-full-coverage', 'no'],
-    ]);
+    const node = await startRedis(
+      resources,
+      [
+        ...['--cluster-enabled', 'yes', '--cluster-port', bus],
+        ...(reference === 'valkey' ? ['--cluster-databases', '2'] : []),
+        ...['--cluster-config-file', `${group.folder}/${bus}.conf`],
+        ...['--cluster-require-full-coverage', 'no'],
+      ],
+      reference,
+    );
     await node.call(
       `CLUSTER ADDSLOTSRANGE ${slots}`,
       `CLUSTER SET-CONFIG-EPOCH ${nodes.length + 1}`,
@@ -34,12 +44,21 @@ it('copies all primaries and databases of a cluster both ways, unless its slots 
     return { ...node, id: await node.call('CLUSTER MYID') };
   };
   const onAll = (...commands: string[]) => Promise.all(nodes.map((node) => node.call(...commands)));
+  const untilUp = () =>
+    group.until('the cluster is up', async () =>
+      (await onAll('CLUSTER INFO')).every((info) => /state:ok.*slots_ok:16384/.test(info)),
+    );
+  return { nodes, addNode, onAll, untilUp };
+}
+
+it('copies all primaries and databases of a cluster both ways, unless its slots move or are missing', async () => {
+  await using resources = new AsyncDisposableStack();
+  const { group, proxy } = await startSides(resources);
+  const { addNode, onAll, untilUp } = clusterBeside(group.cluster, resources, 'valkey');
   const [first, second] = [await addNode('0 5000'), await addNode('5001 10000')];
   expect(await copy(3, first.url, group.url)).toContain('slots without a working primary');
   const third = await addNode('10001 16383');
-  await group.cluster.until('the cluster is up', async () =>
-    (await onAll('CLUSTER INFO')).every((info) => /state:ok.*slots_ok:16384/.test(info)),
-  );
+  await untilUp();
   const keys = KEYS.slice(0, 300);
   await onAll(...keys.map((key) => `SET ${key} 500`), 'SELECT 1', String.raw`SET "{\xc3\xa4}b" 7`);
   const digests = await onAll('DEBUG DIGEST');
@@ -56,6 +75,33 @@ it('copies all primaries and databases of a cluster both ways, unless its slots 
   proxy.before('SET', () => onAll(`CLUSTER SETSLOT 5001 NODE ${third.id}`));
   expect(await copy(4, first.url, proxy.url)).toContain('slots have moved');
 });
+
+for (const reference of ['valkey', 'redis'] as const) {
+  requires(reference)(
+    `rejects a cluster of ${reference} during an atomic slot migration`,
+    async () => {
+      await using resources = new AsyncDisposableStack();
+      const group = await startGroup(resources);
+      const { nodes, addNode, untilUp } = clusterBeside(group.cluster, resources, reference);
+      const [giver, taker] = [await addNode('0 16382'), await addNode('16383 16383')];
+      await untilUp();
+      // The migration stays in its snapshot. FLUSHALL ends that child process, which a kill would orphan.
+      resources.defer(async () => void (await giver.call('FLUSHALL')));
+      await giver.call('SET a 1', 'SET b 1', 'CONFIG SET rdb-key-save-delay 600000000');
+      await (reference === 'valkey'
+        ? giver.call(`CLUSTER MIGRATESLOTS SLOTSRANGE 0 16000 NODE ${taker.id}`)
+        : taker.call('CLUSTER MIGRATION IMPORT 0 16000'));
+      await group.call('SET c 1');
+      expect(await copy(3, giver.url, group.url)).toContain('are moving');
+      expect(await copy(3, group.url, giver.url)).toContain('are moving');
+
+      const cancel = reference === 'valkey' ? 'CANCELSLOTMIGRATIONS' : 'MIGRATION CANCEL ALL';
+      for (const node of reference === 'valkey' ? [giver] : nodes.toReversed())
+        await node.call(`CLUSTER ${cancel}`);
+      expect(await copy(0, giver.url, group.url)).toContain('2 verified');
+    },
+  );
+}
 
 it('rejects a source that may be stale or hide keys', async () => {
   await using resources = new AsyncDisposableStack();
@@ -81,6 +127,20 @@ it('explains swapped URLs, a wrong port and a wrong scheme', async () => {
   expect(await copy(3, old.url, `redis://${grpc}`)).toContain('give the Redis port');
   expect(await copy(2, old.url, `atomicraft://${grpc}`)).toContain('is for gRPC');
   expect(await copy(3, old.url, `rediss://127.0.0.1:${group.port}`)).toContain('does not use TLS');
+});
+
+it('skips no key because of a wrong database in a URL', async () => {
+  await using resources = new AsyncDisposableStack();
+  const { old, group } = await startSides(resources);
+  await old.call('SET a 1');
+  await group.call('SET b 1');
+  for (const [from, to] of [
+    [old, group],
+    [group, old],
+  ] as const) {
+    const output = await copy(3, `${from.url}/0`, `${to.url}/16`, '--skip-unsupported');
+    expect(output).toContain('name another database');
+  }
 });
 
 it('rejects a second pattern or URL, which would replace the first', async () => {

@@ -16,10 +16,14 @@ export type Info = ReadonlyMap<string, string>;
 class Rejection extends Error {}
 
 const TRANSIENT_REPLY = /^ERR (not applied|outcome unknown|max number of clients)/;
+/** The replies to SELECT of a server that lacks the database. */
+export const NO_SUCH_DATABASE =
+  /ERR (DB index is out of range|SELECT is not allowed in cluster mode)/;
 const REMEDIES: readonly (readonly [reply: RegExp, remedy: string])[] = [
   [/^(NOAUTH|WRONGPASS)/, 'check the user and the password'],
   [/^NOPERM/, 'allow the user this command on all selected keys, or narrow --match'],
   [/^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN)/, 'wait until the cluster is stable'],
+  [NO_SUCH_DATABASE, 'name another database in its URL'],
   [/^OOM/, 'raise the memory limit'],
   [/^WRONGTYPE/, 'a key has changed, so stop its writers'],
   [
@@ -66,7 +70,8 @@ export class Connection implements Disposable {
       return await withRetries(this.#limits, isTransient, () => this.#attempt(database, requests));
     } catch (cause) {
       if (cause instanceof Rejection) throw cause;
-      throw new Error(`${this.name} ${failureText(this.#socketError ?? cause)}`, { cause });
+      const failure = failureText(this.#socketError ?? cause, this.#endpoint);
+      throw new Error(`${this.name} ${failure}`, { cause });
     }
   }
 
@@ -135,13 +140,15 @@ export class Connection implements Disposable {
   }
 }
 
-function failureText(error: unknown): string {
+function failureText(error: unknown, { role, tls }: Endpoint): string {
   const message = messageOf(error);
   if (message.includes('Unknown RESP type'))
     return 'does not use the Redis protocol; give the Redis port (--resp_port), not that of gRPC or HTTP, and rediss:// if it has TLS';
   if (message.includes('wrong version number'))
     return 'does not use TLS; check the port, or use redis://';
-  return `is unavailable: ${printableName(message)}; check the server, its URL and the TLS flags`;
+  const side = role === 'source' ? '--from' : '--to';
+  const flags = tls === undefined ? side : `${side}, ${side}-tls-ca-file and ${side}-tls-path`;
+  return `is unavailable: ${printableName(message)}; check the server, and ${flags}`;
 }
 
 /** The client encodes a string faster than a buffer, but as UTF-8. */

@@ -148,9 +148,9 @@ class Copy {
       if (rule.highest <= rule.ceiling) continue;
       this.#warn(`keys under ${ruleText(rule)} wait for its next range; see list_sequences`);
     }
-    this.#terminal.print(
-      `Done: ${plan.pending} copied, ${unsupported} skipped, ${equal + higher} verified`,
-    );
+    const counts = `${plan.pending} copied, ${unsupported} skipped, ${equal + higher} verified`;
+    const hasExpired = equal + higher + unsupported < plan.keys;
+    this.#terminal.print(`Done: ${counts}${hasExpired ? '; the others have expired' : ''}`);
   }
 
   async #warnOfRisks(): Promise<void> {

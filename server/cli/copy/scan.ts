@@ -3,7 +3,7 @@ import { FENCE_KEY } from '../../../common/counters/locks.ts';
 import { DATABASES } from '../../../common/counters/rows.ts';
 import { largest, type SequenceStatus } from '../../../common/counters/sequences.ts';
 import { isAlias } from '../../ports/resp/commands/arguments.ts';
-import { unlessRejected, type Connection } from './connection.ts';
+import { NO_SUCH_DATABASE, unlessRejected, type Connection } from './connection.ts';
 import { prefixOver } from './rules.ts';
 import { ScanDigest } from './scan-digest.ts';
 import {
@@ -103,7 +103,10 @@ export class Scan {
         into,
         part.map(([key]) => key),
       );
-      const found = await unlessRejected(/SELECT: ERR .*(out of range|cluster mode)/, reading);
+      // With a named database, `--skip-unsupported` would skip every key, and the copy would succeed.
+      const found = await (target.database === undefined
+        ? unlessRejected(NO_SUCH_DATABASE, reading)
+        : reading);
       const writes: Write[] = [];
       for (const [key, value] of part) {
         const pair = this.#pairOf(database, key, value, found?.get(key));
