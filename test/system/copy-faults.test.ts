@@ -86,7 +86,9 @@ for (const reference of ['valkey', 'redis'] as const) {
       const [giver, taker] = [await addNode('0 16382'), await addNode('16383 16383')];
       await untilUp();
       // The migration stays in its snapshot. FLUSHALL ends that child process, which a kill would orphan.
-      resources.defer(async () => void (await giver.call('FLUSHALL')));
+      resources.defer(async () => {
+        await giver.call('FLUSHALL');
+      });
       await giver.call('SET a 1', 'SET b 1', 'CONFIG SET rdb-key-save-delay 600000000');
       await (reference === 'valkey'
         ? giver.call(`CLUSTER MIGRATESLOTS SLOTSRANGE 0 16000 NODE ${taker.id}`)

@@ -209,6 +209,7 @@ it('uses TLS and users, prints no password, and checks the memory limit first', 
   process.env['ATOMIC_TO_PASSWORD'] = 'hunter2 ä';
   const outputs = {
     certificate: await copy(3, from, to),
+    '--to-tls-ca-file': await copy(3, from, to, `--from-tls-path=${tls}`),
     WRONGPASS: await copy(3, from.replace('%40', ''), to, ...trust),
     'percent-encode': await copy(2, decodeURIComponent(from), to),
     'does not fit': await copy(3, from, to, ...trust),

@@ -136,7 +136,7 @@ class Copy {
       // Another writer is using the target. Its values must not be replaced again.
       if (tally.pending === 0 || tally.counts.different > 0) break;
     }
-    const { equal, higher, unsupported } = tally.counts;
+    const { unsupported } = tally.counts;
     if (tally.pending > 0 || (unsupported > 0 && !this.#options.skipUnsupported)) {
       this.#terminal.print(tally.report());
       throw new Error('the verification failed; stop all writers and evictions on both sides');
@@ -148,9 +148,7 @@ class Copy {
       if (rule.highest <= rule.ceiling) continue;
       this.#warn(`keys under ${ruleText(rule)} wait for its next range; see list_sequences`);
     }
-    const counts = `${plan.pending} copied, ${unsupported} skipped, ${equal + higher} verified`;
-    const hasExpired = equal + higher + unsupported < plan.keys;
-    this.#terminal.print(`Done: ${counts}${hasExpired ? '; the others have expired' : ''}`);
+    this.#terminal.print(summaryOf(plan, tally));
   }
 
   async #warnOfRisks(): Promise<void> {
@@ -270,6 +268,13 @@ class Copy {
   #warn(text: string): void {
     this.#terminal.warn(`atomic: warning: ${text}`);
   }
+}
+
+function summaryOf(plan: Tally, last: Tally): string {
+  const { equal, higher, unsupported } = last.counts;
+  const counts = `${plan.pending} copied, ${unsupported} skipped, ${equal + higher} verified`;
+  const hasExpired = equal + higher + unsupported < plan.keys;
+  return `Done: ${counts}${hasExpired ? '; the others have expired' : ''}`;
 }
 
 async function surveyAgain({ store, survey }: Side, role: Endpoint['role']): Promise<Survey> {
