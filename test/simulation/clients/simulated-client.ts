@@ -30,7 +30,7 @@ import type {
   ListRequest,
   ProcedureResult,
 } from './counter-service.ts';
-import { isUnique } from './write-identity.ts';
+import { identityOf, isUnique } from './write-identity.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { SimulationRandom } from '../random.ts';
 
@@ -91,6 +91,8 @@ export class SimulatedClient {
   #completed = 0;
   #written = 0;
   #requestIds = 0;
+  /** The identities of the writes that have had the latest request ID. */
+  readonly #writesOfId = new Set<string>();
 
   constructor(deps: ClientDependencies, profile: ClientProfile, random: SimulationRandom) {
     this.#deps = deps;
@@ -255,9 +257,16 @@ export class SimulatedClient {
         const reuses = this.#random.chance(REUSE_ID_CHANCE) && isUnique(request);
         return { ...request, writeId: this.#session.nextId(request.operations.length, reuses) };
       }
-      case 'requestId':
-        if (!this.#random.chance(REUSE_ID_CHANCE)) this.#requestIds++;
+      case 'requestId': {
+        // With the same ID, an equal write would be a retry, which rightly gets the stored result.
+        const identity = identityOf(request);
+        if (!this.#random.chance(REUSE_ID_CHANCE) || this.#writesOfId.has(identity)) {
+          this.#requestIds++;
+          this.#writesOfId.clear();
+        }
+        this.#writesOfId.add(identity);
         return { ...request, requestId: `${this.#profile.requestIdPrefix}-${this.#requestIds}` };
+      }
     }
   }
 
