@@ -18,6 +18,13 @@ function free(nodes: NodeGroup): void {
   for (const { disk } of nodes.members.values()) disk.capacityBytes = Number.MAX_SAFE_INTEGER;
 }
 
+/** Delays the operations on the paths with a prefix until the returned function is called. */
+function holdFiles({ disk }: Member, prefix: string): () => void {
+  const { promise, resolve } = Promise.withResolvers<undefined>();
+  disk.delay = ({ path }) => (path.startsWith(prefix) ? promise : Promise.resolve());
+  return () => resolve(undefined);
+}
+
 function followersOf(nodes: NodeGroup, leader: Member): Member[] {
   return [...nodes.members.values()].filter((member) => member !== leader);
 }
@@ -108,6 +115,41 @@ describe('a follower whose disk is full', () => {
     await nodes.clock.advance(CHECKS_MS);
     expect(failed).toBeGreaterThan(1);
     expect(node.status().snapshotIndex).toBe(leader.node.status().snapshotIndex);
+  });
+});
+
+describe('a leader that has space for either a snapshot or an entry larger than a segment', () => {
+  const LARGE_TEXT = 'y'.repeat(20_000);
+
+  async function leaderShortOfSpace(): ReturnType<typeof startedGroup> {
+    const { nodes, leader } = await startedGroup();
+    for (let count = 0; count < 90; count++) await nodes.apply(leader, TEXT);
+    leader.machine.estimatedBytes = 90 * TEXT.length;
+    leader.disk.capacityBytes = leader.disk.usedBytes + 68_000;
+    return { nodes, leader };
+  }
+
+  it('writes an entry that it has accepted before it saves', async () => {
+    const { nodes, leader } = await leaderShortOfSpace();
+    const release = holdFiles(leader, '/data/log/');
+    await nodes.apply(leader, LARGE_TEXT);
+    const saved = Promise.allSettled([leader.node.snapshot()]);
+    await nodes.clock.advance(10);
+    release();
+    await nodes.during(saved);
+    await nodes.clock.advance(10);
+    expect(failures(nodes)).toEqual([]);
+  });
+
+  it('rejects such an entry while it saves, and accepts small ones', async () => {
+    const { nodes, leader } = await leaderShortOfSpace();
+    const release = holdFiles(leader, '/data/snapshot/temp/texts');
+    const saved = Promise.allSettled([leader.node.snapshot()]);
+    const large = await nodes.apply(leader, LARGE_TEXT).catch((error: unknown) => error);
+    await nodes.apply(leader, 'x').finally(release);
+    expect(large).toMatchObject({ code: 'EBUSY', outcome: 'notProposed' });
+    expect(await nodes.during(saved)).toMatchObject([{ status: 'fulfilled' }]);
+    expect(failures(nodes)).toEqual([]);
   });
 });
 

@@ -158,11 +158,11 @@ export class NodeEngine<Context> {
         })),
     };
     const compaction = new EarlyCompaction({ ...context, ...saver, space: storage.log.space });
-    this.space = new DiskSpace({ ...context, compaction, log: storage.log });
+    this.space = new DiskSpace({ ...context, ...saver, compaction, log: storage.log });
     const snapshotIndex = () => this.state.snapshot?.lastIncluded.index ?? 0;
     this.snapshotSchedule = new SnapshotSchedule({ ...saver, clock, limits, snapshotIndex });
     this.#health = new HealthMonitor(context);
-    const scrubbing = { intervalMs: limits.scrubIntervalMs, save: () => this.snapshots.save() };
+    const scrubbing = { intervalMs: limits.scrubIntervalMs, save: () => this.#saveSnapshot() };
     this.#scrubber =
       storage.scrub && new Scrubber({ ...context, ...scrubbing, scrub: storage.scrub });
     this.#probes = new VoterProbes(this.state, this.driver);
@@ -325,15 +325,19 @@ export class NodeEngine<Context> {
   /** Saves a snapshot on request. If the newest one is up to date, verifies it instead. */
   async saveRequestedSnapshot(): Promise<void> {
     const before = this.state.snapshot;
-    await this.snapshots.save();
+    await this.#saveSnapshot();
     if (this.state.snapshot === before) await this.#scrubber?.checkSnapshot();
+  }
+
+  #saveSnapshot(): Promise<void> {
+    return this.space.saveSnapshot(() => this.snapshots.save());
   }
 
   /** Saves a scheduled snapshot. Failures are at most logged, because the schedule retries. */
   async #saveScheduledSnapshot(): Promise<void> {
     // A closed disk must stay as the recovery plan observed it.
     if (this.closedError() !== undefined) return;
-    await this.snapshots.save().catch((error: unknown) => {
+    await this.#saveSnapshot().catch((error: unknown) => {
       const { code, message } = asRaftError(error);
       // These are expected; ESTALE means that a newer snapshot was installed meanwhile.
       if (['EBUSY', 'EPERM', 'EINVAL', 'ESTALE'].includes(code)) return;

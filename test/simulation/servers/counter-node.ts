@@ -200,7 +200,12 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     ...timingOf(settings, server.starts),
     formatVersionMin: OLDEST_FORMAT,
     formatVersionMax,
-    stateMachine: auditedStateMachine(bug.machine?.(machine, clock) ?? machine, audit),
+    stateMachine: {
+      ...auditedStateMachine(bug.machine?.(machine, clock) ?? machine, audit),
+      // Without an estimate, the schedule saves more often. Only a limited disk needs one.
+      snapshotBytes: () =>
+        server.disk.capacityBytes < Number.MAX_SAFE_INTEGER ? machine.snapshotBytes() : 0,
+    },
     storage: auditedStorage(storage, { peer, tracker, verifier, checkTruncation }),
     transport: transportOf(parts, () => identity().lineage),
     clock,

@@ -18,6 +18,8 @@ export class RegisterMachine implements StateMachine<string> {
   errors: NodeError[] = [];
   /** Applying this text makes the state machine report an error. */
   poison: string | undefined;
+  /** What `snapshotBytes` returns. */
+  estimatedBytes = 0;
   readonly #fileSystem: FileSystem;
 
   constructor(fileSystem: FileSystem) {
@@ -35,6 +37,10 @@ export class RegisterMachine implements StateMachine<string> {
       this.contexts.push(iterator.context());
       iterator.next();
     }
+  }
+
+  snapshotBytes(): number {
+    return this.estimatedBytes;
   }
 
   async onSnapshotSave(writer: SnapshotWriter): Promise<void> {

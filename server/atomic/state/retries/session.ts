@@ -30,7 +30,7 @@ const SESSION_HASH_SEED = 2;
 const RESULT_HASH_SEED = 3;
 const ODD_MULTIPLIER = 0x2545f491;
 
-type SessionTotals = { sessions: number; results: number };
+export type SessionTotals = { sessions: number; results: number };
 
 /** Returns the replicated size of sessions. It is an upper bound of their memory on any member. */
 export function sessionBytes({ sessions, results }: SessionTotals): number {

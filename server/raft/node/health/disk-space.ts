@@ -10,6 +10,7 @@ import { RaftError } from '../../../../common/model/error.ts';
 import type { LogStorage } from '../../storage/log/log-storage.ts';
 import type { EarlyCompaction } from './early-compaction.ts';
 import type { NodeContext } from '../node-context.ts';
+import type { SnapshotSaver } from '../snapshot/schedule.ts';
 
 const CHECK_INTERVAL_MS = 2_000;
 /** Failed checks before a transfer. By then the followers have reported their own free space. */
@@ -19,6 +20,7 @@ const REMEDY = 'expand the volume or remove other files from it, and writes resu
 type DiskSpaceDependencies = NodeContext & {
   readonly log: LogStorage;
   readonly compaction: EarlyCompaction;
+  readonly snapshotBytes: SnapshotSaver['snapshotBytes'];
 };
 
 /**
@@ -33,6 +35,8 @@ export class DiskSpace {
   #durableIndex = 0;
   /** Whether the leader has sent entries that did not fit since the last check. */
   #hasDropped = false;
+  /** The calls of `saveSnapshot` in progress. */
+  #saves = 0;
   #stopped = false;
   #cancel: () => void = () => undefined;
 
@@ -63,6 +67,21 @@ export class DiskSpace {
   }
 
   /**
+   * Runs `save`, which writes a snapshot, so that it takes no space from admitted entries: those
+   * that need the same space are written first, and no more are admitted until it ends.
+   */
+  async saveSnapshot(save: () => Promise<void>): Promise<void> {
+    const { persist } = this.#deps;
+    this.#saves++;
+    try {
+      if (persist.backlogBytes() > 0 && !this.#fitsInLog(0)) await persist.drain();
+      await save();
+    } finally {
+      this.#saves--;
+    }
+  }
+
+  /**
    * Returns the leading proposals that fit. Rejects the others with EBUSY if a retry may succeed
    * after a write, a snapshot or a leadership transfer, and otherwise with ENOSPC.
    */
@@ -87,31 +106,36 @@ export class DiskSpace {
    */
   admits(message: Message): boolean {
     if (message.type !== 'appendRequest') return true;
-    const { state, persist, compaction } = this.#deps;
+    const { state, persist } = this.#deps;
     let bytes = 0;
     for (const entry of message.entries) {
       if (entry.kind === 'data' && !state.log.holds(entry.id)) bytes += entryBytes(entry);
     }
     // The first entry of a new leader may use the reserve, because reads wait for it.
     if (bytes === 0 || this.#fits(bytes)) return true;
-    if (persist.backlogBytes() === 0 && !compaction.isSaving()) this.#hasDropped = true;
+    if (persist.backlogBytes() === 0 && this.#saves === 0) this.#hasDropped = true;
     return false;
   }
 
   #ownError(admitted: number): RaftError {
-    const { state, compaction, persist } = this.#deps;
+    const { state, persist } = this.#deps;
     const isWriting = !this.isFull() && admitted + persist.backlogBytes() > 0;
     const willTransfer = this.isFull() && transfereeOf(state) !== undefined;
-    if (isWriting || willTransfer || compaction.isSaving()) {
+    if (isWriting || willTransfer || this.#saves > 0) {
       return new RaftError('EBUSY', 'the data volume is short of space; try again later');
     }
     return new RaftError('ENOSPC', `the data volume is full on ${state.options.id}; ${REMEDY}`);
   }
 
   #fits(bytes: number): boolean {
-    const { log, persist, compaction } = this.#deps;
-    if (compaction.needsFreeSpace()) return false;
-    return log.space?.fits(persist.backlogBytes() + bytes) ?? true;
+    return !this.#deps.compaction.needsFreeSpace() && this.#fitsInLog(bytes);
+  }
+
+  /** Whether `bytes` fit after the unwritten entries and the snapshot that is being saved. */
+  #fitsInLog(bytes: number): boolean {
+    const { log, persist, snapshotBytes } = this.#deps;
+    const savingBytes = this.#saves > 0 ? snapshotBytes() : 0;
+    return log.space?.fits(persist.backlogBytes() + bytes, savingBytes) ?? true;
   }
 
   #arm(): void {

@@ -31,10 +31,6 @@ export class EarlyCompaction {
     this.#deps = deps;
   }
 
-  isSaving(): boolean {
-    return this.#savingBytes !== undefined;
-  }
-
   /** Whether appends must pause, because they could take the space of the snapshot in progress. */
   needsFreeSpace(): boolean {
     if (this.#savingBytes === undefined) return false;
@@ -64,7 +60,7 @@ export class EarlyCompaction {
 
   #shouldSave(space: LogSpace, snapshotBytes: number): boolean {
     const { clock, canSave } = this.#deps;
-    if (this.isSaving() || !canSave()) return false;
+    if (this.#savingBytes !== undefined || !canSave()) return false;
     const freeBytes = space.freeBytes();
     const failed = this.#failed;
     if (failed === undefined) return true;

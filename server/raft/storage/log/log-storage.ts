@@ -16,8 +16,11 @@ export type LogSpace = {
   readonly segmentBytesMax: number;
   /** The free bytes of the volume, without those that the log has preallocated. */
   readonly freeBytes: () => number;
-  /** Whether `bytes` of records fit and still leave a reserve for the entries of new leaders. */
-  readonly fits: (bytes: number) => boolean;
+  /**
+   * Whether `bytes` of records fit and still leave a reserve for the entries of new leaders, if
+   * another file takes `otherBytes` of the free space.
+   */
+  readonly fits: (bytes: number, otherBytes: number) => boolean;
   /** The last entry of the newest closed segment that ends at or before `index`, or 0. */
   readonly closedUpTo: (index: LogIndex) => LogIndex;
 };

@@ -88,7 +88,7 @@ export class SegmentedLog implements LogStorage {
     this.space = {
       segmentBytesMax,
       freeBytes: () => this.#factory.freeBytes(),
-      fits: (bytes) => this.#fits(bytes),
+      fits: (bytes, otherBytes) => this.#fits(bytes, otherBytes),
       closedUpTo: (index) => this.#closedUpTo(index),
     };
   }
@@ -251,12 +251,12 @@ export class SegmentedLog implements LogStorage {
     }
   }
 
-  #fits(bytes: number): boolean {
+  #fits(bytes: number, otherBytes: number): boolean {
     const needed = bytes + Math.min(RESERVE_BYTES, this.#options.segmentBytesMax / 4);
     // A write is never split, so it must fit in one of the two segments.
     if (needed <= Math.max(this.#open?.unusedBytes() ?? 0, this.#factory.spareBytes())) return true;
     // The other half is a margin for the next spare segment and for other writers.
-    return this.hasSpace() && needed <= this.#factory.freeBytes() / 2;
+    return this.hasSpace() && needed <= (this.#factory.freeBytes() - otherBytes) / 2;
   }
 
   #closedUpTo(index: LogIndex): LogIndex {

@@ -135,6 +135,14 @@ describe('snapshots', () => {
     },
   );
 
+  it('have about the estimated size, of which sessions are a part', async () => {
+    const machine = new AtomicStateMachine();
+    apply(machine, logEntries(60));
+    const { length } = await bytesOf(machine);
+    expect(machine.snapshotBytes() / length).toBeGreaterThan(0.995);
+    expect(machine.snapshotBytes()).toBeLessThanOrEqual(length);
+  });
+
   it('of an empty state load as empty', async () => {
     const loaded = await loadedFrom(new AtomicStateMachine(), 1);
     expect(defaultOf(loaded.state).counters.size).toBe(0);
