@@ -118,19 +118,20 @@ describe('a follower whose disk is full', () => {
   });
 });
 
-describe('a leader that has space for either a snapshot or an entry larger than a segment', () => {
+describe('a member that has space for either a snapshot or an entry larger than a segment', () => {
   const LARGE_TEXT = 'y'.repeat(20_000);
 
-  async function leaderShortOfSpace(): ReturnType<typeof startedGroup> {
+  async function shortOfSpace(role: 'leader' | 'follower') {
     const { nodes, leader } = await startedGroup();
     for (let count = 0; count < 90; count++) await nodes.apply(leader, TEXT);
-    leader.machine.estimatedBytes = 90 * TEXT.length;
-    leader.disk.capacityBytes = leader.disk.usedBytes + 68_000;
-    return { nodes, leader };
+    const member = role === 'leader' ? leader : nodes.follower(leader);
+    member.machine.estimatedBytes = 90 * TEXT.length;
+    member.disk.capacityBytes = member.disk.usedBytes + 68_000;
+    return { nodes, leader, member };
   }
 
   it('writes an entry that it has accepted before it saves', async () => {
-    const { nodes, leader } = await leaderShortOfSpace();
+    const { nodes, leader } = await shortOfSpace('leader');
     const release = holdFiles(leader, '/data/log/');
     await nodes.apply(leader, LARGE_TEXT);
     const saved = Promise.allSettled([leader.node.snapshot()]);
@@ -142,13 +143,31 @@ describe('a leader that has space for either a snapshot or an entry larger than 
   });
 
   it('rejects such an entry while it saves, and accepts small ones', async () => {
-    const { nodes, leader } = await leaderShortOfSpace();
+    const { nodes, leader } = await shortOfSpace('leader');
     const release = holdFiles(leader, '/data/snapshot/temp/texts');
     const saved = Promise.allSettled([leader.node.snapshot()]);
+    // A deletion does not shrink the snapshot that is being saved.
+    await nodes.clock.advance(10);
+    leader.machine.estimatedBytes = 0;
     const large = await nodes.apply(leader, LARGE_TEXT).catch((error: unknown) => error);
     await nodes.apply(leader, 'x').finally(release);
     expect(large).toMatchObject({ code: 'EBUSY', outcome: 'notProposed' });
     expect(await nodes.during(saved)).toMatchObject([{ status: 'fulfilled' }]);
+    expect(failures(nodes)).toEqual([]);
+  });
+
+  it('drops such an entry from the leader while it saves, and catches up afterwards', async () => {
+    const { nodes, leader, member } = await shortOfSpace('follower');
+    const release = holdFiles(member, '/data/snapshot/temp/texts');
+    const saved = Promise.allSettled([member.node.snapshot()]);
+    const { index } = await nodes.apply(leader, LARGE_TEXT);
+    await nodes.clock.advance(CHECKS_MS);
+    const whileSaving = member.node.status();
+    release();
+    expect(whileSaving).toMatchObject({ lastIndex: index - 1, diskFull: false });
+    expect(await nodes.during(saved)).toMatchObject([{ status: 'fulfilled' }]);
+    await nodes.clock.advance(2 * CHECKS_MS);
+    expect(member.node.status().lastIndex).toBe(index);
     expect(failures(nodes)).toEqual([]);
   });
 });

@@ -34,8 +34,8 @@ export type StateMachine<Context = unknown> = {
   onSnapshotSave?(writer: SnapshotWriter): Promise<void>;
   /**
    * Estimates the size of a snapshot in bytes. Log growth triggers no snapshot until the log has
-   * grown by this much (dissertation §5.1.2). Called often, also during other callbacks; must not
-   * throw. Not in braft.
+   * grown by this much (dissertation §5.1.2), and during a save the log leaves this much of the
+   * disk free. Called often, also during other callbacks; must not throw. Not in braft.
    */
   snapshotBytes?(): number;
   /**

@@ -37,6 +37,8 @@ export class DiskSpace {
   #hasDropped = false;
   /** The calls of `saveSnapshot` in progress. */
   #saves = 0;
+  /** The estimated size of their snapshot, which does not shrink with the state; 0 without one. */
+  #savingBytes = 0;
   #stopped = false;
   #cancel: () => void = () => undefined;
 
@@ -71,13 +73,14 @@ export class DiskSpace {
    * that need the same space are written first, and no more are admitted until it ends.
    */
   async saveSnapshot(save: () => Promise<void>): Promise<void> {
-    const { persist } = this.#deps;
+    const { persist, snapshotBytes } = this.#deps;
     this.#saves++;
+    this.#savingBytes = Math.max(this.#savingBytes, snapshotBytes());
     try {
       if (persist.backlogBytes() > 0 && !this.#fitsInLog(0)) await persist.drain();
       await save();
     } finally {
-      this.#saves--;
+      if (--this.#saves === 0) this.#savingBytes = 0;
     }
   }
 
@@ -133,9 +136,8 @@ export class DiskSpace {
 
   /** Whether `bytes` fit after the unwritten entries and the snapshot that is being saved. */
   #fitsInLog(bytes: number): boolean {
-    const { log, persist, snapshotBytes } = this.#deps;
-    const savingBytes = this.#saves > 0 ? snapshotBytes() : 0;
-    return log.space?.fits(persist.backlogBytes() + bytes, savingBytes) ?? true;
+    const { log, persist } = this.#deps;
+    return log.space?.fits(persist.backlogBytes() + bytes, this.#savingBytes) ?? true;
   }
 
   #arm(): void {
