@@ -92,6 +92,8 @@ export type PodObject = KubernetesObject & {
 
 export type ContainerStatus = {
   readonly name: string;
+  /** Identifies the content of the image. It is empty until the container has been created. */
+  readonly imageID?: string;
   readonly ready?: boolean;
   readonly state?: {
     readonly waiting?: { readonly reason?: string; readonly message?: string };

@@ -101,6 +101,27 @@ describe.each([
   });
 });
 
+describe("users' limits with a tag that has moved", () => {
+  it('do not rise while the last old member does not respond', async () => {
+    const upgraded = new Set<string>();
+    kubernetes.members.versionOf = (name) => (upgraded.has(name) ? '0.4.0' : '0.3.0');
+    const run = (name: string, imageID: string): void => {
+      if (imageID === 'new') upgraded.add(name);
+      const pod: PodObject | undefined = kubernetes.api.peek(PODS, { ...CLUSTER, name });
+      const status = { ...pod?.status, containerStatuses: [{ name: 'server', imageID }] };
+      kubernetes.api.put(PODS, { ...pod, status }, 'kubelet');
+    };
+    await rig.apply(specOf('latest', OLD_MIB));
+    await rig.apply(specOf('latest', NEW_MIB), 'LimitsRejected');
+    for (const name of MEMBERS) run(name, name === 'c0-0' ? 'old' : 'new');
+    await silence('c0-0');
+    expect(limitMib()).toBe(OLD_MIB);
+    run('c0-0', 'new');
+    await silence('c0-0');
+    expect(limitMib()).toBe(NEW_MIB);
+  });
+});
+
 describe("users' limits beyond the budget of 0.3.0", () => {
   it('keep a new cluster of that version from starting', async () => {
     await change(specOf('0.3.0', OLD_MIB + 1));

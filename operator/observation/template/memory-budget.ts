@@ -2,14 +2,16 @@
 // a version, and the members may not respond, so the version of an image can be unknown.
 import { baseBudgetMib, derivedBudgetMib } from '../../../common/model/memory-budget.ts';
 import { checkLimitSum } from '../../../common/security/users-file.ts';
-import { ordinalOf } from '../../api/names.ts';
+import { CONTAINERS, ordinalOf } from '../../api/names.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { fileEntryOf, type UserSpec } from '../../api/users.ts';
 import { imageName } from '../../resources/image.ts';
 import {
+  containerStatusOf,
   serverContainerOf,
   serverFlagOf,
   type ClusterObjects,
+  type PodObject,
   type PodSpec,
 } from '../kubernetes-objects.ts';
 
@@ -27,6 +29,8 @@ export class BudgetForecast {
   readonly #template: PodSpec | undefined;
   /** The formulas of the images whose versions a member reports. */
   readonly #reported = new Map<string, Formula>();
+  /** The pods that do not respond, and run another image than all that do, even if its tag is the same. */
+  readonly #unknown: readonly (PodSpec | undefined)[];
 
   /** `reports` has those of the members that respond, by ordinal. */
   constructor(
@@ -35,13 +39,18 @@ export class BudgetForecast {
   ) {
     this.#pods = pods.map(({ spec }) => spec);
     this.#template = statefulSet?.spec?.template?.spec;
-    for (const { metadata, spec } of pods) {
+    const knownIds = new Set(['']);
+    for (const pod of pods) {
+      const { metadata, spec } = pod;
       const ordinal = ordinalOf(cluster.metadata.name, metadata.name);
       const version = ordinal === undefined ? '' : (reports.get(ordinal)?.version ?? '');
+      if (version === '') continue;
+      knownIds.add(imageIdOf(pod));
       // A tag that has moved can stand for two versions.
-      if (version === '' || this.#reported.get(imageOf(spec)) === baseBudgetMib) continue;
+      if (this.#reported.get(imageOf(spec)) === baseBudgetMib) continue;
       this.#reported.set(imageOf(spec), formulaOf(version));
     }
+    this.#unknown = pods.filter((pod) => !knownIds.has(imageIdOf(pod))).map(({ spec }) => spec);
   }
 
   /** The smallest budget of the existing pods and of pods with `desired`, if unknown images are new. */
@@ -55,7 +64,10 @@ export class BudgetForecast {
    */
   confirmedBytes(): number {
     const specs = this.#pods.length > 0 ? this.#pods : [this.#template];
-    return Math.min(...specs.map((spec) => this.#confirmed(spec)));
+    return Math.min(
+      ...specs.map((spec) => this.#confirmed(spec)),
+      ...this.#unknown.map((spec) => budgetBytesOf(spec, baseBudgetMib)),
+    );
   }
 
   /**
@@ -88,6 +100,10 @@ export class BudgetForecast {
 
 function imageOf(spec: PodSpec | undefined): string {
   return serverContainerOf(spec)?.image ?? '';
+}
+
+function imageIdOf(pod: PodObject): string {
+  return containerStatusOf(pod, CONTAINERS.server)?.imageID ?? '';
 }
 
 function formulaOf(version: string): Formula {
