@@ -17,14 +17,15 @@ type Dependencies = {
 
 /**
  * Makes the followers load Lua once the leader has, so that a failover does not wait for that. The
- * leader tells each of them once. A follower asks each leader once, because it may have restarted since.
- * It must be closed.
+ * leader tells each of them once. A member without Lua may have restarted since, so it asks each leader
+ * once, or all members if it leads. It must be closed.
  */
 export class LuaPreload {
   readonly #deps: Dependencies;
-  /** The members that have responded since `#leader` has changed. */
+  /** The members that have responded since `#leader` or `#hadLua` has changed. */
   readonly #reached = new Set<PeerId>();
   #leader: PeerId | undefined;
+  #hadLua = false;
   #cancel: (() => void) | undefined;
   #isClosed = false;
 
@@ -44,8 +45,10 @@ export class LuaPreload {
 
   async #poll(): Promise<void> {
     const { node, evaluator, exchange, logger } = this.#deps;
-    if (this.#leader !== node.leaderId()) this.#reached.clear();
+    if (this.#leader !== node.leaderId() || this.#hadLua !== evaluator.hasLua)
+      this.#reached.clear();
     this.#leader = node.leaderId();
+    this.#hadLua = evaluator.hasLua;
     let delayMs = POLL_MS;
     // Loading blocks a member, so they take turns while the others commit.
     for (const peer of this.#peers()) {
@@ -63,7 +66,7 @@ export class LuaPreload {
 
   #peers(): readonly PeerId[] {
     const { node, evaluator } = this.#deps;
-    if (this.#leader === node.peer) return evaluator.hasLua ? node.formatStatus().others : [];
+    if (this.#leader === node.peer) return node.formatStatus().others;
     return this.#leader === undefined || evaluator.hasLua ? [] : [this.#leader];
   }
 }
