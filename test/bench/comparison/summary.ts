@@ -31,7 +31,7 @@ const COMPARED: readonly (Pairing & { readonly title: string })[] = [
   { title: '`INCR`, with callers at all members', workload: 'spread', others: SYNCED, on: 'incr' },
   { title: '`MULTI`, `INCR`, `PEXPIRE`, `EXEC`', workload: 'transaction', others: SYNCED },
   { title: "A limiter's Lua script", workload: 'script', others: SYNCED },
-  { title: 'Taking and releasing a lock', workload: 'lock', others: SYNCED },
+  { title: 'Taking and releasing a `SET NX` lock', workload: 'lock', others: SYNCED },
   { title: 'Linearizable `GET`', workload: 'get', others: ['valkey'] },
   { title: '`Add` by a stock gRPC client', workload: 'stock', others: ['etcd'] },
   { title: 'Compare-and-swap, batched by our client', workload: 'client', others: ['etcd'] },
