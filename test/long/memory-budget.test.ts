@@ -199,15 +199,17 @@ async function survive(limitMib: number, shape: Shape): Promise<void> {
   const done = new AbortController();
   const writing = keys.overwrite(done.signal);
   const underLoad = async (name: string, run: () => Promise<unknown>): Promise<void> => {
-    using callers = exhaustCallers(servers, limitMib);
-    const loaded = until(() => callers.hasSettled, 'the callers have sent their input', PACE);
+    using attempts = new DisposableStack();
+    // A caller does not reconnect, and on a busy machine its handshake can time out.
+    const tryToExhaust = async (): Promise<boolean> => {
+      const callers = attempts.use(exhaustCallers(servers, limitMib));
+      await until(() => callers.hasSettled, 'the callers have sent their input', PACE);
+      return (await shareOf('caller_memory_used', 'caller_memory_budget')) > 0.2;
+    };
+    const loaded = until(tryToExhaust, 'the caller memory is tight', PACE);
     await group.step(name, () => Promise.race([loaded.then(run), writing]));
   };
   await underLoad('save and back up', async () => {
-    await cluster.until(
-      'the caller memory is tight',
-      async () => (await shareOf('caller_memory_used', 'caller_memory_budget')) > 0.2,
-    );
     await Promise.all(servers.map(save));
     await group.runJob(
       'backup',
