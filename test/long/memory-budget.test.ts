@@ -15,6 +15,7 @@ import { requires } from '../support/requires.ts';
 
 const TIMEOUT_MS = 3_600_000;
 const PACE = { pollMs: 250, hangGuardMs: 900_000 };
+const RECONNECT_MS = 15_000;
 const WRITERS = 8;
 
 const authority = await TestAuthority.create('trusted');
@@ -200,13 +201,16 @@ async function survive(limitMib: number, shape: Shape): Promise<void> {
   const writing = keys.overwrite(done.signal);
   const underLoad = async (name: string, run: () => Promise<unknown>): Promise<void> => {
     using attempts = new DisposableStack();
-    // A caller does not reconnect, and on a busy machine its handshake can time out.
-    const tryToExhaust = async (): Promise<boolean> => {
-      const callers = attempts.use(exhaustCallers(servers, limitMib));
-      await until(() => callers.hasSettled, 'the callers have sent their input', PACE);
-      return (await shareOf('caller_memory_used', 'caller_memory_budget')) > 0.2;
+    const callers = attempts.use(exhaustCallers(servers, limitMib));
+    const isTight = async (): Promise<boolean> => {
+      if ((await shareOf('caller_memory_used', 'caller_memory_budget')) > 0.2) return true;
+      // A caller does not reconnect, and on a busy machine its handshake can time out.
+      attempts.use(exhaustCallers([leader], limitMib));
+      return false;
     };
-    const loaded = until(tryToExhaust, 'the caller memory is tight', PACE);
+    const loaded = until(() => callers.hasSettled, 'the callers have sent their input', PACE).then(
+      () => until(isTight, 'the caller memory is tight', { ...PACE, pollMs: RECONNECT_MS }),
+    );
     await group.step(name, () => Promise.race([loaded.then(run), writing]));
   };
   await underLoad('save and back up', async () => {
