@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import assert from 'node:assert';
 import {
   serverContainerOf,
   type PodObject,
@@ -108,7 +109,8 @@ describe("users' limits with a tag that has moved", () => {
     const run = (name: string, imageID: string): void => {
       if (imageID === 'new') upgraded.add(name);
       const pod: PodObject | undefined = kubernetes.api.peek(PODS, { ...CLUSTER, name });
-      const status = { ...pod?.status, containerStatuses: [{ name: 'server', imageID }] };
+      assert(pod !== undefined);
+      const status = { ...pod.status, containerStatuses: [{ name: 'server', imageID }] };
       kubernetes.api.put(PODS, { ...pod, status }, 'kubelet');
     };
     await rig.apply(specOf('latest', OLD_MIB));

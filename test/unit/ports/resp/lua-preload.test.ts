@@ -29,7 +29,10 @@ function startedLeader(othersHaveLua: boolean) {
     clock,
     logger: silentLogger,
   });
-  return { clock, evaluator, others, told, [Symbol.dispose]: () => preload.close() };
+  const close = (): void => {
+    preload.close();
+  };
+  return { clock, evaluator, others, told, [Symbol.dispose]: close };
 }
 
 it('loads Lua at a restarted member that leads at once', async () => {
