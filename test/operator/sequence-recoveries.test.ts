@@ -99,8 +99,10 @@ describe('the plan for a cluster with rules', () => {
 });
 
 describe('the raises of a recovery', () => {
+  const users = [{ name: 'checkout', keyspace: 'shop' }];
+
   beforeEach(async () => {
-    await run.settle(1, SPEC);
+    await run.settle(1, { ...SPEC, users });
     await loseMajority();
     await approve();
   });
@@ -142,7 +144,7 @@ describe('the raises of a recovery', () => {
   });
 
   it('are rejected once the group is reopened', async () => {
-    run.kubernetes.applyClusters(1, { ...SPEC, replicas: 9 });
+    run.kubernetes.applyClusters(1, { ...SPEC, users, replicas: 9 });
     run.down.add('c0-8');
     await reopen();
     await pass();
@@ -162,6 +164,14 @@ describe('the raises of a recovery', () => {
       status: { ...recovery.status, plan },
     });
     expect((await reopen('--raise', 'shop/orders=5')).err).toContain('the operator is too old');
+    expect(recoveries(run)[0]?.spec?.resolution).not.toBe('Reopen');
+  });
+
+  it('are rejected for a keyspace that no user has', async () => {
+    expect(await reopen('--raise', 'shop/orders=5', '--raise', 'checkout/orders=5')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('no user has the keyspace checkout'),
+    });
     expect(recoveries(run)[0]?.spec?.resolution).not.toBe('Reopen');
   });
 

@@ -86,8 +86,8 @@ const DECISIONS: Readonly<Partial<Record<ReasonOf<'RecoveryRequired'>, Decision>
     command: 'plan',
   },
   Incomplete: {
-    why: 'the recovery needs your decision: there is no plan yet because a disk could not be read',
-    advice: 'see which disk, and review the options',
+    why: 'the recovery needs your decision: there is no plan yet',
+    advice: 'see why, and review the options',
     command: 'plan',
   },
   PlanReady: {

@@ -160,6 +160,7 @@ function checkOptions(
       command: commandText('plan', cluster, deps, '--survivors', 'all'),
     });
   }
+  requireKnown(recovery, options.survivors);
   requireKnown(recovery, options.acceptMissing);
   return Object.keys(options).length === 0 ? undefined : options;
 }

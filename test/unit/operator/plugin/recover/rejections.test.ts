@@ -95,6 +95,7 @@ describe('a plan that is waiting for approval', () => {
 
   it.each([
     ['c0-1', 'c0-1 cannot be a survivor: its disk is Empty: its disk is empty'],
+    ['c0-7', 'c0 has no member c0-7; nothing was changed; its members are c0-0, c0-1'],
     ['c1-0', 'c1-0 is not a member of c0: members are named c0-0, c0-1'],
   ])('rejects %s as the only survivor', async (pod, why) => {
     expect(await rejected(['recover', 'plan', 'c0', '--survivors', pod])).toContain(why);
