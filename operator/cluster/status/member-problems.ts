@@ -17,8 +17,16 @@ export function memberProblem(observed: Observed, ordinal: number): string | und
   return runningProblem(observed, pod);
 }
 
+/** Returns whether a voter reports an empty disk while there is no leader that could notice it. */
+export function hasEmptiedDisk({ group, status, name }: Observed, pod: PodView): boolean {
+  if (group !== undefined || pod.report?.joined !== false || pod.report.lastIndex > 0) return false;
+  const member = podName(name, pod.ordinal);
+  return status.members?.some((one) => one.name === member && one.votes) ?? false;
+}
+
 function runningProblem(observed: Observed, pod: PodView): string | undefined {
   const { ordinal } = pod;
+  if (hasEmptiedDisk(observed, pod)) return 'its disk is empty';
   const detected = activeProblem(pod, [...DATA_PROBLEMS, 'SyncStalled']);
   if (detected !== undefined) return detected.message;
   if (pod.diskFull === true) return DISK_FULL;

@@ -7,7 +7,7 @@ import { moveAttemptsOf } from '../plan/move.ts';
 import { smallestVolumeSize } from '../../observation/pods/claim-state.ts';
 import type { ConditionState } from './condition-state.ts';
 import { conditionsOf } from './conditions.ts';
-import { lastTermination, memberProblem } from './member-problems.ts';
+import { hasEmptiedDisk, lastTermination, memberProblem } from './member-problems.ts';
 import { reportedPlan } from './shortfall.ts';
 import { historyConflictOf, openConflict } from '../../observation/group/history-conflict.ts';
 import { isInConflict } from '../../observation/group/problems.ts';
@@ -274,6 +274,7 @@ function stateOf(
   const voter = voterOf(observed, ordinal);
   if (voter?.participating === true) return 'Participating';
   if (pod?.report === undefined) return stateWithoutReport(pod);
+  if (hasEmptiedDisk(observed, pod)) return 'DiskLost';
   if (voter === undefined) {
     if (!pod.report.joined || learnerOf(observed, pod) !== undefined) return 'Joining';
     // `group` is set only when a leader responded; without it, removed members are unknown.

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { RecoveryState } from '../../../../../operator/api/atomic-cluster-recovery.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
-import { group, observed } from '../../../../support/operator/observed.ts';
+import { emptyReport, group, observed, pod } from '../../../../support/operator/observed.ts';
 
 type Watermark = Observed['status']['watermark'];
 
@@ -140,5 +140,28 @@ describe('a member that is catching up', () => {
     const cluster = observed(3, { group: group([0, 1], { learners }) });
     const { members = [] } = statusOf(cluster, { requeueAfterMs: 1 });
     expect(members[2]).toMatchObject({ role: 'Learner', state: 'Joining', votes: false });
+  });
+});
+
+describe('a group that has no leader because two disks were emptied', () => {
+  const plan = { requeueAfterMs: 1 };
+  const emptied = (ordinal: number) => pod(ordinal, { ready: false, report: emptyReport(ordinal) });
+  const pods = [pod(0, { ready: false }), emptied(1), emptied(2), emptied(3)];
+  const after = ({ members = [] }: ReturnType<typeof statusOf>) => {
+    const status = { ...observed(3).status, members };
+    return statusOf(observed(3, { group: undefined, pods, status }), plan);
+  };
+
+  it('names those voters, but not a new member, for as long as that lasts', () => {
+    const { members = [], conditions } = after(after(statusOf(observed(3), plan)));
+    expect(members.map(({ state }) => state)).toEqual([
+      'Lagging',
+      'DiskLost',
+      'DiskLost',
+      'Joining',
+    ]);
+    expect(conditions.find(({ type }) => type === 'Available')?.message).toContain(
+      'c-1: its disk is empty; c-2: its disk is empty; c-3: its pod is not ready',
+    );
   });
 });
