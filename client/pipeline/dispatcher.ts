@@ -135,6 +135,9 @@ export class Dispatcher implements Route {
       const text = `writes were rejected with RESOURCE_EXHAUSTED until the timeout: ${message}`;
       return { ...clientFailure('timeout', text), reason };
     }
+    if (state !== 'sent' && reason === 'EREADONLY') {
+      return clientFailure('timeout', `writes were rejected until the timeout: ${message}`);
+    }
     const { mismatch, lastError } = this.#options.finder;
     const where =
       server === undefined
