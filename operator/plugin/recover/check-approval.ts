@@ -69,7 +69,7 @@ function planMismatch(
   if (hash !== approval.hash) {
     return (
       `the plan for ${clusterName} is ${hash}, not ${approval.hash}: the observed state has ` +
-      'changed, or the hash belongs to another cluster'
+      'changed, or the hash is mistyped or belongs to another recovery'
     );
   }
   if (clusterID !== approval.clusterID) {

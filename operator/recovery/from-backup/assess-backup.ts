@@ -40,7 +40,7 @@ export function assessBackup(inventory: Inventory, request: Request): Assessment
   });
   const unusable = request.survivors.find((name) => !usable.some((one) => one.name === name));
   if (unusable !== undefined) {
-    const message = `${unusable} is not a running member with an intact or empty disk; list other survivors, or none`;
+    const message = `${unusable} is not a running member with an intact or empty disk; list other survivors, or let the operator choose`;
     return { type: 'rejected', message };
   }
   const survivors = usable.filter(

@@ -194,7 +194,7 @@ function invalidSurvivors(
         : replica.state === 'Read'
           ? 'it is not a voter'
           : `it is ${replica.state}: ${replica.reason}`;
-    return `${name} cannot be a survivor: ${why}; list other survivors, or none`;
+    return `${name} cannot be a survivor: ${why}; list other survivors, or let the operator choose`;
   }
   return undefined;
 }

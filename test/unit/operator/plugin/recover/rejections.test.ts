@@ -55,7 +55,7 @@ describe('a plan that is waiting for approval', () => {
   it('is not approved with a different hash', async () => {
     const err = await rejected(approve(OTHER_HASH));
     expect(err).toContain(
-      `the plan for c0 is ${planHash()}, not ${OTHER_HASH}: the observed state has changed, or the hash belongs to another cluster; nothing was changed`,
+      `the plan for c0 is ${planHash()}, not ${OTHER_HASH}: the observed state has changed, or the hash is mistyped or belongs to another recovery; nothing was changed`,
     );
     expect(commandsIn(err)).toEqual([['recover', 'plan', 'c0', '-n', 'demo']]);
   });
