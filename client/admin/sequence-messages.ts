@@ -16,6 +16,8 @@ import type {
 export type Reopening = {
   readonly lineage: string;
   readonly raises: readonly (KeyPrefix & { readonly amount: string })[];
+  /** Fails with EINVAL, and stores nothing, if a raise matches no counter. Default: false. */
+  readonly requireMatch?: boolean;
 };
 
 /** Returns the listed rules. A state that this version does not know counts as closed. */
@@ -28,7 +30,8 @@ export function listedRules({ sequences }: ListSequencesResponse): SequenceStatu
 
 export function reopeningRequest(group: string, reopening: Reopening): PrepareReopeningRequest {
   const raises = reopening.raises.map((raise) => ({ ...raise, amount: BigInt(raise.amount) }));
-  return { group, lineage: reopening.lineage, raises };
+  const { lineage, requireMatch = false } = reopening;
+  return { group, lineage, raises, requireMatch };
 }
 
 /** An outcome of a later version counts as a failure. */

@@ -439,7 +439,7 @@ export const RECOVERY_CONDITIONS = {
     meaning: 'The recovery cannot do what its spec requests (kstatus).',
     reasons: {
       Progressing: 'Nothing has failed or been rejected.',
-      Blocked: 'The approval or the survivors were rejected; see Approved and Planned.',
+      Blocked: 'The approval, the survivors or the raises were rejected; see the message.',
       Failed: 'The recovery failed; the message gives the cause and the remedy.',
     },
   },

@@ -55,10 +55,11 @@ function partsOf(call: ResetCall): readonly Part[] {
     }));
   }
   if (call.type === 'raise') {
+    const { lineage, requireMatch } = call;
     const raises = call.raises.map((raise) => ({ ...raise, amount: String(raise.amount) }));
     const send: Part['send'] = (replica) =>
       replica
-        .prepareReopening({ lineage: call.lineage, raises }, CALL_TIMEOUT_MS)
+        .prepareReopening({ lineage, raises, requireMatch }, CALL_TIMEOUT_MS)
         .catch((error: unknown) => {
           if (!isUnimplemented(error)) throw error;
           // Such a server has no raises to remove.

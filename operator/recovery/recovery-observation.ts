@@ -122,7 +122,12 @@ export type ResetCall = {
   readonly members: readonly number[];
 } & (
   | { readonly type: 'prepare'; readonly requests: readonly PrepareRequest[] }
-  | { readonly type: 'raise'; readonly lineage: string; readonly raises: readonly RaiseSpec[] }
+  | {
+      readonly type: 'raise';
+      readonly lineage: string;
+      readonly raises: readonly RaiseSpec[];
+      readonly requireMatch: boolean;
+    }
   | { readonly type: 'commit' | 'reopen' | 'close' | 'undo' }
 );
 
@@ -142,7 +147,7 @@ export type PrepareRequest = {
   readonly replacesData?: true;
 };
 
-/** Why an approval or the requested survivors were rejected. */
+/** Why an approval, the requested survivors or the raises were rejected. */
 export type RejectionReason = ApprovalRejection['reason'] | 'FactsChanged' | 'Rejected';
 
 /**

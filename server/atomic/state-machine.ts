@@ -1,6 +1,7 @@
 import { CANCELLED } from '../../common/counters/results.ts';
-import type { RaftError } from '../raft/index.ts';
+import type { Raise } from '../../common/backup/raise.ts';
 import {
+  RaftError,
   fail,
   silentLogger,
   systemClock,
@@ -34,6 +35,7 @@ import { FrozenReaders } from './snapshot/frozen-readers.ts';
 import { snapshotBytes, verifyState, type FrozenState } from './snapshot/save.ts';
 import { CorruptStateError } from './state/verifier.ts';
 import type { Pausable } from './state/pausable.ts';
+import { findUnmatched } from './state/raise.ts';
 import { ApplyTurns } from './apply-turns.ts';
 import { TurnBudget } from './turn-budget.ts';
 
@@ -158,6 +160,23 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   async settledStateHash(): Promise<ReturnType<AtomicStateMachine['stateHash']>> {
     while (this.#turns.interruption !== undefined) await this.#turns.interruption;
     return this.stateHash();
+  }
+
+  /**
+   * Returns the first rule that would raise no counter. It is meant for a read-only group.
+   *
+   * @throws RaftError EBUSY if the state changes during the search.
+   */
+  async findUnmatchedRaise(rules: readonly Raise[]): Promise<Raise | undefined> {
+    const budget = new TurnBudget(this.#clock);
+    const index = this.#appliedIndex;
+    const search = findUnmatched(this.#state.keyspaces, rules);
+    while (this.#appliedIndex === index && this.interruption === undefined) {
+      const step = search.next();
+      if (step.done === true) return step.value;
+      if (budget.spent) await budget.pause();
+    }
+    throw new RaftError('EBUSY', 'the state changed while the raises were checked; try again');
   }
 
   /** True if a write has been applied since the last verdict entry (see `SelfCheck`). */

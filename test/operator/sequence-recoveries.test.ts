@@ -99,10 +99,8 @@ describe('the plan for a cluster with rules', () => {
 });
 
 describe('the raises of a recovery', () => {
-  const users = [{ name: 'checkout', keyspace: 'shop' }];
-
   beforeEach(async () => {
-    await run.settle(1, { ...SPEC, users });
+    await run.settle(1, SPEC);
     await loseMajority();
     await approve();
   });
@@ -144,7 +142,7 @@ describe('the raises of a recovery', () => {
   });
 
   it('are rejected once the group is reopened', async () => {
-    run.kubernetes.applyClusters(1, { ...SPEC, users, replicas: 9 });
+    run.kubernetes.applyClusters(1, { ...SPEC, replicas: 9 });
     run.down.add('c0-8');
     await reopen();
     await pass();
@@ -167,12 +165,28 @@ describe('the raises of a recovery', () => {
     expect(recoveries(run)[0]?.spec?.resolution).not.toBe('Reopen');
   });
 
-  it('are rejected for a keyspace that no user has', async () => {
-    expect(await reopen('--raise', 'shop/orders=5', '--raise', 'checkout/orders=5')).toMatchObject({
-      code: 1,
-      err: expect.stringContaining('no user has the keyspace checkout'),
-    });
-    expect(recoveries(run)[0]?.spec?.resolution).not.toBe('Reopen');
+  it('keep the group read-only if a prefix is mistyped, until it is corrected', async () => {
+    run.kubernetes.members.unusedPrefixes.add('odrers');
+    const withRaise = (raise: string) => run.follow(['recover', 'reopen', 'c0', '--raise', raise]);
+    const { code, err } = await withRaise('shop/odrers=5');
+    expect(code).toBe(1);
+    expect(err).toContain('c0-0: no counter starts with it');
+    expect(err).toContain('recover reopen c0 -n demo --raise KEYSPACE/PREFIX=AMOUNT');
+    await pass(20);
+    expect(survivors().map(({ reset }) => reset?.phase)).toEqual(['COMMITTED', 'COMMITTED']);
+    expect(status()?.conditions).toContainEqual(
+      expect.objectContaining({ type: 'Stalled', reason: 'Blocked' }),
+    );
+
+    expect(await withRaise('shop/a/b=c=1000')).toMatchObject({ err: '', code: 0 });
+    expect(survivors()).toMatchObject([{ raises: RAISES }, { raises: RAISES }]);
+  });
+
+  it('do not delay an automatic reopening if they match no counter', async () => {
+    run.kubernetes.members.unusedPrefixes.add('a/b=c');
+    await patch({ reopen: 'Automatic', raises: RAISES });
+    await pass(20);
+    expect(status()?.state).toBe('Completed');
   });
 
   it.each(['orders=5', 'shop/orders', 'Shop/orders=5', 'shop/orders=0'])(

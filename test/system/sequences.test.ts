@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { env } from 'node:process';
 import { MembershipClient, ReplicaClient, afterPlan, connect } from '../../client/index.ts';
+import { messageOf } from '../../common/model/error.ts';
 import { isUnimplemented } from '../../operator/observation/group/replicas.ts';
 import { AddRequest, AtomicServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
 import { S3Server } from '../support/backup/s3-server.ts';
@@ -279,7 +280,29 @@ it('closes its rules after a reset, and raises counters before the first write',
   await expect(members.prepareReopening(peerId, { lineage, raises })).rejects.toMatchObject({
     code: 'EINVAL',
   });
-  await members.prepareReopening(peerId, { lineage: next, raises });
+  const client = resources.use(
+    connect({ servers: `127.0.0.1:${survivor.port}`, timeoutMs: 1_000 }),
+  );
+  await cluster.until('a write names the cause first', async () => {
+    const message = await client.add('invoices').then(String, messageOf);
+    return /^writes were rejected until the timeout: .*read-only/.test(message);
+  });
+  const checked = { lineage: next, raises, requireMatch: true };
+  await members.prepareReopening(peerId, checked);
+  for (const [keyspace, prefix] of [
+    ['default', 'invoces'],
+    ['shop', 'invoices'],
+  ] as const) {
+    const mistyped = [...raises, { keyspace, prefix, amount: '5' }];
+    await expect(
+      members.prepareReopening(peerId, { ...checked, raises: mistyped }),
+    ).rejects.toMatchObject({
+      code: 'EINVAL',
+      message: expect.stringContaining(
+        `no counter of keyspace ${keyspace} starts with "${prefix}"`,
+      ),
+    });
+  }
   await cluster.kill(survivor);
   cluster.restart(survivor);
   await cluster.until('the survivor is reopened', () =>

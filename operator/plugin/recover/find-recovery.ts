@@ -83,6 +83,12 @@ export function isUnguarded({ status }: RecoveryObject): boolean {
   return status?.conditions?.some(({ reason }) => reason === 'ApprovalUnguarded') ?? false;
 }
 
+/** Whether the survivors have rejected the raises, so that the group cannot be reopened. */
+export function hasRejectedRaises(recovery: RecoveryObject): boolean {
+  const isBlocked = recovery.status?.conditions?.some(({ reason }) => reason === 'Blocked');
+  return stateOf(recovery) === 'ReadOnly' && isBlocked === true;
+}
+
 /** Formats a `kubectl atomic recover` command that can be pasted into a shell. */
 export function commandText(
   command: string,

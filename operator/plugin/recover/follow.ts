@@ -5,6 +5,7 @@ import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { followObject, type Followed } from '../kube/follow-object.ts';
 import {
   commandText,
+  hasRejectedRaises,
   isUnguarded,
   stateLine,
   stateOf,
@@ -64,7 +65,8 @@ function requireReachable(
   tooLate: readonly RecoveryState[],
   deps: PluginDependencies,
 ): void {
-  const isStuck = isUnguarded(recovery) || tooLate.includes(stateOf(recovery));
+  const isStuck =
+    isUnguarded(recovery) || hasRejectedRaises(recovery) || tooLate.includes(stateOf(recovery));
   if (!isStuck && !isFinished(recovery)) return;
   const nowMs = deps.clock.wallTime().getTime();
   const steps = stepLines(recovery, { targetFlags: deps.targetFlags, nowMs });

@@ -5,6 +5,7 @@ import { OPERATOR_PODS } from '../render/advice.ts';
 import type { PluginDependencies } from '../io/dependencies.ts';
 import {
   commandText,
+  hasRejectedRaises,
   isApproved,
   isUnguarded,
   stateOf,
@@ -115,12 +116,17 @@ function incompleteSteps({ spec, status }: RecoveryObject, step: MakeStep): read
   return [step(description, 'plan', '--accept-missing', missing)];
 }
 
-function readOnlySteps({ spec }: RecoveryObject, step: MakeStep): readonly NextStep[] {
-  const { resolution } = spec ?? {};
+function readOnlySteps(recovery: RecoveryObject, step: MakeStep): readonly NextStep[] {
+  const rollback = step('otherwise, to roll back to the state before the recovery', 'rollback');
+  if (hasRejectedRaises(recovery)) {
+    const description = 'to replace all raises and enable writes';
+    return [step(description, 'reopen', '--raise', 'KEYSPACE/PREFIX=AMOUNT'), rollback];
+  }
+  const { resolution } = recovery.spec ?? {};
   if (resolution === 'Reopen' || resolution === 'RollBack') return [];
   return [
     step('if the data is correct, to enable writes (this cannot be undone)', 'reopen'),
-    step('otherwise, to roll back to the state before the recovery', 'rollback'),
+    rollback,
   ];
 }
 

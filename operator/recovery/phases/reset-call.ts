@@ -65,8 +65,16 @@ export function raiseCall({ spec, plan, survivors, lastCall }: Execution): Reset
     members,
     lineage: plan.newLineage,
     raises,
+    // An automatic reopening has no administrator at hand who could correct a raise.
+    requireMatch: spec.reopen !== 'Automatic',
   } as const;
   return isDeepStrictEqual(lastCall, { ...call, failure: undefined }) ? undefined : call;
+}
+
+/** Whether the last call was the same as `call`, and a member rejected its arguments. */
+export function wasInvalid(call: ResetCall, { lastCall }: Execution): boolean {
+  const failure = lastCall?.failure;
+  return failure?.code === 'EINVAL' && isDeepStrictEqual(lastCall, { ...call, failure });
 }
 
 /** Builds a call to `members`, or returns undefined if there are none. */

@@ -1,7 +1,7 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { DiskReport } from '../inventory/inventory.ts';
 import type { ObservedRecoveryGroup, RecoveryObservation } from '../recovery-observation.ts';
-import { callTo, raiseCall } from './reset-call.ts';
+import { callTo, raiseCall, wasInvalid } from './reset-call.ts';
 import { inPhase, isWithin, namesOf, type Survivor, type Execution } from '../plan/survivors.ts';
 import type { Decision } from './step-of.ts';
 
@@ -44,6 +44,10 @@ function reopeningStep(observation: Execution): Decision {
   if (pending !== undefined) return { state: 'ReadOnly', message: pending, plan };
   const raise = raiseCall(observation);
   if (raise !== undefined) {
+    if (wasInvalid(raise, observation)) {
+      const message = 'writes stay disabled until you correct spec.raises, or set it to []';
+      return { state: 'ReadOnly', message, plan, call: raise, rejected: 'Rejected' };
+    }
     const message = `storing the raises on ${namesOf(survivors)} before writes are enabled`;
     return { state: 'ReadOnly', message, plan, call: raise };
   }

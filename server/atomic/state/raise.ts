@@ -59,6 +59,27 @@ export function* raiseWithPauses(
   return { counters, unmatched: [...unmatched] };
 }
 
+/** Returns the first rule that would raise no counter. It changes nothing. */
+export function* findUnmatched(
+  keyspaces: Keyspaces,
+  rules: readonly Raise[],
+): Pausable<Raise | undefined> {
+  for (const rule of rules) {
+    let matches = 0;
+    const tests = [new PrefixTest(rule.prefix)];
+    const scan = updateCounters(keyspaces.view(rule.keyspace), tests, () => {
+      matches++;
+      return undefined;
+    });
+    while (scan.next().done !== true) {
+      if (matches > 0) break;
+      yield;
+    }
+    if (matches === 0) return rule;
+  }
+  return undefined;
+}
+
 function raised(record: Int32Array, { keyspace, amount }: Raise, saturates: boolean): Int32Array {
   const value = int64At(record, valueAt(record, 0));
   const sum = value + BigInt(amount);

@@ -40,6 +40,8 @@ export class FakeMembers {
   readonly old = new Set<string>();
   /** If set, the calls about sequences and raises fail with it. */
   sequenceFailure: Error | undefined;
+  /** The prefixes that match no counter. */
+  readonly unusedPrefixes = new Set<string>();
   calls = 0;
   /** Runs before each step of a reset, which fails if it throws. */
   beforeReset: (step: string) => void = () => undefined;
@@ -141,10 +143,19 @@ export class FakeMembers {
         newer(() => {
           this.#closeRules();
         }),
-      prepareReopening: ({ lineage, raises }) =>
+      prepareReopening: ({ lineage, raises, requireMatch }) =>
         newer((own) => {
           const isReadOnly = own.reset?.phase === 'COMMITTED' && own.group?.lineage === lineage;
           if (!isReadOnly) throw new Error(`no reset to ${lineage} waits for its reopening`);
+          if (
+            requireMatch === true &&
+            raises.some(({ prefix }) => this.unusedPrefixes.has(prefix))
+          ) {
+            throw new MembershipError('EINVAL', 'no counter starts with it', {
+              number: 22,
+              outcome: 'notProposed',
+            });
+          }
           own.raises = raises;
         }),
       status: ({ linearizable }) => respond((own) => this.#statusOf(own, linearizable)),

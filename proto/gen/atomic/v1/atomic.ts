@@ -934,6 +934,8 @@ export interface PrepareReopeningRequest {
   lineage: string;
   /** Replaces the raises of an earlier call. */
   raises: CounterRaise[];
+  /** Rejects the call if a raise matches no counter, as with a mistyped prefix. Version 0.3.0 ignores it. */
+  requireMatch: boolean;
 }
 
 /** Adds an amount to the keys of a keyspace that start with a prefix. */
@@ -7514,7 +7516,7 @@ export const SetSequenceResult: MessageFns<SetSequenceResult> = {
 };
 
 function createBasePrepareReopeningRequest(): PrepareReopeningRequest {
-  return { group: "", lineage: "", raises: [] };
+  return { group: "", lineage: "", raises: [], requireMatch: false };
 }
 
 export const PrepareReopeningRequest: MessageFns<PrepareReopeningRequest> = {
@@ -7527,6 +7529,9 @@ export const PrepareReopeningRequest: MessageFns<PrepareReopeningRequest> = {
     }
     for (const v of message.raises) {
       CounterRaise.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.requireMatch !== false) {
+      writer.uint32(32).bool(message.requireMatch);
     }
     return writer;
   },
@@ -7568,6 +7573,14 @@ export const PrepareReopeningRequest: MessageFns<PrepareReopeningRequest> = {
             message.raises.push(CounterRaise.decode(reader, reader.uint32()));
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.requireMatch = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7588,6 +7601,7 @@ export const PrepareReopeningRequest: MessageFns<PrepareReopeningRequest> = {
     message.group = object.group ?? "";
     message.lineage = object.lineage ?? "";
     message.raises = object.raises?.map((e) => CounterRaise.fromPartial(e)) || [];
+    message.requireMatch = object.requireMatch ?? false;
     return message;
   },
 };

@@ -27,13 +27,16 @@ import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts'
 import type { AtomicStateMachine } from '../../../atomic/state-machine.ts';
 import type { MemberSettings } from '../../../atomic/state/settings.ts';
 import { messageOf } from '../../../../common/model/error.ts';
-import { raisesSchema } from '../../../../common/backup/raise.ts';
+import { raisesSchema, type Raise } from '../../../../common/backup/raise.ts';
 import type { Preparation } from '../../../atomic/state/sequences/sequence-encoding.ts';
 
 /** The part of a group that the maintenance service uses. */
 export type MaintainedGroup = {
   readonly node: Pick<NodeApi<Proposal>, 'snapshot' | 'readIndex' | 'status'>;
-  readonly stateMachine: Pick<AtomicStateMachine, 'checkpoints' | 'appliedIndex'>;
+  readonly stateMachine: Pick<
+    AtomicStateMachine,
+    'checkpoints' | 'appliedIndex' | 'findUnmatchedRaise'
+  >;
   readonly desiredSettings: MemberSettings;
   readonly service: Pick<AtomicServiceCore, 'listKeyspaces' | 'deleteKeyspace' | 'sequences'>;
   readonly evaluator: { readonly hasLua: boolean; preloadLua(): void };
@@ -174,10 +177,10 @@ async function stageBackup(
 }
 
 async function prepareReopening(
-  { node, prepare }: MaintainedGroup,
-  { lineage, raises }: PrepareReopeningRequest,
+  group: MaintainedGroup,
+  { lineage, raises, requireMatch }: PrepareReopeningRequest,
 ): Promise<object> {
-  const { lineage: own = '' } = node.status().identity;
+  const { lineage: own = '' } = group.node.status().identity;
   if (lineage !== own)
     throw new RaftError('EINVAL', `lineage: this member has ${own}; commit the reset first`);
   const parsed = raisesSchema.safeParse(
@@ -186,8 +189,25 @@ async function prepareReopening(
   if (raises.length > 0 && !parsed.success) {
     throw new RaftError('EINVAL', `raises: ${parsed.error.issues[0]?.message ?? ''}`);
   }
-  await prepare({ lineage, raises: parsed.data });
+  if (requireMatch && parsed.success) await requireMatches(group, parsed.data);
+  await group.prepare({ lineage, raises: parsed.data });
   return {};
+}
+
+/** @throws RaftError EINVAL if a raise matches no counter. */
+async function requireMatches(
+  { node, stateMachine }: MaintainedGroup,
+  raises: readonly Raise[],
+): Promise<void> {
+  // A member that has just restarted may not have applied its log yet.
+  await node.readIndex({ consistency: 'member' });
+  const unmatched = await stateMachine.findUnmatchedRaise(raises);
+  if (unmatched === undefined) return;
+  const { keyspace, prefix } = unmatched;
+  throw new RaftError(
+    'EINVAL',
+    `no counter of keyspace ${keyspace} starts with ${JSON.stringify(prefix)}, so its raise would have no effect`,
+  );
 }
 
 /** Waits until the member is up to date, takes a snapshot and streams its files. */
