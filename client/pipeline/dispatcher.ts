@@ -19,6 +19,8 @@ export type DispatcherOptions = Omit<LinkOptions, 'clock' | 'sender'> & {
 
 /** Limits how long closing the client waits. The servers eventually evict an unreleased session. */
 const RELEASE_TIMEOUT_MS = 1_000;
+/** Longer than the pause between retries, so a failure that persists is never older. */
+const RECENT_FAILURE_MS = 2_000;
 
 const CLOSED = clientFailure('closed', 'the client was closed');
 const CANCELLED = clientFailure('cancelled', 'the caller cancelled the call');
@@ -31,6 +33,7 @@ export class Dispatcher implements Route {
   readonly #link: ServerLink;
   /** The cause of the latest retry. Calls that wait behind it have no failure of their own. */
   #lastFailure: Failure | undefined;
+  #lastFailureAt = 0;
   #isClosed = false;
 
   constructor(options: DispatcherOptions) {
@@ -121,6 +124,7 @@ export class Dispatcher implements Route {
 
   redirect(link: CounterService, failure: Failure): boolean {
     this.#lastFailure = failure;
+    this.#lastFailureAt = this.#clock.now();
     if (this.#isClosed) this.sender.close(CLOSED);
     if (this.#isClosed || failure.code === 'exhausted') return false;
     this.#link.leave(link, failure.leader);
@@ -128,16 +132,12 @@ export class Dispatcher implements Route {
     return failure.leader !== undefined || failure.reason === 'EHOSTUNREACH';
   }
 
-  timeout({ state, lastFailure = this.#lastFailure }: RoutedBatch): Failure {
+  timeout(batch: RoutedBatch): Failure {
+    const { lastFailure = this.#lastFailure } = batch;
+    const rejection = lastFailure && this.#rejectionUntilTimeout(batch, lastFailure);
+    if (rejection !== undefined) return rejection;
     const { server } = this.#link;
-    const { message = '', reason } = lastFailure ?? {};
-    if (server !== undefined && state !== 'sent' && reason === 'ENOSPC') {
-      const text = `writes were rejected with RESOURCE_EXHAUSTED until the timeout: ${message}`;
-      return { ...clientFailure('timeout', text), reason };
-    }
-    if (state !== 'sent' && reason === 'EREADONLY') {
-      return clientFailure('timeout', `writes were rejected until the timeout: ${message}`);
-    }
+    const message = lastFailure?.message ?? '';
     const { mismatch, lastError } = this.#options.finder;
     const where =
       server === undefined
@@ -155,5 +155,21 @@ export class Dispatcher implements Route {
 
   beforeResult(): void {
     this.#lastFailure = undefined;
+  }
+
+  /** Returns the failure of a batch that has timed out because the group accepts no writes. */
+  #rejectionUntilTimeout(
+    { state, isRead }: RoutedBatch,
+    { reason, message }: Failure,
+  ): Failure | undefined {
+    if (state === 'sent') return undefined;
+    if (reason === 'ENOSPC' && this.#link.server !== undefined) {
+      const text = `writes were rejected with RESOURCE_EXHAUSTED until the timeout: ${message}`;
+      return { ...clientFailure('timeout', text), reason };
+    }
+    // The client leaves a read-only server and finds it again, so it often has none at the timeout.
+    const isRecent = this.#clock.now() - this.#lastFailureAt < RECENT_FAILURE_MS;
+    if (reason !== 'EREADONLY' || isRead || !isRecent) return undefined;
+    return clientFailure('timeout', `writes were rejected until the timeout: ${message}`);
   }
 }

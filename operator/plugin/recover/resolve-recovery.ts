@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import type { RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
 import type { RaiseSpec } from '../../api/backup-spec.ts';
+import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
@@ -88,6 +90,7 @@ export async function resolveRecovery(
   const { deps, terminal } = context;
   const { resolution, until: states, tooLate }: Resolution = RESOLUTIONS[which];
   const { spec } = await findActive(name, deps);
+  if (raise !== undefined) requireKeyspaces(raise, spec);
   const validate = (recovery: RecoveryObject) => checkResolution(which, recovery, raise, deps);
   const recovery = await requireRecoveryInProgress(name, deps);
   // Aborting before the reset loses no data, so it needs only the patch permission.
@@ -119,6 +122,18 @@ function checkResolution(
     description: 'to see the current options',
     command: commandText('status', clusterName, deps),
   });
+}
+
+/** @throws PluginError for a keyspace without a user, where a raise would most likely match nothing. */
+function requireKeyspaces(raises: readonly RaiseSpec[], spec: AtomicClusterObject['spec']): void {
+  const ofUsers = (spec?.users ?? []).map(({ name, keyspace = name }) => keyspace);
+  const known = new Set([DEFAULT_KEYSPACE, ...ofUsers]);
+  const unknown = raises.find(({ keyspace }) => !known.has(keyspace));
+  if (unknown === undefined) return;
+  throw new PluginError(
+    `no user has the keyspace ${unknown.keyspace}; nothing was changed; use one of ` +
+      `${[...known].join(', ')}, or set spec.raises of the recovery for the keys of a removed user`,
+  );
 }
 
 /** @throws PluginError if the operator would reopen without the raises. */
