@@ -196,7 +196,9 @@ class ObservedGroup {
 
   #recordedProgress(ordinal: number): Progress {
     const recorded = this.#recorded(ordinal);
-    const joined = recorded?.votes === true || recorded?.state === 'Removed';
+    // Without a leader, the operator records that state only for a disk that is empty.
+    const isEmpty = recorded?.state === 'DiskLost' && this.#cluster.status?.leader === undefined;
+    const joined = !isEmpty && (recorded?.votes === true || recorded?.state === 'Removed');
     const index = joined ? (this.#cluster.status?.watermark?.commitIndex ?? 0) : 0;
     return { joined, lastIndex: index, committedIndex: index, appliedIndex: index };
   }

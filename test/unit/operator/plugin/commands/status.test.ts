@@ -100,6 +100,21 @@ describe('status of one cluster', () => {
     expect(lines[8]).toMatch(/^Repair for 1\ds: no leader is confirmed by a quorum$/);
   });
 
+  it.each([{ denied: [] }, { denied: ['get pods/proxy'] }])(
+    'shows the empty disks of a lost majority, without $denied',
+    async ({ denied }) => {
+      for (const permission of denied) run.denied.add(permission);
+      for (const ordinal of [1, 2]) run.kubernetes.members.loseDisk(C0, ordinal);
+      await run.clock.advance(20 * SECOND_MS);
+      const lines = await linesOf('status', 'c0');
+      expect(lines.filter((line) => line.includes(' DiskLost '))).toEqual([
+        expect.stringMatching(/^! c0-1 /),
+        expect.stringMatching(/^! c0-2 /),
+      ]);
+      expect(lines[0]).toContain('c0-1: its disk is empty');
+    },
+  );
+
   it('shows why a pod is not running', async () => {
     const message = '0/3 nodes are available';
     const conditions = [{ type: 'PodScheduled', status: 'False', message }];
