@@ -175,9 +175,14 @@ export class Recoveries {
     await requireUnchanged(written, context);
     signal.throwIfAborted();
     const failure = await executeCall(step.call, { observation, replicas });
-    this.#last = { of: name, call: { ...step.call, failure } };
-    if (failure?.rejected === true) this.#reader.clearCache();
-    return { ...outcome, requeueAfterMs: REQUEUE_SOON_MS };
+    this.#recordCall(name, { ...step.call, failure });
+    return step.rejected === undefined ? { ...outcome, requeueAfterMs: REQUEUE_SOON_MS } : outcome;
+  }
+
+  #recordCall(recovery: string, call: LastCall): void {
+    this.#last = { of: recovery, call };
+    // A rejected raise says nothing about the disks, and is repeated until it is corrected.
+    if (call.failure?.rejected === true && call.type !== 'raise') this.#reader.clearCache();
   }
 }
 

@@ -99,8 +99,10 @@ describe('the plan for a cluster with rules', () => {
 });
 
 describe('the raises of a recovery', () => {
+  const users = [{ name: 'checkout', keyspace: 'shop' }];
+
   beforeEach(async () => {
-    await run.settle(1, SPEC);
+    await run.settle(1, { ...SPEC, users });
     await loseMajority();
     await approve();
   });
@@ -142,7 +144,7 @@ describe('the raises of a recovery', () => {
   });
 
   it('are rejected once the group is reopened', async () => {
-    run.kubernetes.applyClusters(1, { ...SPEC, replicas: 9 });
+    run.kubernetes.applyClusters(1, { ...SPEC, users, replicas: 9 });
     run.down.add('c0-8');
     await reopen();
     await pass();
@@ -165,6 +167,14 @@ describe('the raises of a recovery', () => {
     expect(recoveries(run)[0]?.spec?.resolution).not.toBe('Reopen');
   });
 
+  it('are rejected for a keyspace that no user has', async () => {
+    expect(await reopen('--raise', 'shop/orders=5', '--raise', 'checkout/orders=5')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('no user has the keyspace checkout'),
+    });
+    expect(recoveries(run)[0]?.spec?.resolution).not.toBe('Reopen');
+  });
+
   it('keep the group read-only if a prefix is mistyped, until it is corrected', async () => {
     run.kubernetes.members.unusedPrefixes.add('odrers');
     const withRaise = (raise: string) => run.follow(['recover', 'reopen', 'c0', '--raise', raise]);
@@ -172,13 +182,20 @@ describe('the raises of a recovery', () => {
     expect(code).toBe(1);
     expect(err).toContain('c0-0: no counter starts with it');
     expect(err).toContain('recover reopen c0 -n demo --raise KEYSPACE/PREFIX=AMOUNT');
+    expect(err).toContain(
+      `kubectl patch acr c0-recovery-1 -n demo --type=merge -p '{"spec":{"raises":[]}}'`,
+    );
     await pass(20);
     expect(survivors().map(({ reset }) => reset?.phase)).toEqual(['COMMITTED', 'COMMITTED']);
     expect(status()?.conditions).toContainEqual(
       expect.objectContaining({ type: 'Stalled', reason: 'Blocked' }),
     );
 
-    expect(await withRaise('shop/a/b=c=1000')).toMatchObject({ err: '', code: 0 });
+    expect(await withRaise('shop/a/b=c=1000')).toMatchObject({
+      out: expect.not.stringContaining('no counter'),
+      err: '',
+      code: 0,
+    });
     expect(survivors()).toMatchObject([{ raises: RAISES }, { raises: RAISES }]);
   });
 

@@ -116,11 +116,27 @@ function incompleteSteps({ spec, status }: RecoveryObject, step: MakeStep): read
   return [step(description, 'plan', '--accept-missing', missing)];
 }
 
-function readOnlySteps(recovery: RecoveryObject, step: MakeStep): readonly NextStep[] {
+function readOnlySteps(
+  recovery: RecoveryObject,
+  step: MakeStep,
+  { targetFlags }: RenderContext,
+): readonly NextStep[] {
   const rollback = step('otherwise, to roll back to the state before the recovery', 'rollback');
   if (hasRejectedRaises(recovery)) {
-    const description = 'to replace all raises and enable writes';
-    return [step(description, 'reopen', '--raise', 'KEYSPACE/PREFIX=AMOUNT'), rollback];
+    const patch = `--type=merge -p '{"spec":{"raises":[]}}'`;
+    return [
+      step(
+        'to replace all raises and enable writes',
+        'reopen',
+        '--raise',
+        'KEYSPACE/PREFIX=AMOUNT',
+      ),
+      {
+        description: 'to enable writes without any raise',
+        command: `kubectl patch acr ${recovery.metadata.name} ${targetFlags} ${patch}`,
+      },
+      rollback,
+    ];
   }
   const { resolution } = recovery.spec ?? {};
   if (resolution === 'Reopen' || resolution === 'RollBack') return [];

@@ -124,7 +124,10 @@ function checkResolution(
   });
 }
 
-/** @throws PluginError for a keyspace without a user, where a raise would most likely match nothing. */
+/**
+ * The servers check the prefixes, but not in version 0.3.0 or for an automatic reopening.
+ * @throws PluginError for a keyspace without a user, where a raise would most likely match nothing.
+ */
 function requireKeyspaces(raises: readonly RaiseSpec[], spec: AtomicClusterObject['spec']): void {
   const ofUsers = (spec?.users ?? []).map(({ name, keyspace = name }) => keyspace);
   const known = new Set([DEFAULT_KEYSPACE, ...ofUsers]);

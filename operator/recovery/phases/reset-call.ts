@@ -71,12 +71,6 @@ export function raiseCall({ spec, plan, survivors, lastCall }: Execution): Reset
   return isDeepStrictEqual(lastCall, { ...call, failure: undefined }) ? undefined : call;
 }
 
-/** Whether the last call was the same as `call`, and a member rejected its arguments. */
-export function wasInvalid(call: ResetCall, { lastCall }: Execution): boolean {
-  const failure = lastCall?.failure;
-  return failure?.code === 'EINVAL' && isDeepStrictEqual(lastCall, { ...call, failure });
-}
-
 /** Builds a call to `members`, or returns undefined if there are none. */
 export function callTo(
   type: Exclude<ResetCall['type'], 'prepare' | 'raise'>,

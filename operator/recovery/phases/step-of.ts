@@ -1,9 +1,11 @@
+import { isDeepStrictEqual } from 'node:util';
 import {
   type RecoveryPlan,
   type RecoveryState,
   FINAL_STATES,
 } from '../../api/atomic-cluster-recovery.ts';
 import type {
+  CallFailure,
   RecoveryObservation,
   RecoveryStep,
   RejectionReason,
@@ -81,7 +83,19 @@ function replicasOf({ status, assessment }: RecoveryObservation, plan: RecoveryP
 
 /** Appends the last failure to the message of a retried call. A Stale message is kept unchanged. */
 function withFailure(observation: RecoveryObservation, { state, message, call }: Decision): string {
-  const { type, failure } = observation.lastCall ?? {};
-  if (failure === undefined || call?.type !== type || state === 'Stale') return message;
+  const failure = call && failureOf(call, observation);
+  if (failure === undefined || state === 'Stale') return message;
   return `${message}; ${failure.member}: ${failure.message}`;
+}
+
+/** Returns the failure of the last call, if `call` retries it. Other raises make another call. */
+export function failureOf(
+  call: ResetCall,
+  { lastCall }: RecoveryObservation,
+): CallFailure | undefined {
+  if (lastCall?.type !== call.type) return undefined;
+  const { failure } = lastCall;
+  return call.type !== 'raise' || isDeepStrictEqual(lastCall, { ...call, failure })
+    ? failure
+    : undefined;
 }

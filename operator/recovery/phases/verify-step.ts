@@ -1,9 +1,9 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { DiskReport } from '../inventory/inventory.ts';
 import type { ObservedRecoveryGroup, RecoveryObservation } from '../recovery-observation.ts';
-import { callTo, raiseCall, wasInvalid } from './reset-call.ts';
+import { callTo, raiseCall } from './reset-call.ts';
 import { inPhase, isWithin, namesOf, type Survivor, type Execution } from '../plan/survivors.ts';
-import type { Decision } from './step-of.ts';
+import { failureOf, type Decision } from './step-of.ts';
 
 /**
  * Verifies the new group after all survivors have committed, and keeps it read-only until reopened.
@@ -44,9 +44,9 @@ function reopeningStep(observation: Execution): Decision {
   if (pending !== undefined) return { state: 'ReadOnly', message: pending, plan };
   const raise = raiseCall(observation);
   if (raise !== undefined) {
-    if (wasInvalid(raise, observation)) {
+    if (failureOf(raise, observation)?.code === 'EINVAL') {
       const message = 'writes stay disabled until you correct spec.raises, or set it to []';
-      return { state: 'ReadOnly', message, plan, call: raise, rejected: 'Rejected' };
+      return { state: 'ReadOnly', message, plan, call: raise, rejected: 'Rejected', soon: false };
     }
     const message = `storing the raises on ${namesOf(survivors)} before writes are enabled`;
     return { state: 'ReadOnly', message, plan, call: raise };
