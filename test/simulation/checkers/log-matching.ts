@@ -1,4 +1,4 @@
-import type { LogEntry } from '../../../server/raft/core/entry.ts';
+import { entryBytes, type LogEntry } from '../../../server/raft/core/entry.ts';
 import { LogIndex, Term, type LogId, type PeerId } from '../../../common/model/ids.ts';
 import { entryHash } from './entry-hash.ts';
 import { check } from './violation.ts';
@@ -66,6 +66,20 @@ export class LogMatching {
       known = this.#find({ term: Term(known.previousTerm), index: LogIndex(index - 1) });
     }
     return terms.reverse();
+  }
+
+  /** Returns the size of the entries after `index` in the log that ends at `last`. */
+  bytesAfter(index: number, last: LogId): number {
+    let bytes = 0;
+    let known = this.#find(last);
+    while (known !== undefined && known.entry.id.index > index) {
+      bytes += entryBytes(known.entry);
+      known = this.#find({
+        term: Term(known.previousTerm),
+        index: LogIndex(known.entry.id.index - 1),
+      });
+    }
+    return bytes;
   }
 
   /** Checks that an entry read from a log equals the entry that was written. */

@@ -16,9 +16,11 @@ export function isExpectedStop(
   if (!reason.includes('ENOSPC')) return reason.includes(DISK_FAULT);
   // The error has the type `stable` if the entries were written together with a new term.
   const isLogWrite = reason.startsWith('log: ') || reason.includes('cannot write the log');
-  if (!isLogWrite || segmentBytesMax > SMALL_SEGMENT_BYTES) return false;
+  if (!isLogWrite) return false;
   const hadBacklog = server.tracker.durable.durableIndex() < server.lastIndexAtFill;
-  return hadBacklog || isWritingConfiguration(server);
+  if (segmentBytesMax <= SMALL_SEGMENT_BYTES) return hadBacklog || isWritingConfiguration(server);
+  // The log preallocates only one spare segment; see the limits in docs/guides/capacity.md.
+  return hadBacklog && server.backlogBytesAtFill > segmentBytesMax;
 }
 
 /** A member repairs a segment from its state, which lacks the entries that it has yet to apply. */

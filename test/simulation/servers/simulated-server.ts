@@ -56,6 +56,8 @@ export class SimulatedServer {
   isInitialized = false;
   /** The last entry that the node had accepted when another writer last took the free space. */
   lastIndexAtFill = 0;
+  /** The size of the entries that were not durable at that time. */
+  backlogBytesAtFill = 0;
   readonly #scheduler: Scheduler;
   readonly #random: SimulationRandom;
   readonly #startNode: StartNode;
@@ -166,6 +168,8 @@ export class SimulatedServer {
   fillDisk(capacityBytes: number): void {
     this.disk.capacityBytes = capacityBytes;
     this.lastIndexAtFill = this.node()?.node.status().lastIndex ?? 0;
+    const { durable, observer } = this.tracker;
+    this.backlogBytesAtFill = observer.logs.bytesAfter(durable.durableIndex(), durable.lastLog());
   }
 
   /** Keeps every sync from completing until `resumeSyncs` is called. */
