@@ -426,6 +426,7 @@ describe('atomic.v1.MaintenanceService', () => {
         },
       },
       stateMachine: {
+        findUnmatchedRaise: () => Promise.resolve(undefined),
         checkpoints: { hashAt: (index: number) => hashes.get(index) } as never,
         appliedIndex: 9,
       },

@@ -86,7 +86,12 @@ export async function resetByPlan(
   const planHash = ending === 'undone' ? 'aaaaaaaa' : 'bbbbbbbb';
   const rest = ending === 'undone' ? [CLI.closeReset, CLI.undoReset] : [CLI.reopenReset];
   const { lineage } = await pair.leader.call(CLI.getReplica, { groupId, verify: false });
-  const reopening = { group: groupId, lineage: afterPlan(lineage, planHash), raises };
+  const reopening = {
+    group: groupId,
+    lineage: afterPlan(lineage, planHash),
+    raises,
+    requireMatch: false,
+  };
   await prepareReset(pair, planHash);
   for (const step of [CLI.commitReset, ...rest]) {
     for (const member of members) {
