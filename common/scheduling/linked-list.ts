@@ -46,6 +46,13 @@ export class LinkedList<Item> {
     return true;
   }
 
+  /** Removes and returns the oldest item, or undefined if the list is empty. */
+  shift(): Item | undefined {
+    const link = this.#first;
+    if (link !== undefined) this.remove(link);
+    return link?.item;
+  }
+
   /** Returns the links of the matching items, oldest first. Later changes do not affect the array. */
   links(matches: (item: Item) => boolean): Link<Item>[] {
     const links: Link<Item>[] = [];

@@ -1,8 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import type { CounterPage } from '../../../../common/counters/service.ts';
 import type { RowOperation } from '../../../../common/counters/operation.ts';
-import { MonotonicMs } from '../../../../common/model/ids.ts';
-import { systemClock } from '../../../../server/raft/index.ts';
+import { MonotonicMs, Term } from '../../../../common/model/ids.ts';
+import { WINDOW_BYTES } from '../../../../server/atomic/service/write-windows.ts';
+import { RaftError, systemClock } from '../../../../server/raft/index.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
 
@@ -92,6 +93,45 @@ describe('a keyspace that floods the leader', () => {
     };
     await Promise.all([...Array<string>(50).fill('flood'), 'shop'].map(list));
     expect(pages.indexOf('shop')).toBe(1);
+  });
+});
+
+describe('a keyspace with several windows of large writes', () => {
+  const BATCHES = 100;
+  const ROWS = 200;
+  const LARGE = Array.from({ length: ROWS }, () => ({ ...ADD, key: 'k'.repeat(256) }));
+  const flood = (rig: ServiceRig) =>
+    Array.from({ length: BATCHES }, () => rig.write(LARGE, { keyspace: 'flood' }));
+
+  it("delays another keyspace's write by one window, and keeps its own order", async () => {
+    const rig = await ServiceRig.configured();
+    const writes = flood(rig);
+    expect(await rig.write([ADD], { keyspace: 'shop' })).toMatchObject([{ value: 1n }]);
+    const firsts = (await Promise.all(writes)).map((one) => ('reason' in one ? one : one[0]));
+    expect(firsts).toMatchObject(writes.map((_, at) => ({ value: BigInt(at * ROWS + 1) })));
+    const log = Buffer.concat(rig.node.proposed.map(({ data }) => data));
+    expect(log.length).toBeGreaterThan(4 * WINDOW_BYTES);
+    expect(log.indexOf('shop')).toBeLessThan(1.1 * WINDOW_BYTES);
+    expect(rig.core.operationsInFlight).toBe(0);
+  });
+
+  it('has none of them proposed in a later term, and can then write again', async () => {
+    const rig = await ServiceRig.configured();
+    const writes = flood(rig);
+    rig.machine.onLeaderStop(new RaftError('EPERM', 'stepped down'));
+    rig.machine.onLeaderStart(Term(2));
+    expect(await Promise.all(writes)).toMatchObject(writes.map(() => ({ outcome: 'notProposed' })));
+    expect((await Promise.all(flood(rig))).at(-1)).toMatchObject({
+      [ROWS - 1]: { value: BigInt(BATCHES * ROWS) },
+    });
+  });
+
+  it('gets a failure for each if the node rejects entries', async () => {
+    const rig = await ServiceRig.configured();
+    rig.node.applyError = new RaftError('ENOSPC', 'full');
+    const writes = flood(rig);
+    expect(await Promise.all(writes)).toMatchObject(writes.map(() => ({ reason: 'ENOSPC' })));
+    expect(rig.core.operationsInFlight).toBe(0);
   });
 });
 
