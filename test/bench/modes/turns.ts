@@ -111,8 +111,9 @@ async function* runsOf(each: Case, group: ProbedGroup, signal: AbortSignal): Asy
     const writer = await group.prepare(each);
     // The reader is first, because it leaves the data as it is.
     for (const user of [readerOf(writer), writer]) {
-      const measured = await group.measure((roles) =>
-        send({ server: roles[role], user, writer }, signal),
+      const measured = await group.measure(
+        (roles) => send({ server: roles[role], user, writer }, signal),
+        each,
       );
       yield {
         ...measured,

@@ -10,7 +10,6 @@ export const BYSTANDER = 'bystander';
 const INTERVAL_MS = 5;
 const { path, requestSerialize } = AtomicServiceService.add;
 const REQUEST = requestSerialize(AddRequest.create({ name: 'calls', delta: 1n }));
-const HEADERS = { ...headersOf(BYSTANDER), 'grpc-timeout': '1S' };
 const OVERLOADED: number = status.RESOURCE_EXHAUSTED;
 
 /** Calls that were rejected with the retryable RESOURCE_EXHAUSTED, and those that failed otherwise. */
@@ -20,12 +19,14 @@ export type BystanderCalls = { overloaded: number; failed: number };
 export async function besideBystander<Result>(
   server: ServerProcess,
   work: () => Promise<Result>,
+  timeoutMs = 1_000,
 ): Promise<BystanderCalls & { readonly result: Result }> {
   using connection = new GrpcCaller(server);
   const calls: BystanderCalls = { overloaded: 0, failed: 0 };
+  const headers = { ...headersOf(BYSTANDER), 'grpc-timeout': `${timeoutMs}m` };
   const done = new AbortController();
   const call = async (): Promise<void> => {
-    const { code } = await connection.call(path, REQUEST, HEADERS).catch(() => ({ code: NaN }));
+    const { code } = await connection.call(path, REQUEST, headers).catch(() => ({ code: NaN }));
     if (code === OVERLOADED) calls.overloaded++;
     else if (code !== 0) calls.failed++;
   };

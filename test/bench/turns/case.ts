@@ -15,6 +15,8 @@ export type Setup = {
   readonly limitMib?: 1 | 64;
   /** Redis commands that follow `BASE_SEED`. Those that exceed the memory limit are ignored. */
   readonly seed?: () => readonly Request[];
+  /** The deadline of the bystander's calls. Only a case under the limits of turns.md may raise it. */
+  readonly bystanderTimeoutMs?: number;
 };
 
 /** Sends a load, and returns the response to its first request as text. */

@@ -145,10 +145,9 @@ export class ProbedGroup {
   }
 
   /** Measures from the start of `work`, which returns a response, until all members have caught up. */
-  async measure(work: (roles: Roles) => Promise<string>): Promise<Measurement> {
+  async measure(work: (roles: Roles) => Promise<string>, setup: Setup = {}): Promise<Measurement> {
     const { leader, lastIndex } = await this.roles();
-    // The bystander's writes also tell the followers what is committed, sooner than a heartbeat.
-    const { result, ...calls } = await besideBystander(leader, async () => {
+    const measured = async () => {
       const before = await this.roles(lastIndex);
       await this.#takeTurns(before);
       const response = await work(before);
@@ -156,7 +155,9 @@ export class ProbedGroup {
       const elections = after.term - (this.#term ?? before.term);
       this.#term = after.term;
       return { ...(await this.#takeTurns(before)), elections, response };
-    });
+    };
+    // The bystander's writes also tell the followers what is committed, sooner than a heartbeat.
+    const { result, ...calls } = await besideBystander(leader, measured, setup.bystanderTimeoutMs);
     return { ...calls, ...result };
   }
 

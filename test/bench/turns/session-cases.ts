@@ -115,7 +115,12 @@ const ROW_CASES = [
   }),
   operations('reserve and settle', () => [...reserve(idOf(1), SHORT_KEYS), ...settle(idOf(1))]),
   operations('settle a few', (n) => settle(idOf(n % FEW)), FEW_RESERVATIONS),
-  operations('settle', (n) => settle(idOf(n % MANY)), { ...MANY_RESERVATIONS, shapes: ['batch'] }),
+  // One batch is one entry, which no other write can pass.
+  operations('settle', (n) => settle(idOf(n % MANY)), {
+    ...MANY_RESERVATIONS,
+    shapes: ['batch'],
+    bystanderTimeoutMs: 5_000,
+  }),
   operations('extend', extend),
 ];
 
