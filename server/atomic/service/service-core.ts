@@ -239,6 +239,7 @@ export class AtomicServiceCore implements GroupService {
     const problem = checkKeyspaceName(keyspace);
     if (problem !== undefined) throw new RaftError('EINVAL', `keyspace: ${problem}`);
     const proposal: Proposal = { applied: false };
+    this.#writes.proposeHeld(keyspace);
     await this.#writes.propose({ data: encodeDeleteKeyspace(keyspace), context: proposal });
     return proposal.existed === true;
   }
@@ -325,7 +326,7 @@ export class AtomicServiceCore implements GroupService {
     return isImminent ? { ...failure, code: 'unavailable', reason: 'EAGAIN' } : failure;
   }
 
-  /** Evaluates a member's procedures once the earlier writes are applied, and logs their writes. */
+  /** Evaluates a member's procedures once the proposed writes are applied, and logs their writes. */
   evaluate(keyspace: string, call: EvaluateCall): void {
     const { procedures, writeId, requests = 1 } = call;
     const load = {

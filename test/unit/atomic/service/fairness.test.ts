@@ -102,21 +102,28 @@ describe('a keyspace with several windows of large writes', () => {
   const LARGE = Array.from({ length: ROWS }, () => ({ ...ADD, key: 'k'.repeat(256) }));
   const flood = (rig: ServiceRig) =>
     Array.from({ length: BATCHES }, () => rig.write(LARGE, { keyspace: 'flood' }));
+  const logOf = ({ node }: ServiceRig) => Buffer.concat(node.proposed.map(({ data }) => data));
+
+  async function sharedRig(): Promise<ServiceRig> {
+    const rig = await ServiceRig.configured();
+    await Promise.all(['flood', 'shop'].map((keyspace) => rig.write([ADD], { keyspace })));
+    return rig;
+  }
 
   it("delays another keyspace's write by one window, and keeps its own order", async () => {
-    const rig = await ServiceRig.configured();
+    const rig = await sharedRig();
     const writes = flood(rig);
-    expect(await rig.write([ADD], { keyspace: 'shop' })).toMatchObject([{ value: 1n }]);
+    expect(await rig.write([ADD], { keyspace: 'late' })).toMatchObject([{ value: 1n }]);
     const firsts = (await Promise.all(writes)).map((one) => ('reason' in one ? one : one[0]));
     expect(firsts).toMatchObject(writes.map((_, at) => ({ value: BigInt(at * ROWS + 1) })));
-    const log = Buffer.concat(rig.node.proposed.map(({ data }) => data));
+    const log = logOf(rig);
     expect(log.length).toBeGreaterThan(4 * WINDOW_BYTES);
-    expect(log.indexOf('shop')).toBeLessThan(1.1 * WINDOW_BYTES);
+    expect(log.indexOf('late')).toBeLessThan(1.1 * WINDOW_BYTES);
     expect(rig.core.operationsInFlight).toBe(0);
   });
 
   it('has none of them proposed in a later term, and can then write again', async () => {
-    const rig = await ServiceRig.configured();
+    const rig = await sharedRig();
     const writes = flood(rig);
     rig.machine.onLeaderStop(new RaftError('EPERM', 'stepped down'));
     rig.machine.onLeaderStart(Term(2));
@@ -126,8 +133,36 @@ describe('a keyspace with several windows of large writes', () => {
     });
   });
 
-  it('gets a failure for each if the node rejects entries', async () => {
+  it('has none of them proposed after their deadline', async () => {
+    const rig = await sharedRig();
+    rig.node.held = true;
+    const writes = flood(rig);
+    await rig.clock.advance(rig.core.deadlineAfter(0) - rig.clock.now() + 100);
+    expect(await Promise.all(writes)).toMatchObject(writes.map(() => ({ outcome: 'unknown' })));
+    rig.node.release();
+    await rig.write([ADD], { keyspace: 'flood' });
+    expect(logOf(rig).length).toBeLessThan(1.1 * WINDOW_BYTES);
+    expect(rig.core.operationsInFlight).toBe(0);
+  });
+
+  it('is not created again by them after its deletion', async () => {
+    const rig = await sharedRig();
+    await Promise.all([...flood(rig), rig.core.deleteKeyspace('flood')]);
+    expect(rig.machine.state.keyspaces.selected('flood')).toEqual([]);
+  });
+
+  it('has all of them proposed at once if it is the only keyspace', async () => {
     const rig = await ServiceRig.configured();
+    rig.node.held = true;
+    const writes = flood(rig);
+    await rig.clock.advance(50);
+    expect(logOf(rig).length).toBeGreaterThan(4 * WINDOW_BYTES);
+    rig.node.release();
+    await Promise.all(writes);
+  });
+
+  it('gets a failure for each if the node rejects entries', async () => {
+    const rig = await sharedRig();
     rig.node.applyError = new RaftError('ENOSPC', 'full');
     const writes = flood(rig);
     expect(await Promise.all(writes)).toMatchObject(writes.map(() => ({ reason: 'ENOSPC' })));
