@@ -183,7 +183,7 @@ describe('the raises of a recovery', () => {
     expect(err).toContain('c0-0: no counter starts with it');
     expect(err).toContain('recover reopen c0 -n demo --raise KEYSPACE/PREFIX=AMOUNT');
     expect(err).toContain(
-      `kubectl patch acr c0-recovery-1 -n demo --type=merge -p '{"spec":{"raises":[]}}'`,
+      `kubectl patch acr c0-recovery-1 -n demo --field-manager=atomicraft-admin --type=merge -p '{"spec":{"raises":[]}}'`,
     );
     await pass(20);
     expect(survivors().map(({ reset }) => reset?.phase)).toEqual(['COMMITTED', 'COMMITTED']);

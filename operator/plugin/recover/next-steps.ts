@@ -1,4 +1,5 @@
 import type { RecoveryPlan, RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
+import { ADMIN_MANAGER } from '../../api/field-manager.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PluginError } from '../io/failure.ts';
 import { OPERATOR_PODS } from '../render/advice.ts';
@@ -133,7 +134,7 @@ function readOnlySteps(
       ),
       {
         description: 'to enable writes without any raise',
-        command: `kubectl patch acr ${recovery.metadata.name} ${targetFlags} ${patch}`,
+        command: `kubectl patch acr ${recovery.metadata.name} ${targetFlags} --field-manager=${ADMIN_MANAGER} ${patch}`,
       },
       rollback,
     ];
