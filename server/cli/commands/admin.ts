@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
 import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
+import { bootstrapGroup } from '../../../client/admin/bootstrap-group.ts';
 import {
   addAndConfirm,
   removeAndConfirm,
@@ -181,9 +182,17 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     run: (client, { peer }) => client.promoteLearner(peer).then(silent),
   },
   bootstrap: {
-    description: 'Make a server with an empty disk the only voter of the new cluster --cluster_id.',
+    description:
+      'Make a server with an empty disk the only voter of the new cluster --cluster_id. With ' +
+      '--new_peers, create a group of those servers if all of them respond and are empty.',
     needs: ['group', 'peer', 'clusterId'],
-    run: async (client, { peer, clusterId }) => {
+    run: async (client, flags) => {
+      const { peer, clusterId } = flags;
+      if (Object.hasOwn(flags, 'newPeers')) {
+        const created = await bootstrapGroup(flags, clientOptionsOf(flags));
+        const text = created ? 'created the group' : 'the group already exists';
+        return { text, json: { created } };
+      }
       const incarnation = await client.bootstrap(peer, clusterId);
       return { text: incarnation, json: { incarnation } };
     },
@@ -266,8 +275,8 @@ function commandOf(
     .addOption(
       new Option(
         '--new-peers <peers>',
-        'comma-separated peers of the new configuration (required)',
-      ).hideHelp(!needs.includes('newPeers')),
+        `comma-separated peers of the new configuration${needs.includes('newPeers') ? ' (required)' : ''}`,
+      ).hideHelp(!needs.includes('newPeers') && name !== 'bootstrap'),
     )
     .option('--timeout-ms <ms>', 'timeout of each call; -1 disables it', wholeNumber(-1), -1)
     .option(
