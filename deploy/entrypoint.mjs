@@ -5,15 +5,39 @@ const PROGRAMS = {
   operator: '../dist/atomic-operator/main.js',
 };
 
-const [name, ...args] = process.argv.slice(2);
-const program = Object.hasOwn(PROGRAMS, name ?? '') ? PROGRAMS[name] : undefined;
-if (program === undefined) {
-  const names = Object.keys(PROGRAMS).join(', ');
-  process.stderr.write(
-    `atomicraft: expected one of ${names}, then its flags; got "${name ?? ''}"\n`,
-  );
-  process.exitCode = 64;
-} else {
+const HELP = `Atomicraft: replicated atomic counters over gRPC and the Redis protocol.
+
+Usage: docker run IMAGE PROGRAM [FLAG...]
+
+Programs:
+  server     A member of a Raft group (atomic-server). Its data is in /data.
+  client     The command line (atomic).
+  operator   The Kubernetes operator (atomic-operator).
+
+PROGRAM --help lists the flags of a program.
+
+Start one server for development, without TLS or users, and count:
+  docker run -d --name counters -v counters:/data \\
+    -p 127.0.0.1:8300:8300 -p 127.0.0.1:8400:8400 -p 127.0.0.1:6379:6379 IMAGE server --dev
+  docker exec counters atomic add page-views
+`;
+
+async function run(name, args) {
+  // Selects the server's defaults for a container; see server/config/server-options.ts.
+  process.env.ATOMIC_IN_IMAGE = 'true';
   process.argv = [process.argv[0], `atomicraft ${name}`, ...args];
-  await import(program);
+  await import(PROGRAMS[name]);
+}
+
+const [name = '', ...args] = process.argv.slice(2);
+if (Object.hasOwn(PROGRAMS, name)) {
+  await run(name, args);
+} else if (['--help', '-h', 'help'].includes(name)) {
+  process.stdout.write(HELP);
+} else if (['--version', '-V', 'version'].includes(name)) {
+  await run('server', ['--version']);
+} else {
+  const names = Object.keys(PROGRAMS).join(', ');
+  process.stderr.write(`atomicraft: the first argument must be one of ${names}\n\n${HELP}`);
+  process.exitCode = 64;
 }

@@ -190,7 +190,9 @@ export async function startGroup(
   // A group that starts with rules must not serve without them, as one that is being upgraded does.
   if (isNew && options.sequences.length > 0) await preparation.require(node.origin().lineage);
   if (!storage.identity.current().joined) {
-    logger.info('not a member yet: waiting to be added or bootstrapped; see --initial_state');
+    logger.info(
+      'not a member yet: waiting to be added or bootstrapped; see --initial_state and --dev',
+    );
   }
   const served = serve(node, stateMachine, { options, deps, problems, preparation });
   return {

@@ -507,7 +507,9 @@ export class MembershipClient implements AsyncDisposable {
     const isReachable = (one: string) => this.#pool.reachable(one, PROBE_TIMEOUT_MS);
     const others = this.#conf.map(peerAddress).filter((other) => other !== address);
     if (others.length === 0) return undefined;
-    if ((await isReachable(address)) && (await this.#mayCall(address))) return undefined;
+    // Development servers all advertise 127.0.0.1:8300, whichever port their container publishes.
+    const mayDial = !this.#addresses.isSoleAdvertised(address);
+    if (mayDial && (await isReachable(address)) && (await this.#mayCall(address))) return undefined;
     const probes = others.map(async (other) => {
       if (await isReachable(other)) return other;
       throw new Error(`${other} cannot be reached`);

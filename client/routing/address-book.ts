@@ -38,6 +38,11 @@ export class AddressBook {
     return this.#advertised.has(address) && !this.#given.has(address);
   }
 
+  /** Returns whether `address` is only advertised, and by a group of one member. */
+  isSoleAdvertised(address: string): boolean {
+    return this.#advertised.size === 1 && this.isOnlyAdvertised(address);
+  }
+
   /**
    * Replaces the advertised addresses with those that a verified member reported. Returns whether
    * the group seems to have been created again: the same addresses now hold only other disks.

@@ -9,6 +9,12 @@ const GIB = 1 << 30;
 const DAY_MS = 86_400_000;
 
 const ADDRESSING_FLAGS = section('Addresses and members', {
+  dev: boolean(
+    false,
+    'Run a group of one server for development, without TLS or users: gRPC on port 8300, Redis ' +
+      'clients on 6379 and HTTP on 8400. It keeps its data in --data_path. It listens on ' +
+      '127.0.0.1, or on all interfaces in the image.',
+  ),
   port: integer(
     { min: 0, max: 65_535, fallback: 8100 },
     'Port of the gRPC services: counters, peers, administration. 0 starts a group of one server on ' +
@@ -117,6 +123,7 @@ const STORAGE_FLAGS = section('Data and log', {
   dataPath: text(
     {
       fallback: './data',
+      shownDefault: './data, or /data in the image',
       placeholder: 'folder',
       check: (value) => (value === '' ? 'expected a folder, got nothing' : undefined),
     },

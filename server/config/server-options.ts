@@ -11,6 +11,7 @@ import {
   type GivenFlags,
 } from './command-line.ts';
 import { readConfigFile } from './config-file.ts';
+import { checkDevFlags, DEV_DEFAULTS, storedDevPeer } from './dev-server.ts';
 import { isLoopback } from './loopback.ts';
 import { serverFlagsSchema, type RawServerFlags } from './server-flags.ts';
 import { parsePeerId, parsePeers, peerFields, type PeerId } from '../raft/index.ts';
@@ -71,7 +72,8 @@ corrupt (with --inspect_on_corruption only when it is full);
 /**
  * Reads the server's command line and config file, and reserves the free ports that they ask for.
  *
- * @throws UsageError with one line for each problem, or ListenError.
+ * @throws UsageError with one line for each problem; ListenError; or RaftError if --dev cannot use
+ * the data directory.
  */
 export async function parseServerFlags(
   argv: readonly string[],
@@ -94,14 +96,29 @@ export async function parseServerFlags(
     given[name] === undefined && fromFile[name] !== undefined
       ? `${String(path)}: ${snakeCase(name)}`
       : `--${snakeCase(name)}`;
-  const flags = validateFlags(serverFlagsSchema, { ...fromFile, ...given }, where);
-  if (flags.port !== 0) return { type: 'run', options: await combined(flags) };
-  const hasDataPath = (given['dataPath'] ?? fromFile['dataPath']) !== undefined;
-  return { type: 'run', options: await disposable(flags, hasDataPath) };
+  const chosen = { ...fromFile, ...given };
+  const { dev } = validateFlags(serverFlagsSchema, chosen, where);
+  if (dev) checkDevFlags(chosen);
+  const flags = validateFlags(serverFlagsSchema, { ...defaultsOf(dev), ...chosen }, where);
+  if (flags.port === 0) {
+    return { type: 'run', options: await disposable(flags, dev || 'dataPath' in chosen) };
+  }
+  return { type: 'run', options: await (dev ? groupOfOne(flags) : combined(flags)) };
+}
+
+/** Returns the defaults that --dev and the image (deploy/entrypoint.mjs) replace. */
+function defaultsOf(dev: boolean): GivenFlags {
+  const isInImage = process.env['ATOMIC_IN_IMAGE'] === 'true';
+  return {
+    ...(dev && DEV_DEFAULTS),
+    ...(isInImage && { dataPath: '/data' }),
+    // A published port does not lead to the container's loopback interface.
+    ...(isInImage && dev && { listenAddress: '::' }),
+  };
 }
 
 /** Returns the options for --port=0. No other member can know that port, so the server is alone. */
-async function disposable(flags: RawServerFlags, hasDataPath: boolean): Promise<ServerOptions> {
+async function disposable(flags: RawServerFlags, keepsData: boolean): Promise<ServerOptions> {
   if (flags.peer !== '' || flags.conf !== '') {
     throw new UsageError(
       '--port: 0 starts a new group of one server; omit --peer and --conf, or give a port',
@@ -110,16 +127,24 @@ async function disposable(flags: RawServerFlags, hasDataPath: boolean): Promise<
   const host = withoutBrackets(flags.listenAddress) || '127.0.0.1';
   const port = await freePort(host);
   const httpHost = withoutBrackets(flags.httpAddress) || host;
-  const dataPath = hasDataPath ? flags.dataPath : resolve(tmpdir(), `atomicraft-${randomUUID()}`);
-  const options = await combined({
+  const dataPath = keepsData ? flags.dataPath : resolve(tmpdir(), `atomicraft-${randomUUID()}`);
+  const options = await groupOfOne({
     ...flags,
     port,
     httpPort: flags.httpPort === 'auto' ? String(await freePort(httpHost)) : flags.httpPort,
-    conf: `127.0.0.1:${port}`,
-    initialState: 'new',
     dataPath,
   });
-  return hasDataPath ? options : { ...options, temporaryPath: dataPath };
+  return keepsData ? options : { ...options, temporaryPath: dataPath };
+}
+
+/**
+ * Returns the options of a server that is its group's only voter. No member dials its peer ID, so
+ * the ID stays valid when the server's host or port changes.
+ */
+async function groupOfOne(flags: RawServerFlags): Promise<ServerOptions> {
+  const stored = flags.dev ? await storedDevPeer(resolve(flags.dataPath)) : undefined;
+  const peer = stored ?? `127.0.0.1:${flags.port}`;
+  return combined({ ...flags, peer, conf: peer, initialState: 'new' });
 }
 
 function freePort(host: string): Promise<number> {

@@ -275,7 +275,8 @@ export async function runProgram(
   return startProgram(program, args, nodeFlags).ended;
 }
 
-function startProgram(
+/** Starts one of the project's programs. The caller must end it. */
+export function startProgram(
   program: string,
   args: readonly string[],
   nodeFlags: readonly string[] = [],

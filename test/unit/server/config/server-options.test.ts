@@ -193,6 +193,10 @@ describe('parseServerFlags', () => {
     [['--peer=0.0.0.0:1'], 'other members cannot connect to 0.0.0.0'],
     [['--port=0', '--conf=a:1'], 'omit --peer and --conf'],
     [['--port=0', '--peer=a:1'], 'omit --peer and --conf'],
+    [['--dev', '--conf=a:1'], 'omit --dev or --conf'],
+    [['--dev', '--tls_path=/tls'], 'omit --dev or --tls_path'],
+    [['--dev', '--users_file=users.json'], 'omit --dev or --users_file'],
+    [['--dev', '--cluster_id=production'], 'omit --dev or --cluster_id'],
     [['--initial_state=new'], 'a new group needs its voters'],
     [['--initial_state=new', '--conf=a:1'], "does not contain this server's peer id"],
     [['--group=../x'], 'must be 1 to 100 letters'],
@@ -240,4 +244,15 @@ it('makes --port=0 a new group on free ports, and deletes only a folder of its o
   expect([[...conf], temporaryPath]).toEqual([[peer], groups[0].dataPath]);
   const kept = await parseServerFlags(['--port=0', '--data_path=./data'], '9.9.9');
   expect(kept).not.toHaveProperty('options.temporaryPath');
+});
+
+it('gives --dev fixed ports on loopback', async () => {
+  expect(await options('--dev', '--data_path=/nonexistent')).toMatchObject({
+    port: 8300,
+    respPort: 6379,
+    httpPort: 8400,
+    listenAddress: '127.0.0.1',
+    httpAddress: '127.0.0.1',
+    raftSync: true,
+  });
 });
