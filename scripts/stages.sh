@@ -11,7 +11,7 @@ summary_arguments=()
 background_groups=()
 
 install_test_tools() {
-  local packages=(prometheus=promtool strace e2fsprogs=mkfs.ext4 nginx haproxy)
+  local packages=(prometheus=promtool strace e2fsprogs=mkfs.ext4 nginx haproxy zsh fish)
   if [ -z "${CHROMIUM_PATH:-}" ] && ! command -v chromium chromium-browser google-chrome >/dev/null; then
     packages+=(chromium fonts-dejavu-core=chromium)
   fi

@@ -5,6 +5,7 @@ import { packageVersion } from '../../common/process/version.ts';
 import { adminCommand } from './commands/admin.ts';
 import { argumentsOf } from './commands/arguments.ts';
 import { benchCommand } from './commands/bench.ts';
+import { completionCommand, printCompletions } from './commands/completion.ts';
 import { copyCommand } from './commands/copy.ts';
 import { countCommand } from './commands/count.ts';
 import { dataCommands } from './commands/data.ts';
@@ -13,6 +14,7 @@ import { reservationCommands } from './commands/reservations.ts';
 import { statusCommand } from './commands/status.ts';
 import { testCommand } from './commands/test.ts';
 import { EXIT, EXIT_CODES_HELP, describeFailure, usageText } from './exit-code.ts';
+import { addGroupedCommands, ATOMIC_HELP } from './help.ts';
 import { processOutput } from '../../common/process/process-output.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -28,7 +30,9 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
   const badInput = BRAFT_COMMANDS.has(argv[0] ?? '') ? EXIT.braftFailure : EXIT.badInput;
   try {
     const converted = argumentsOf(argv);
-    await programOf(terminal, converted).parseAsync(converted, { from: 'user' });
+    const program = programOf(terminal, converted);
+    if (argv[0] === 'complete' && argv[1] === '--') await printCompletions(program, argv.slice(2));
+    else await program.parseAsync(converted, { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError) {
       if (error.exitCode !== 0) terminal.warn(usageErrorText(error, argv));
@@ -45,24 +49,22 @@ function programOf(terminal: Terminal, argv: readonly string[]): Command {
   const program = new Command('atomic')
     .description('Read, write and benchmark replicated counters, and administer their servers.')
     .version(packageVersion(), '-V, --version', 'Print the version and exit.')
-    // Without aliases and "[options]", the descriptions fit into 80 columns.
-    .configureHelp({
-      subcommandTerm: (command) =>
-        `${command.name()} ${command.usage().replace(/^\[options\] ?/, '')}`.trimEnd(),
-    })
     .addHelpText('afterAll', EXIT_CODES_HELP)
     .addHelpText('afterAll', 'Flags may be written with hyphens or underscores, as -x=y or --x y.');
-  for (const command of dataCommands(terminal)) program.addCommand(command);
-  for (const command of reservationCommands(terminal)) program.addCommand(command);
-  program.addCommand(lockCommand(terminal, argv));
-  program.addCommand(unlockCommand(terminal));
-  program.addCommand(copyCommand(terminal));
-  program.addCommand(countCommand(terminal));
-  program.addCommand(benchCommand(terminal));
-  program.addCommand(statusCommand(terminal));
-  program.addCommand(adminCommand(terminal));
-  program.addCommand(testCommand(terminal));
-  return throwOnError(program);
+  const commands = [
+    ...dataCommands(terminal),
+    ...reservationCommands(terminal),
+    lockCommand(terminal, argv),
+    unlockCommand(terminal),
+    copyCommand(terminal),
+    countCommand(terminal),
+    benchCommand(terminal),
+    statusCommand(terminal),
+    adminCommand(terminal),
+    testCommand(terminal),
+    completionCommand(terminal),
+  ];
+  return throwOnError(addGroupedCommands(program, commands, ATOMIC_HELP));
 }
 
 /** Makes commander throw instead of exiting, so that `runCommandLine` prints each error once. */

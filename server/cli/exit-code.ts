@@ -32,7 +32,7 @@ Exit codes:
        test), exists (exchange --if-absent) or does not exist (expire, ttl), or the
        reservation does not exist (settle, extend, unlock)
   6    the history is not shown to be linearizable (bench --verify)
-  7    a bound or a rate would be exceeded, and nothing changed (add, reserve, throttle)
+  7    a bound or a rate would be exceeded, and nothing changed (add, decr, reserve, throttle)
   110  timed out (test)
   123  the lock was lost (lock, which otherwise exits with its command's code)
   124  the lock was not granted within --wait (lock)

@@ -198,6 +198,11 @@ describe.each([
     await root.run(node, 'entries.js');
   });
 
+  test('atomic completes its commands', async () => {
+    const { stdout } = await root.run(node, root.bin('atomic'), 'complete', '--', 'adm');
+    expect(stdout).toMatch(/^admin\t/);
+  });
+
   for (const program of PROGRAMS) {
     test(`${program} prints its version`, async () => {
       const argument = program === 'kubectl-atomic' ? 'version' : '--version';

@@ -11,6 +11,7 @@ export type Facility =
   | 'chromium'
   | 'envoy'
   | 'expendableNodes'
+  | 'fish'
   | 'go'
   | 'grpcurl'
   | 'haproxy'
@@ -32,7 +33,8 @@ export type Facility =
   | 'strictPython'
   | 'traefik'
   | 'valkey'
-  | 'weed';
+  | 'weed'
+  | 'zsh';
 
 type Requirement = { readonly isMet: () => boolean; readonly remedy: string };
 
@@ -55,6 +57,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => process.env['KUBECONFIG'] === undefined,
     remedy: 'unset KUBECONFIG: only nodes of the test cluster may be crashed',
   },
+  fish: { isMet: () => isOnPath('fish'), remedy: 'apt-get install fish' },
   go: { isMet: () => isOnPath('go'), remedy: 'install Go 1.26 or newer' },
   grpcurl: {
     isMet: () => isOnPath('grpcurl'),
@@ -104,6 +107,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
   traefik: { isMet: () => isOnPath('traefik'), remedy: 'install traefik 3.7.1 from conda-forge' },
   valkey: referenceRequirement('valkey'),
   weed: { isMet: () => isOnPath('weed'), remedy: 'install seaweedfs 4.18 from conda-forge' },
+  zsh: { isMet: () => isOnPath('zsh'), remedy: 'apt-get install zsh' },
 };
 
 function referenceRequirement(reference: Reference): Requirement {

@@ -36,6 +36,11 @@ describe("the image's files", () => {
     });
   });
 
+  it('complete the commands of the client', () => {
+    expect(runEntryPoint('client', 'completion', 'zsh').stdout).toContain('#compdef atomic');
+    expect(runEntryPoint('client', 'complete', '--', 'adm').stdout).toMatch(/^admin\t/);
+  });
+
   it('are readable by every user, and include no node_modules', () => {
     const names = ['.', ...readdirSync(root, { recursive: true, encoding: 'utf8' })];
     expect(names.filter((name) => (statSync(join(root, name)).mode & 0o004) === 0)).toEqual([]);

@@ -13,6 +13,7 @@ import {
   type MembershipChange,
   type MembershipClientOptions,
 } from '../../../client/admin/membership-client.ts';
+import { addGroupedCommands, ADMIN_HELP } from '../help.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { accessOptionsOf, withAccessFlags, type AccessFlags } from './access-flags.ts';
 import { groupOption, wholeNumber } from './arguments.ts';
@@ -47,6 +48,7 @@ type AdminFlags = AccessFlags &
 /** An admin command with its required flags. */
 type AdminCommand = {
   readonly description: string;
+  readonly aliases?: readonly string[];
   readonly needs: readonly FlagName[];
   /** Optional flags without a value, as usage and description. */
   readonly switches?: readonly (readonly [string, string])[];
@@ -106,6 +108,8 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     run: async (client, { group, newPeers }) => changed(group, await client.changePeers(newPeers)),
   },
   reset_peer: {
+    // braft_cli uses the singular, and braft's API the plural.
+    aliases: ['reset_peers'],
     description:
       'Force a new configuration on one member without consensus, after a loss of quorum. ' +
       'Acknowledged writes that the member has not received are lost.',
@@ -239,35 +243,43 @@ const EXTRA_FLAGS = {
 
 /** Creates `atomic admin`, a superset of braft_cli's commands and flags. */
 export function adminCommand(terminal: Terminal): Command {
-  const admin = new Command('admin').description(
-    'Administer a group with the commands and flags of braft_cli (--group --conf --peer ' +
-      '--new_peers --timeout_ms --max_retry). Exit code 255 on failure.',
-  );
-  for (const [name, command] of Object.entries(COMMANDS)) {
-    admin.addCommand(commandOf(name, command, terminal));
+  const admin = new Command('admin')
+    .summary('Change members, take backups and recover a group.')
+    .description(
+      'Administer a group with the commands and flags of braft_cli (--group --conf --peer ' +
+        '--new_peers --timeout_ms --max_retry). Exit code 255 on failure. ' +
+        'Commands may also be written with hyphens, such as add-peer.',
+    );
+  const commands = [
+    ...Object.entries(COMMANDS).map(([name, command]) => commandOf(name, command, terminal)),
+    ...sequenceCommands(terminal),
+    listKeyspacesCommand(terminal),
+    deleteKeyspaceCommand(terminal),
+    hashPasswordCommand(terminal),
+    listReservationsCommand(terminal),
+    backupCommand(terminal),
+    listBackupsCommand(terminal),
+    findBackupCommand(terminal),
+    checkDestinationCommand(terminal),
+    restoreCommand(terminal),
+    stageBackupCommand(terminal),
+    moveAsideCommand(terminal),
+    inspectCommand(terminal),
+  ];
+  for (const command of commands) {
+    const names = [command.name(), ...command.aliases()].filter((name) => name.includes('_'));
+    command.aliases(names.map((name) => name.replaceAll('_', '-')));
   }
-  admin.addCommand(listKeyspacesCommand(terminal));
-  admin.addCommand(deleteKeyspaceCommand(terminal));
-  for (const command of sequenceCommands(terminal)) admin.addCommand(command);
-  admin.addCommand(hashPasswordCommand(terminal));
-  admin.addCommand(listReservationsCommand(terminal));
-  admin.addCommand(backupCommand(terminal));
-  admin.addCommand(listBackupsCommand(terminal));
-  admin.addCommand(findBackupCommand(terminal));
-  admin.addCommand(checkDestinationCommand(terminal));
-  admin.addCommand(restoreCommand(terminal));
-  admin.addCommand(stageBackupCommand(terminal));
-  admin.addCommand(moveAsideCommand(terminal));
-  admin.addCommand(inspectCommand(terminal));
-  return admin;
+  return addGroupedCommands(admin, commands, ADMIN_HELP);
 }
 
 function commandOf(
   name: string,
-  { description, needs, switches = [], run }: AdminCommand,
+  { description, aliases = [], needs, switches = [], run }: AdminCommand,
   terminal: Terminal,
 ) {
   const command = new Command(name)
+    .aliases(aliases)
     .description(description)
     .addOption(groupOption())
     .option('--peer <peer>', `the target member${needs.includes('peer') ? ' (required)' : ''}`)
@@ -291,7 +303,6 @@ function commandOf(
     if (needs.some((need) => need === flag)) command.option(usage, text);
   }
   for (const [usage, text] of switches) command.option(usage, text);
-  if (name.includes('_')) command.alias(name.replaceAll('_', '-'));
   return command.action(async () => {
     const flags = command.opts<AdminFlags>();
     checkRequired(name, needs, flags);

@@ -33,6 +33,7 @@ type BenchFlags = CounterFlags & {
 /** Creates `atomic bench`, which runs a closed-loop load and can check its history. */
 export function benchCommand(terminal: Terminal): Command {
   const command = withCounterFlags(new Command('bench'), 2_000)
+    .summary('Measure throughput and latency.')
     .description(
       'Measure throughput, latency percentiles and client CPU. --verify records every ' +
         'operation and checks the history; exit code 6 if it is not shown to be linearizable.',

@@ -34,6 +34,7 @@ const WARNINGS_PER_REPORT_MAX = 3;
 /** Creates `atomic count` (braft atomic_client), with one worker per ID from 1 to thread_num. */
 export function countCommand(terminal: Terminal): Command {
   const command = withCounterFlags(new Command('count'), 1_000)
+    .summary('Increment counters continuously and check each response.')
     .description(
       'Increment counters 1 to thread_num by compare-exchange and check every response ' +
         '(braft atomic_client). Ctrl-C prints a summary and exits with 0; an unexpected ' +

@@ -1,14 +1,15 @@
-import { Command } from 'commander';
+import { Command, InvalidArgumentError } from 'commander';
 import type { Key } from '../../../common/counters/operation.ts';
 import { isRead } from '../../../common/counters/operations/table.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
 import { connect } from '../../../client/atomic-client.ts';
 import { EXIT } from '../exit-code.ts';
 import { jsonOf, printableName, type Terminal } from '../terminal.ts';
+import { int64 } from './arguments.ts';
 import { withAction, withRequestIdFlag } from './client-action.ts';
 import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
 import { reportOf, ttlReportOf, ttlText } from './operation-report.ts';
-import { keyCommand, operationSyntaxes } from './operation-syntax.ts';
+import { duration, keyCommand, operationSyntaxes } from './operation-syntax.ts';
 import { parseTransaction, transactionReportOf } from './transaction.ts';
 
 const LIST_PAGE_SIZE = 1_000;
@@ -22,7 +23,40 @@ export function dataCommands(terminal: Terminal): Command[] {
       return reportOf(parsed, await client.execute(parsed, options));
     });
   });
-  return [...operations, ttlCommand(terminal), listCommand(terminal), transactionCommand(terminal)];
+  return [
+    ...operations,
+    setCommand(terminal),
+    ttlCommand(terminal),
+    listCommand(terminal),
+    transactionCommand(terminal),
+  ];
+}
+
+/** Unlike `exchange`, it removes the old TTL, as Redis's SET and etcd's put do. */
+function setCommand(terminal: Terminal): Command {
+  const command = keyCommand('set')
+    .alias('put')
+    .description('Store a value, remove or replace the TTL, and print OK.')
+    .argument('<value>', 'a 64-bit integer', counterValue)
+    .option('--ttl <duration>', 'set a time to live (TTL), such as 30s or 1h30m', duration);
+  return withAction(withRequestIdFlag(command), terminal, async (client, options) => {
+    const [key, value] = command.processedArgs as [Key, bigint];
+    const { ttl: ttlMs } = command.opts<{ readonly ttl?: number }>();
+    const operations = [
+      { type: 'exchange', key, value },
+      { type: 'expire', key, ttlMs },
+    ] as const;
+    // Neither operation has a condition, so the transaction is applied unless the call fails.
+    await client.transaction(operations, options);
+    return { json: { done: true }, text: 'OK', failure: undefined };
+  });
+}
+
+function counterValue(text: string): bigint {
+  if (/^[+-]?\d+$/.test(text)) return int64(text);
+  throw new InvalidArgumentError(
+    "expected a whole number; to store text, use redis-cli SET on the server's Redis port.",
+  );
 }
 
 function ttlCommand(terminal: Terminal): Command {

@@ -19,7 +19,6 @@ const LINE_END_BYTES = 2;
 export function hashPasswordCommand(terminal: Terminal): Command {
   const access = new Option('--access <access>', 'with --user: its access (default: ReadWrite)');
   const command = new Command('hash_password')
-    .alias('hash-password')
     .description(
       "Read a password from standard input, and print its hash for the servers' --users_file.",
     )

@@ -12,9 +12,9 @@ const HEADINGS = ['KEYSPACE', 'KEYS', 'RESERVATIONS', 'USED_BYTES', 'LIMIT_BYTES
 
 /** Creates `atomic admin list_keyspaces`. */
 export function listKeyspacesCommand(terminal: Terminal): Command {
-  const command = new Command('list_keyspaces')
-    .alias('list-keyspaces')
-    .description('Print the keys, reservations, used memory and memory limit of each keyspace.');
+  const command = new Command('list_keyspaces').description(
+    'Print the keys, reservations, used memory and memory limit of each keyspace.',
+  );
   return withGroupFlags(command, DEFAULT_TIMEOUT_MS).action(async () => {
     const flags = command.opts<GroupFlags>();
     await using client = groupClientOf(flags);
@@ -30,7 +30,6 @@ export function listKeyspacesCommand(terminal: Terminal): Command {
 /** Creates `atomic admin delete_keyspace`. */
 export function deleteKeyspaceCommand(terminal: Terminal): Command {
   const command = new Command('delete_keyspace')
-    .alias('delete-keyspace')
     .description(
       'Delete all keys, reservations and sessions of a keyspace. Remove its users ' +
         'first, because their next write creates it again.',

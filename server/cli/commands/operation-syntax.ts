@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import {
   canonicalKey,
+  INT64_MAX,
   REQUEST_ID_BYTES_MAX,
   TTL_MS_MAX,
   type Key,
@@ -37,9 +38,34 @@ const DURATION_PART = /(\d{1,15})(ms|s|m|h|d) ?/g;
 /** The word for "no TTL", in arguments and in output. */
 export const NO_TTL = 'none';
 
+/** The names of the Redis commands that have the same effect on a counter. */
+const ALIASES: Partial<Record<OperationType, readonly string[]>> = {
+  add: ['incr', 'incrby'],
+  delete: ['del'],
+};
+
 /** Creates the syntax of every operation. Each can parse one command line. */
 export function operationSyntaxes(): OperationSyntax[] {
-  return OPERATION_TYPES.map(syntaxOf);
+  const syntaxes = OPERATION_TYPES.map(syntaxOf);
+  for (const { type, command } of syntaxes) command.aliases(ALIASES[type] ?? []);
+  return [...syntaxes, decrementSyntax()];
+}
+
+/** `decr` is `add` with the opposite delta. */
+function decrementSyntax(): OperationSyntax {
+  const { type, command, operation: parsed } = syntaxOf('add');
+  command
+    .name('decr')
+    .alias('decrby')
+    .description('Subtract from a counter and print the new value.');
+  const operation = (): Operation => {
+    const delta = -(command.processedArgs[1] as bigint);
+    if (delta > INT64_MAX) {
+      throw new ExitError(`<delta>: expected at least ${-INT64_MAX}`, EXIT.badInput);
+    }
+    return { ...parsed(), type: 'add', delta };
+  };
+  return { type, command, operation };
 }
 
 function syntaxOf(type: OperationType): OperationSyntax {

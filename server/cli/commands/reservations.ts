@@ -104,7 +104,6 @@ function listCommand(terminal: Terminal): Command {
 /** Creates `atomic admin list_reservations`. */
 export function listReservationsCommand(terminal: Terminal): Command {
   const command = new Command('list_reservations')
-    .alias('list-reservations')
     .description(LIST_SUMMARY)
     .option('--prefix <text>', 'only IDs that start with this text');
   return withKeyspaceFlag(withGroupFlags(command, DEFAULT_TIMEOUT_MS)).action(async () => {

@@ -54,7 +54,7 @@ export function sequenceCommands(terminal: Terminal): Command[] {
 }
 
 function commandOf(name: string, description: string): Command {
-  const command = new Command(name).alias(name.replaceAll('_', '-')).description(description);
+  const command = new Command(name).description(description);
   return withGroupFlags(command, DEFAULT_TIMEOUT_MS);
 }
 

@@ -16,10 +16,12 @@ type Row = {
 
 /** Creates `atomic status`, which prints the status of every member as a table. */
 export function statusCommand(terminal: Terminal): Command {
-  const command = withGroupFlags(new Command('status'), 3_000).description(
-    'Print the state and the problems of every member, including members that are not in ' +
-      '--conf. Exit code 3 if there is no leader.',
-  );
+  const command = withGroupFlags(new Command('status'), 3_000)
+    .summary('Print the state and the problems of every member.')
+    .description(
+      'Print the state and the problems of every member, including members that are not in ' +
+        '--conf. Exit code 3 if there is no leader.',
+    );
   return command.action(async () => {
     const flags = command.opts<GroupFlags>();
     const { conf, group, timeoutMs, json } = flags;

@@ -29,6 +29,7 @@ const RETRY_PAUSE_MS = 200;
  */
 export function testCommand(terminal: Terminal): Command {
   const command = withCounterFlags(new Command('test'), 3_000)
+    .summary('Run one operation for a test script of braft.')
     .description(
       'Run one operation for a test script (braft atomic_test). Exit codes: 0 success, 110 ' +
         'timed out (a write may have been applied), 5 compare-exchange mismatch, 255 invalid ' +

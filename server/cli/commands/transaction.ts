@@ -33,7 +33,8 @@ function parseOperation(line: string): Operation {
   );
   if (syntax === undefined) {
     const names = syntaxes.map(({ command }) => command.name()).join(', ');
-    throw new ExitError(`it must start with one of ${names}`, EXIT.badInput);
+    const hint = ['set', 'put'].includes(name) ? '; use exchange to store a value' : '';
+    throw new ExitError(`it must start with one of ${names}${hint}`, EXIT.badInput);
   }
   syntax.command
     .helpOption(false)
