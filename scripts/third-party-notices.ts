@@ -9,6 +9,8 @@ const INTRODUCTION = 'The programs in this image include the following packages.
 const SEPARATOR = `\n${'-'.repeat(80)}\n`;
 /** For packages of the AWS SDK that name this licence but lack its text, which is also ours. */
 const APACHE_LICENSE = readFileSync(new URL('../LICENSE', import.meta.url), 'utf8');
+/** For packages that name this licence but lack its text, such as @bomb.sh/tab. */
+const MIT_TERMS = readFileSync(new URL('licenses/mit-terms.txt', import.meta.url), 'utf8');
 
 const Manifest = z.object({
   name: z.string(),
@@ -33,6 +35,8 @@ function noticeOf(folder: string, files: readonly string[]): string {
   const noticeFiles = readdirSync(folder).filter((file) => NOTICE_FILE.test(file));
   const texts = noticeFiles.length > 0 ? noticeFiles.map(read) : copyrightHeaders(folder, files);
   if (texts.length === 0 && license === 'Apache-2.0') texts.push(APACHE_LICENSE);
+  if (texts.length === 0 && license === 'MIT')
+    texts.push(`By the authors of ${name}.\n`, MIT_TERMS);
   return [`${name} ${version}, licence: ${license}\n`, ...texts].join('\n');
 }
 
