@@ -57,7 +57,9 @@ export async function printCompletions(program: Command, words: readonly string[
   // The library has no setting that lets the shell offer file names when nothing else matches.
   Object.defineProperty(completions, 'directive', {
     get: () => ShellCompDirective.ShellCompDirectiveDefault,
-    set: () => undefined,
+    set: () => {
+      // Ignores the library's directive.
+    },
   });
   completions.parse(words.map(withHyphenatedFlag));
 }
