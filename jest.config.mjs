@@ -2,6 +2,9 @@
 import { existsSync } from 'node:fs';
 import { posix, relative } from 'node:path';
 import { argv, env } from 'node:process';
+import { restartJestIfNeeded } from './scripts/bootstrap/restart-jest.mjs';
+
+await restartJestIfNeeded();
 
 /** The folders of test/ that `npm test` runs only if an argument names them. */
 const OTHER_SUITES = [

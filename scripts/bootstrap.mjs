@@ -4,12 +4,12 @@ import { install } from './bootstrap/install.mjs';
 import { rejectLostFlags } from './bootstrap/lost-flags.mjs';
 import { run } from './bootstrap/run.mjs';
 import { runtime } from './bootstrap/runtime.mjs';
-import { commandFor } from './bootstrap/targets.mjs';
+import { commandFor, needsDevPackages } from './bootstrap/targets.mjs';
 
 async function main([target, ...rest]) {
   const command = commandFor(target, rest);
   if (target === 'atomic') rejectLostFlags(process.env);
-  await install();
+  await install({ dev: needsDevPackages(target, rest) });
   process.exitCode = await run(command, runtime());
 }
 

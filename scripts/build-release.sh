@@ -47,7 +47,7 @@ mkdir "$work/atomicraft"
 cp package.json package-lock.json .npmrc "$work/atomicraft"
 (
   cd "$work/atomicraft"
-  npm pkg delete devDependencies
+  npm pkg delete devDependencies workspaces
   npm install --silent --package-lock-only --offline --ignore-scripts
   npm sbom --package-lock-only --sbom-format=cyclonedx >"$release/atomicraft-$version.cdx.json"
 )

@@ -1,74 +1,140 @@
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import {
+  existsSync,
+  readFileSync,
+  renameSync,
+  mkdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
 import { withLock } from './lock.mjs';
-import { modules, root, runtimePackage } from './paths.mjs';
+import { modules, pinnedNode, root, runtimePackage } from './paths.mjs';
+import { forwardSignals } from './run.mjs';
 
-// npm passes its flags to scripts through the environment. `npm pack --dry-run` and
-// NODE_ENV=production must still get a full installation.
-const NPM_CI = [
-  'ci',
-  '--include=dev',
+const LOCK_FILE = join(root, 'package-lock.json');
+/** npm writes this file at the very end, so the packages that it lists are complete. */
+const RECORD = join(modules, '.package-lock.json');
+
+// npm passes its flags to scripts through the environment. These override the ones that would change
+// the result, as in `npm pack --dry-run`.
+const NPM_FLAGS = [
   '--dry-run=false',
+  '--package-lock=true',
+  '--no-save',
   '--ignore-scripts',
   '--no-audit',
   '--no-fund',
   '--loglevel=error',
 ];
 
-/** Runs `npm ci` if node_modules is missing or does not match package-lock.json. */
-export async function install() {
-  if (isInstalled()) return;
+/**
+ * Installs the missing packages of package-lock.json, including the devDependencies if `dev` is true.
+ * Packages that are up to date stay in place, because servers may be running from them.
+ */
+export async function install({ dev }) {
+  if (isInstalled(dev)) return;
   await withLock(async () => {
     // Another process may have installed while this one waited.
-    if (isInstalled()) return;
-    console.error('Installing the dependencies in package-lock.json (about a minute) ...');
-    await npmCi();
+    if (isInstalled(dev)) return;
+    const installed = readPackages(RECORD);
+    // With --omit=dev, npm would remove the development packages that are already installed.
+    const includesDev = dev || [...installed.values()].some((entry) => entry.dev === true);
+    const kind = includesDev ? 'development' : 'runtime';
+    console.error(`Installing the ${kind} dependencies (about a minute) ...`);
+    // `npm ci` deletes node_modules first, so it suits only the first installation.
+    const command = installed.size === 0 ? 'ci' : 'install';
+    if (command === 'install') {
+      removeUnfinished();
+      linkPinnedNode();
+    }
+    await npm([command, includesDev ? '--include=dev' : '--omit=dev', ...NPM_FLAGS]);
+    if (unlockedPaths().length > 0) {
+      throw new Error('package.json does not match package-lock.json: run npm install');
+    }
     console.error('Installed.');
   });
 }
 
-/**
- * npm writes node_modules/.package-lock.json at the very end, so a file that agrees with
- * package-lock.json means a complete installation.
- */
-function isInstalled() {
-  const installed = readPackages(join(modules, '.package-lock.json'));
-  if (installed === undefined) return false;
-  const locked = readPackages(join(root, 'package-lock.json')) ?? {};
-  const needed = Object.entries(locked).filter(([path, { optional, devOptional }]) => {
-    return path !== '' && optional !== true && devOptional !== true;
-  });
-  return (
-    needed.every(([path, { version }]) => installed[path]?.version === version) &&
-    Object.entries(installed).every(([path, { version }]) => locked[path]?.version === version) &&
-    (locked[`node_modules/${runtimePackage}`] === undefined ||
-      existsSync(join(modules, runtimePackage)))
-  );
+function isInstalled(dev) {
+  const installed = readPackages(RECORD);
+  const isSatisfied = ([path, entry]) => {
+    if (path === `node_modules/${runtimePackage}`)
+      return installed.has(path) && existsSync(pinnedNode);
+    return installed.has(path) || entry.optional || entry.devOptional || (entry.dev && !dev);
+  };
+  return [...readPackages(LOCK_FILE)].every(isSatisfied) && unlockedPaths().length === 0;
 }
 
-function readPackages(file) {
-  try {
-    return JSON.parse(readFileSync(file, 'utf8')).packages;
-  } catch (error) {
-    if (error.code === 'ENOENT' || error instanceof SyntaxError) return undefined;
-    throw error;
+/** Returns the installed packages that the lock file lacks, or has in another version. */
+function unlockedPaths() {
+  const locked = readPackages(LOCK_FILE);
+  return [...readPackages(RECORD)]
+    .filter(([path, { version }]) => locked.get(path)?.version !== version)
+    .map(([path]) => path);
+}
+
+/**
+ * Deletes the packages that the record does not list. `npm install` would accept the half-extracted
+ * folders of an interrupted installation. Outdated packages leave the record first, in case this
+ * installation is interrupted too.
+ */
+function removeUnfinished() {
+  const outdated = unlockedPaths();
+  if (!existsSync(pinnedNode)) outdated.push(`node_modules/${runtimePackage}`);
+  const isCurrent = ([path]) => !outdated.some((folder) => `${path}/`.startsWith(`${folder}/`));
+  const record = JSON.parse(readFileSync(RECORD, 'utf8'));
+  const packages = Object.fromEntries(Object.entries(record.packages).filter(isCurrent));
+  writeFileSync(`${RECORD}.new`, JSON.stringify({ ...record, packages }));
+  renameSync(`${RECORD}.new`, RECORD);
+  for (const path of readPackages(LOCK_FILE).keys()) {
+    if (!(path in packages)) rmSync(join(root, path), { recursive: true, force: true });
   }
 }
 
-function npmCi() {
-  const npm = process.env.npm_execpath;
-  const isNpm = npm !== undefined && basename(npm).startsWith('npm-cli');
-  const [program, args] = isNpm ? [process.execPath, [npm, ...NPM_CI]] : ['npm', NPM_CI];
+/**
+ * npm 10 deletes this link when it skips the Node package of the other processor type. Without the
+ * link, `npm install` would replace the pinned Node while it is in use.
+ */
+function linkPinnedNode() {
+  const link = join(modules, '.bin', 'node');
+  if (existsSync(link) || !existsSync(pinnedNode)) return;
+  mkdirSync(dirname(link), { recursive: true });
+  rmSync(link, { force: true });
+  symlinkSync(relative(dirname(link), pinnedNode), link);
+}
+
+/** Returns a lock file's entries in node_modules by their paths. A missing or truncated record has none. */
+function readPackages(file) {
+  try {
+    const entries = Object.entries(JSON.parse(readFileSync(file, 'utf8')).packages);
+    return new Map(entries.filter(([path]) => path.startsWith('node_modules/')));
+  } catch (error) {
+    if (file === RECORD && (error.code === 'ENOENT' || error instanceof SyntaxError))
+      return new Map();
+    throw new Error(`cannot read ${file} (${error.message}): restore the file`, { cause: error });
+  }
+}
+
+function npm(npmArgs) {
+  const cli = process.env.npm_execpath;
+  const isNpm = cli !== undefined && basename(cli).startsWith('npm-cli');
+  const [program, args] = isNpm ? [process.execPath, [cli, ...npmArgs]] : ['npm', npmArgs];
   // Send npm's output to stderr, so that stdout contains only the output of the requested program.
   const child = spawn(program, args, { cwd: root, stdio: ['ignore', 2, 2] });
+  // npm must not outlive the installation lock.
+  forwardSignals(child);
   return new Promise((resolve, reject) => {
     child.once('error', (error) => {
       reject(new Error(`cannot run npm (${error.message}): install npm and try again`));
     });
     child.once('exit', (code) => {
       if (code === 0) resolve();
-      else reject(new Error('npm ci failed, see above: check the network and try again'));
+      else if (code === null || child.killed)
+        reject(new Error('the installation was interrupted: run the command again'));
+      else
+        reject(new Error(`npm ${npmArgs[0]} failed, see above: check the network and try again`));
     });
   });
 }

@@ -9,6 +9,9 @@ export const modules = join(root, 'node_modules');
 /** Name of the npm package that contains the pinned Node binary for this platform. */
 export const runtimePackage = `node-${process.platform}-${process.arch}`;
 
+/** The pinned Node binary. It exists only on Linux. */
+export const pinnedNode = join(modules, runtimePackage, 'bin', 'node');
+
 /**
  * Folder for NODE_COMPILE_CACHE. Without the cache, short-lived processes spend most of their time
  * compiling the same modules.

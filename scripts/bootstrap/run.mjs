@@ -10,14 +10,12 @@ const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP'];
  * termination signals to the child and waits for it to exit.
  */
 export function run(command, runtime) {
-  const { program, args, cwd } = command;
+  const { program, args, cwd, cachesCode } = command;
   const { node } = runtime;
   const path = [dirname(node), join(modules, '.bin'), process.env.PATH ?? ''].join(delimiter);
   const env = { ...process.env, PATH: path };
-  // Writing the cache would delay the exit of Jest's workers. scripts/jest-environment.mjs enables
-  // it for the programs that tests start, and scripts/jest-shared-modules.mjs writes it after each file.
-  if (program !== 'jest') env.NODE_COMPILE_CACHE ??= compiledModules;
-  const nodeOptions = [env.NODE_OPTIONS ?? '', ...runtime.nodeOptions, ...command.nodeOptions];
+  if (cachesCode) env.NODE_COMPILE_CACHE ??= compiledModules;
+  const nodeOptions = [env.NODE_OPTIONS ?? '', ...runtime.nodeOptions];
   env.NODE_OPTIONS = nodeOptions.join(' ').trim();
   const child = spawn(program === 'node' ? node : program, args, {
     cwd,
@@ -37,7 +35,8 @@ export function run(command, runtime) {
   });
 }
 
-function forwardSignals(child) {
+/** Passes this process's termination signals on to `child`. */
+export function forwardSignals(child) {
   for (const signal of FORWARDED) {
     process.on(signal, () => {
       // A terminal sends Ctrl-C to the whole foreground process group, so the child already has it.

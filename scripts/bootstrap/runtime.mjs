@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { modules, runtimePackage } from './paths.mjs';
+import { resolve } from 'node:path';
+import { pinnedNode } from './paths.mjs';
 
 const NODE_MIN = [22, 19];
 const PRELOAD = `--import=${import.meta.resolve('./resource-management.mjs')}`;
@@ -15,8 +15,7 @@ export function runtime() {
     if (existsSync(override)) return { node: resolve(override), nodeOptions: [PRELOAD] };
     throw new Error(`ATOMICRAFT_NODE: ${override} does not exist; set it to a Node binary's path`);
   }
-  const pinned = join(modules, runtimePackage, 'bin', 'node');
-  if (existsSync(pinned)) return { node: pinned, nodeOptions: [] };
+  if (existsSync(pinnedNode)) return { node: pinnedNode, nodeOptions: [] };
   if (isNewEnough(process.versions.node)) return { node: process.execPath, nodeOptions: [PRELOAD] };
   throw new Error(
     `Node ${process.versions.node} is too old and no Node binary is pinned for ` +

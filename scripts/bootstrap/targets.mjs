@@ -1,7 +1,12 @@
 import { join } from 'node:path';
-import { root } from './paths.mjs';
+import { modules, root } from './paths.mjs';
 
-const JEST_NODE_OPTIONS = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
+/** Jest's sandbox loads ES modules only with this flag. Its workers inherit the flags. */
+const JEST = [
+  '--experimental-vm-modules',
+  '--disable-warning=ExperimentalWarning',
+  join(modules, 'jest/bin/jest.js'),
+];
 
 /** npm runs scripts in the project's root, and puts the user's folder in INIT_CWD. */
 const CALLER_FOLDER = process.env.npm_lifecycle_event === 'atomic' ? process.env.INIT_CWD : '.';
@@ -12,7 +17,9 @@ const TARGETS = {
   stop: { program: 'node', args: ['scripts/stop.ts'] },
   deploy: { program: 'node', args: ['scripts/deploy.ts'] },
   example: { program: 'node', args: ['scripts/example.ts'] },
-  test: { program: 'jest', args: [] },
+  // Writing the compile cache would delay the exit of Jest's workers. scripts/jest-environment.mjs enables
+  // it for the programs that tests start, and scripts/jest-shared-modules.mjs writes it after each file.
+  test: { program: 'node', args: JEST, cachesCode: false },
   verify: { program: 'node', args: ['scripts/verify.ts'] },
   fix: { program: 'node', args: ['scripts/fix.ts'] },
   generate: { program: 'node', args: ['scripts/generate.ts'] },
@@ -30,6 +37,24 @@ const TARGETS = {
   'atomic-server': { program: 'node', args: ['server/main.ts'] },
 };
 
+const PRODUCT_TARGETS = [
+  'start',
+  'stop',
+  'atomic',
+  'atomic-server',
+  'atomic-operator',
+  'deploy',
+  'cluster',
+];
+
+/** Returns whether a target needs the devDependencies. Those that only run the product do not. */
+export function needsDevPackages(target, [first]) {
+  if (target === 'build') return first !== 'image-files' && first !== 'plugin';
+  // This example is an Express application.
+  if (target === 'example') return first === 'rate-limit';
+  return !PRODUCT_TARGETS.includes(target);
+}
+
 /**
  * Returns the command for a target. The target `x` runs `node` or any program in node_modules/.bin.
  */
@@ -44,7 +69,6 @@ export function commandFor(target, rest) {
   );
 }
 
-function command({ program, args, cwd = root }, rest) {
-  const nodeOptions = program === 'jest' ? JEST_NODE_OPTIONS : [];
-  return { program, args: [...args, ...rest], cwd, nodeOptions };
+function command({ program, args, cwd = root, cachesCode = true }, rest) {
+  return { program, args: [...args, ...rest], cwd, cachesCode };
 }

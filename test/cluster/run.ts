@@ -10,7 +10,6 @@ import { PROXY_VARIABLE, startApiProxy } from './support/api-reads.ts';
 const NODES = 3;
 const PROJECT = resolve(import.meta.dirname, '../..');
 const JEST = join(PROJECT, 'node_modules/jest/bin/jest.js');
-const JEST_NODE_OPTIONS = '--experimental-vm-modules --disable-warning=ExperimentalWarning';
 
 const print = (line: string): void => {
   process.stderr.write(`${line}\n`);
@@ -26,11 +25,10 @@ function takeRepeats(args: string[]): number {
 
 async function runJest(args: readonly string[]): Promise<number> {
   using proxy = await startApiProxy();
-  const variables = { NODE_OPTIONS: JEST_NODE_OPTIONS, TEST_SUITE: 'cluster' };
   const child = spawn(process.execPath, [JEST, ...args], {
     stdio: 'inherit',
     cwd: PROJECT,
-    env: { ...process.env, ...variables, [PROXY_VARIABLE]: proxy.socket },
+    env: { ...process.env, TEST_SUITE: 'cluster', [PROXY_VARIABLE]: proxy.socket },
   });
   const [code] = (await once(child, 'close')) as [number | null];
   return code ?? 1;

@@ -51,6 +51,12 @@ describe(`the npm scripts on Node ${VERSION}`, () => {
     expect(lines.join('\n')).toMatch(/qps=[1-9][^]*Stopped\.$/);
   });
 
+  it('are not needed to run Jest', async () => {
+    const args = ['node_modules/.bin/jest', 'test/unit/data-dir/backup-staging.test.ts'];
+    const { stderr } = await run(project.bin('node'), args, { cwd: '.', env });
+    expect(stderr).toContain('Test Suites: 1 passed');
+  });
+
   it('npm test passes tests that run `using` declarations in-process and in child processes', async () => {
     await npm('test', '--', '--runInBand', 'test/system/backup.test.ts');
   });

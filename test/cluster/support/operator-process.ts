@@ -34,8 +34,7 @@ export class OperatorProcess implements AsyncDisposable {
     const [program = '', ...args] = command;
     mkdirSync(LOGS_FOLDER, { recursive: true });
     const log = openSync(join(LOGS_FOLDER, `${this.#name}.log`), 'a');
-    // Do not pass Jest's NODE_OPTIONS on to the operator.
-    const environment = { ...process.env, ...env, NODE_OPTIONS: '', POD_NAME: this.#name };
+    const environment = { ...process.env, ...env, POD_NAME: this.#name };
     const child = spawn(program, args, { stdio: ['ignore', log, log], env: environment });
     closeSync(log);
     this.#child = child;

@@ -23,7 +23,5 @@ export function countAndScale(): { readonly commands: string; readonly output: s
 
 /** Runs commands in the project's root until one fails, and resolves with their output. */
 export function shell(commands: string, env: CommandOptions['env'] = {}): Promise<string> {
-  // Jest's options are not meant for the programs that a user starts.
-  const options = { cwd: PROJECT, env: { NODE_OPTIONS: undefined, ...env } };
-  return run('bash', ['-ec', commands], options);
+  return run('bash', ['-ec', commands], { cwd: PROJECT, env });
 }

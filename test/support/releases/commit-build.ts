@@ -10,7 +10,14 @@ const SOURCES = [
   ...['.npmrc', 'package.json', 'package-lock.json', 'tsconfig.json'],
   ...['client', 'common', 'proto', 'scripts', 'server'],
 ];
-const INSTALL = ['ci', '--omit=dev', '--ignore-scripts', '--prefer-offline', '--loglevel=error'];
+const INSTALL = [
+  'ci',
+  '--omit=dev',
+  '--workspaces=false',
+  '--ignore-scripts',
+  '--prefer-offline',
+  '--loglevel=error',
+];
 const BUNDLE = `
   const { bundleProgram } = await import('./scripts/bundle-programs.ts');
   await bundleProgram('atomic-server');
