@@ -49,8 +49,23 @@
 #     location:
 #       s3: { url: 's3://backups/counters', secretName: s3-credentials }
 
-# Name of the AtomicCluster; default: the name of the release.
+# Name of the AtomicCluster. Default: the name of the release. Changing the name in an upgrade
+# deletes the cluster and creates an empty one.
 nameOverride: ''
+
+# The same as nameOverride, and takes precedence over it.
+fullnameOverride: ''
+
+# Additional labels of the AtomicCluster and the test pod. Changing them restarts no member. To
+# label the objects that the operator creates, set `commonMetadata.labels`.
+commonLabels: {}
+
+# Values that a parent chart shares. This chart adds `global.commonLabels` to commonLabels, and
+# ignores the others, so that they never restart members.
+global: {}
+
+# For the `condition` of a parent chart's dependency. This chart itself ignores the value.
+enabled: true
 
 # Annotations of the AtomicCluster.
 annotations: {}

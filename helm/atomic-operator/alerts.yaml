@@ -18,7 +18,6 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no leader and cannot serve reads or writes.
-          runbook_url: docs/runbooks/alerts.md#atomicclusterwithoutleader
       - alert: AtomicClusterQuorumLost
         expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="QuorumLost", status="True"}) == 1
         for: 1m
@@ -26,7 +25,6 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost its quorum and cannot recover automatically.'
-          runbook_url: docs/runbooks/alerts.md#atomicclusterquorumlost
       - alert: AtomicRecoveryNeedsAction
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="RecoveryRequired", status="True", reason=~"Incomplete|PlanReady|ReadOnly"}) == 1
         for: 1m
@@ -34,7 +32,6 @@ groups:
           severity: critical
         annotations:
           summary: The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} needs action from an administrator ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/alerts.md#atomicrecoveryneedsaction
       - alert: AtomicClusterToleranceZero
         expr: |
           max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance{atomicraft_dev_cluster!=""}) == 0
@@ -46,7 +43,6 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} becomes unavailable if one more member fails.
-          runbook_url: docs/runbooks/alerts.md#atomicclustertolerancezero
       - alert: AtomicStateDiffers
         expr: sum by (namespace, atomicraft_dev_cluster, group) (increase(atomic_state_checks_total{result="differs"}[1h])) > 0
         for: 0m
@@ -54,7 +50,6 @@ groups:
           severity: critical
         annotations:
           summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had different counter values at the same log index.
-          runbook_url: docs/runbooks/alerts.md#atomicstatediffers
       # The alerts on detected problems use the members' metrics and the operator's conditions.
       - alert: AtomicHistoryConflict
         expr: |
@@ -67,7 +62,6 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may have lost acknowledged writes. Do not delete any of its volumes.
-          runbook_url: docs/runbooks/alerts.md#atomichistoryconflict
       - alert: AtomicBehindBackup
         expr: max by (namespace, atomicraft_dev_cluster, backup) (atomic_cluster_missing_backup) > 0
         for: 0m
@@ -75,7 +69,6 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} lacks writes of the backup {{ $labels.backup }}.
-          runbook_url: docs/runbooks/alerts.md#atomicbehindbackup
       - alert: AtomicDataCorrupt
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -87,7 +80,6 @@ groups:
           severity: critical
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has corrupt data that has not been repaired.
-          runbook_url: docs/runbooks/alerts.md#atomicdatacorrupt
       - alert: AtomicLogRegressed
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -99,7 +91,6 @@ groups:
           severity: critical
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} lacks entries that it had acknowledged and has not been repaired.
-          runbook_url: docs/runbooks/alerts.md#atomiclogregressed
       - alert: AtomicMemberRepaired
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -111,7 +102,6 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had corrupt or outdated data and was repaired.
-          runbook_url: docs/runbooks/alerts.md#atomicmemberrepaired
       - alert: AtomicClientAhead
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -123,7 +113,6 @@ groups:
           severity: warning
         annotations:
           summary: A client of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} claims to have seen a commit that the group lacks.
-          runbook_url: docs/runbooks/alerts.md#atomicclientahead
       - alert: AtomicSyncStalled
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -135,7 +124,6 @@ groups:
           severity: critical
         annotations:
           summary: A disk sync of a member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not completing.
-          runbook_url: docs/runbooks/alerts.md#atomicsyncstalled
       - alert: AtomicDiskFull
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -147,7 +135,6 @@ groups:
           severity: critical
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no disk space for new entries.
-          runbook_url: docs/runbooks/alerts.md#atomicdiskfull
       - alert: AtomicLeaderUnreachable
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -159,7 +146,6 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} cannot reach the leader and serves no clients.
-          runbook_url: docs/runbooks/alerts.md#atomicleaderunreachable
       - alert: AtomicConnectionLimit
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -171,7 +157,6 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has rejected client connections to keep file descriptors in reserve.
-          runbook_url: docs/runbooks/alerts.md#atomicconnectionlimit
       - alert: AtomicLogLinesDropped
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -183,7 +168,6 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has dropped log lines.
-          runbook_url: docs/runbooks/alerts.md#atomicloglinesdropped
       - alert: AtomicDiskFillingUp
         expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.05
         for: 1m
@@ -191,7 +175,6 @@ groups:
           severity: critical
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-          runbook_url: docs/runbooks/alerts.md#atomicdiskfillingup
       - alert: AtomicDiskFillingUp
         expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.15
         for: 10m
@@ -199,7 +182,6 @@ groups:
           severity: warning
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-          runbook_url: docs/runbooks/alerts.md#atomicdiskfillingup
       - alert: AtomicMemoryBudgetFillingUp
         expr: max by (namespace, atomicraft_dev_cluster, group) (atomic_memory_used_bytes / atomic_memory_budget_bytes) > 0.85
         for: 5m
@@ -207,7 +189,6 @@ groups:
           severity: warning
         annotations:
           summary: The keys of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} use {{ $value | humanizePercentage }} of the memory budget.
-          runbook_url: docs/runbooks/alerts.md#atomicmemorybudgetfillingup
       - alert: AtomicKeyspaceFillingUp
         expr: max by (namespace, atomicraft_dev_cluster, keyspace) (atomic_keyspace_used_bytes / atomic_keyspace_limit_bytes) > 0.85
         for: 5m
@@ -215,7 +196,6 @@ groups:
           severity: warning
         annotations:
           summary: The keyspace {{ $labels.keyspace }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} uses {{ $value | humanizePercentage }} of its memory limit.
-          runbook_url: docs/runbooks/alerts.md#atomickeyspacefillingup
       - alert: AtomicMemoryRemainderFillingUp
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -230,7 +210,6 @@ groups:
           severity: warning
         annotations:
           summary: The keyspaces of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} without a limit use {{ $value | humanizePercentage }} of the memory that the limits leave.
-          runbook_url: docs/runbooks/alerts.md#atomicmemoryremainderfillingup
       # Clients and exporters probe a server with the excluded commands, and expect an error. A series
       # appears with its first rejection, which `increase` misses.
       - alert: AtomicRedisCommandsUnsupported
@@ -247,7 +226,6 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} rejects the Redis command {{ $labels.command }} as unsupported, so a rate limiter may allow every request.'
-          runbook_url: docs/runbooks/alerts.md#atomicrediscommandsunsupported
       # If the fault tolerance is zero, AtomicClusterToleranceZero fires instead.
       - alert: AtomicMemberUnresponsive
         expr: |
@@ -259,7 +237,6 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not responding to the leader.'
-          runbook_url: docs/runbooks/alerts.md#atomicmemberunresponsive
       - alert: AtomicMemberLags
         expr: |
           max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries{atomicraft_dev_cluster!=""}) > 100000
@@ -270,7 +247,6 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is {{ $value | humanize }} entries behind its leader.'
-          runbook_url: docs/runbooks/alerts.md#atomicmemberlags
       - alert: AtomicClockSkew
         expr: max by (namespace, atomicraft_dev_cluster) (abs(atomic_clock_skew_seconds)) > 1
         for: 5m
@@ -278,7 +254,6 @@ groups:
           severity: warning
         annotations:
           summary: The clocks of the members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} differ by {{ $value | humanizeDuration }}.
-          runbook_url: docs/runbooks/alerts.md#atomicclockskew
       - alert: AtomicClusterFrequentElections
         expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term{atomicraft_dev_cluster!=""}[15m])) > 4
         for: 5m
@@ -286,7 +261,6 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has elected a leader {{ $value }} times in 15 minutes.'
-          runbook_url: docs/runbooks/alerts.md#atomicclusterfrequentelections
       # During a normal leader change, two leaders overlap for much less than two minutes.
       - alert: AtomicLineageMismatch
         expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader{atomicraft_dev_cluster!=""}) > 1
@@ -295,7 +269,6 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are leaders, each in a different lineage.'
-          runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
       - alert: AtomicLineageMismatch
         expr: |
           max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded{atomicraft_dev_cluster!=""}) == 1
@@ -306,7 +279,6 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.pod }} has contacted a member of a different lineage of its group.'
-          runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
       - alert: AtomicDiskSyncsSlowly
         expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket{atomicraft_dev_cluster!=""}[5m]))) > 0.2
         for: 10m
@@ -314,7 +286,6 @@ groups:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.namespace }}/{{ $labels.pod }} takes {{ $value | humanizeDuration }} to sync writes (p99).
-          runbook_url: docs/runbooks/alerts.md#atomicdisksyncsslowly
       - alert: AtomicEventLoopLags
         expr: |
           max by (namespace, atomicraft_dev_cluster, pod) (nodejs_eventloop_lag_p99_seconds{atomicraft_dev_cluster!=""})
@@ -325,7 +296,6 @@ groups:
           severity: warning
         annotations:
           summary: The event loop of {{ $labels.namespace }}/{{ $labels.pod }} lags by {{ $value | humanizeDuration }} (p99), which risks an election timeout.
-          runbook_url: docs/runbooks/alerts.md#atomiceventlooplags
       - alert: AtomicClusterRejectsWrites
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Available", status="False", reason=~"DiskFull|ReadOnly"}) == 1
         for: 1m
@@ -333,7 +303,6 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} serves reads but rejects writes ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/alerts.md#atomicclusterrejectswrites
       # Covers every other cause. It omits the reason, whose changes would restart the timer.
       - alert: AtomicClusterNotReady
         expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="Ready", status!="True", reason!="Hibernated"}) == 1
@@ -342,7 +311,6 @@ groups:
           severity: warning
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has not been ready for an hour.
-          runbook_url: docs/runbooks/alerts.md#atomicclusternotready
       - alert: AtomicClusterSpreadDegraded
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="SpreadDegraded", status="True"}) == 1
         for: 15m
@@ -350,7 +318,6 @@ groups:
           severity: warning
         annotations:
           summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are not spread over enough nodes ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/alerts.md#atomicclusterspreaddegraded
       - alert: AtomicMemberOutOfResources
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="OutOfResources", status="True"}) == 1
         for: 0m
@@ -358,7 +325,6 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} was terminated for lack of resources ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/alerts.md#atomicmemberoutofresources
       - alert: AtomicStorageNotReady
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="StorageReady", status="False"}) == 1
         for: 15m
@@ -366,7 +332,6 @@ groups:
           severity: warning
         annotations:
           summary: A volume of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not ready ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/alerts.md#atomicstoragenotready
       - alert: AtomicTLSNotReady
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="TLSReady", status="False"}) == 1
         for: 15m
@@ -374,7 +339,6 @@ groups:
           severity: warning
         annotations:
           summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/alerts.md#atomictlsnotready
       # The share of the lifetime keeps short-lived certificates that are renewed in time from firing.
       - alert: AtomicCertificateExpiring
         expr: |
@@ -387,7 +351,6 @@ groups:
           severity: critical
         annotations:
           summary: The TLS certificate of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} or its CA is about to expire or has expired. No client can connect over TLS after that.
-          runbook_url: docs/runbooks/alerts.md#atomiccertificateexpiring
       - alert: AtomicCertificateExpiring
         expr: |
           count by (namespace, atomicraft_dev_cluster) (
@@ -399,7 +362,6 @@ groups:
           severity: warning
         annotations:
           summary: The TLS certificate of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} or its CA expires soon and has not been renewed.
-          runbook_url: docs/runbooks/alerts.md#atomiccertificateexpiring
       - alert: AtomicUsersNotReady
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="UsersReady", status="False"}) == 1
         for: 15m
@@ -407,7 +369,6 @@ groups:
           severity: warning
         annotations:
           summary: The users of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may differ from the spec ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/alerts.md#atomicusersnotready
       - alert: AtomicClusterNotMonitored
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Monitored", status="False"}) == 1
         for: 15m
@@ -415,7 +376,6 @@ groups:
           severity: warning
         annotations:
           summary: The ServiceMonitor of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could not be created ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/alerts.md#atomicclusternotmonitored
       # It omits the reason, whose changes would restart the timer.
       - alert: AtomicBackupFailing
         expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid|DestinationOwned|DestinationShared"}) == 1
@@ -424,7 +384,6 @@ groups:
           severity: warning
         annotations:
           summary: The backups of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are failing or overdue.
-          runbook_url: docs/runbooks/alerts.md#atomicbackupfailing
       # A Job is due at half a step. The members' metrics show the delay even if the operator is down.
       - alert: AtomicSequenceRunningOut
         expr: min by (namespace, atomicraft_dev_cluster, keyspace, prefix) (atomic_sequence_remaining / atomic_sequence_step and on (namespace, pod) raft_is_leader == 1) < 0.5
@@ -433,7 +392,6 @@ groups:
           severity: warning
         annotations:
           summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has {{ $value | humanizePercentage }} of a step left and gets no new range.
-          runbook_url: docs/runbooks/alerts.md#atomicsequencerunningout
       - alert: AtomicSequenceRunningOut
         expr: min by (namespace, atomicraft_dev_cluster, keyspace, prefix) (atomic_sequence_remaining / atomic_sequence_step and on (namespace, pod) raft_is_leader == 1) < 0.1
         for: 1m
@@ -441,7 +399,6 @@ groups:
           severity: critical
         annotations:
           summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has stopped or is about to.
-          runbook_url: docs/runbooks/alerts.md#atomicsequencerunningout
       # It omits the reason, whose changes would restart the timer.
       - alert: AtomicSequencesNotReady
         expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="SequencesReady", status="False"}) == 1
@@ -450,7 +407,6 @@ groups:
           severity: warning
         annotations:
           summary: A sequence of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is unprotected, or its range Jobs fail.
-          runbook_url: docs/runbooks/alerts.md#atomicsequencesnotready
   - name: atomicraft-operator
     rules:
       - alert: AtomicOperatorDown
@@ -460,7 +416,6 @@ groups:
           severity: warning
         annotations:
           summary: No Atomicraft operator is active, so clusters are not scaled, upgraded or repaired.
-          runbook_url: docs/runbooks/alerts.md#atomicoperatordown
       - alert: AtomicOperatorReconcileErrors
         expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller=~"atomiccluster|atomicbackup"}[10m])) > 10
         for: 10m
@@ -468,7 +423,6 @@ groups:
           severity: warning
         annotations:
           summary: The Atomicraft operator had {{ $value | humanize }} reconciliation errors in 10 minutes.
-          runbook_url: docs/runbooks/alerts.md#atomicoperatorreconcileerrors
       # Quorum loss also stalls the operator, but has its own alert.
       - alert: AtomicClusterStalled
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Stalled", status="True", reason!="QuorumLost"}) == 1
@@ -477,7 +431,6 @@ groups:
           severity: warning
         annotations:
           summary: The operator cannot make progress on {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} without intervention ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/alerts.md#atomicclusterstalled
       # The watermark of an idle group does not change, so the alert requires new commits.
       - alert: AtomicWatermarkStale
         expr: |
@@ -490,7 +443,6 @@ groups:
           severity: warning
         annotations:
           summary: The operator has not recorded the commit index of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} for {{ $value | humanizeDuration }}.
-          runbook_url: docs/runbooks/alerts.md#atomicwatermarkstale
       - alert: AtomicApprovalsUnguarded
         expr: max by (namespace) (atomic_recovery_approvals_guarded) == 0
         for: 15m
@@ -498,4 +450,3 @@ groups:
           severity: warning
         annotations:
           summary: Approval permissions are not enforced, so the operator will not run recoveries.
-          runbook_url: docs/runbooks/alerts.md#atomicapprovalsunguarded

@@ -11,6 +11,32 @@ image:
   # Image pull secrets, such as [{name: registry}].
   pullSecrets: []
 
+# Appended to the release's name in the names of objects, unless the release's name contains it.
+nameOverride: ''
+
+# Replaces the release's name in the names of objects. Takes precedence over nameOverride.
+fullnameOverride: ''
+
+# Additional labels of all objects of this chart and of the operator's pods. They are never part of
+# a selector, and cannot replace the chart's own labels.
+commonLabels: {}
+
+serviceAccount:
+  # Create the operator's service account. If false, set the name of an existing account.
+  create: true
+  # Name of the service account, which the role bindings and admission policies also use. Default:
+  # the name of the Deployment.
+  name: ''
+  # Annotations of the service account that the chart creates.
+  annotations: {}
+
+# Values that a parent chart shares. This chart adds `global.commonLabels` to commonLabels and
+# `global.imagePullSecrets` to image.pullSecrets, and ignores the others.
+global: {}
+
+# For the `condition` of a parent chart's dependency. This chart itself ignores the value.
+enabled: true
+
 # Create the ConfigMap atomicraft-image, from which the chart atomic-cluster takes the image for
 # `helm test`. It is in watchNamespace, or else in kube-public, where all users may read it.
 shareImageName: true
@@ -118,8 +144,9 @@ monitoring:
   # alerts need spec.monitoring.serviceMonitor: Enabled in the AtomicCluster; the other alerts need
   # serviceMonitor above.
   prometheusRule: false
-  # URL of docs/runbooks/alerts.md. Each alert links to its section there.
-  runbook: docs/runbooks/alerts.md
+  # Absolute URL of your copy of docs/runbooks/alerts.md. If it is set, each alert has a
+  # `runbook_url` that links to its section there.
+  runbook: ''
   # Create the cluster and operator dashboards as ConfigMaps with the label grafana_dashboard, which
   # the Grafana sidecar discovers.
   dashboards: false

@@ -13,6 +13,8 @@ export type ClusterClients = {
 
 export const RELEASE = 'atomic-operator';
 
+/** Finds the release's objects even if a value overrides their names. */
+const SELECTOR = `--selector=app.kubernetes.io/instance=${RELEASE}`;
 const CHART = resolve(import.meta.dirname, '../../helm/atomic-operator');
 const ROLLOUT_TIMEOUT_MS = 300_000;
 const RETRY_DELAY_MS = 500;
@@ -88,7 +90,7 @@ export class OperatorRelease {
     );
     for (;;) {
       try {
-        await this.#kubectl('rollout', 'status', `deployment/${RELEASE}`, '--timeout=5s');
+        await this.#kubectl('rollout', 'status', 'deployment', SELECTOR, '--timeout=5s');
         return;
       } catch (error) {
         if (performance.now() > deadline) fail(error);
@@ -99,8 +101,7 @@ export class OperatorRelease {
   }
 
   async #checkPods(image: ImageReference): Promise<void> {
-    const selector = `--selector=app.kubernetes.io/instance=${RELEASE}`;
-    const pods = podList.parse(JSON.parse(await this.#kubectl('get', 'pods', selector, '-o=json')));
+    const pods = podList.parse(JSON.parse(await this.#kubectl('get', 'pods', SELECTOR, '-o=json')));
     const states = pods.items
       .filter(({ spec }) => spec.containers.some((one) => one.image === referenceText(image)))
       .flatMap(({ status }) => status.containerStatuses.flatMap((one) => one.state.waiting ?? []));

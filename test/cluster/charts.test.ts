@@ -9,6 +9,7 @@ import { ALLOWED_OVERRIDES } from '../support/operator/overrides.ts';
 import { run } from '../../scripts/local-kubernetes/command.ts';
 import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { externalKubeconfig } from './support/cluster-access.ts';
+import { parentChart } from './support/parent-chart.ts';
 import { overlay } from './support/overlay.ts';
 import { CLUSTER_CHART, OPERATOR_CHART, trimDocuments } from './support/helm.ts';
 
@@ -153,11 +154,29 @@ describe("the operator chart's monitoring", () => {
     );
   });
 
+  it.each([{}, { runbook: 'docs/runbooks/alerts.md' }])(
+    'has no link with the default %j',
+    async (values) => {
+      const rules = await render('PrometheusRule', { prometheusRule: true, ...values });
+      expect(rules).toHaveLength(1);
+      expect(JSON.stringify(rules)).not.toContain('runbook_url');
+    },
+  );
+
+  it('rejects a relative link', async () => {
+    const values = { image: IMAGE, monitoring: { prometheusRule: true, runbook: 'wiki/alerts' } };
+    await expect(helm(['template', OPERATOR_CHART], values)).rejects.toThrow('not an absolute URL');
+  });
+
   it('embeds the alerts, with the name of the release and the URL of the runbook', async () => {
     const runbook = 'https://wiki.example/alerts';
     const alerts = source('alerts.yaml')
       .replaceAll('name="atomic-operator"', 'name="release"')
-      .replaceAll('docs/runbooks/alerts.md#', `${runbook}#`);
+      .replaceAll(
+        /- alert: (\w+)[^]*?( +)annotations:\n/g,
+        (rule, name: string, indent: string) =>
+          `${rule}${indent}  runbook_url: ${runbook}#${name.toLowerCase()}\n`,
+      );
     expect(await render('PrometheusRule', { prometheusRule: true, runbook })).toMatchObject([
       {
         apiVersion: 'monitoring.coreos.com/v1',
@@ -220,4 +239,115 @@ it("the guide's kustomize overlay leaves neither the old namespace nor the old i
   expect(distinct(/(?<=^ +namespace: ).*/gm)).toEqual(['platform']);
   // Moved out of kube-public, these objects would only grant all users access to the namespace.
   expect(rendered).not.toContain('atomicraft-image');
+});
+
+describe('as a dependency', () => {
+  type Rendered = {
+    readonly kind: string;
+    readonly metadata: { readonly name: string };
+    readonly spec?: { readonly selector?: object };
+  };
+  const monitoring = { serviceMonitor: true, prometheusRule: true, dashboards: true };
+  const operator = { image: IMAGE, replicas: 2, monitoring };
+  const both = { operator: OPERATOR_CHART, counters: CLUSTER_CHART };
+
+  async function render(
+    charts: Readonly<Record<string, string>>,
+    values: object,
+  ): Promise<readonly Rendered[]> {
+    using parent = parentChart(charts, values);
+    return parseAllDocuments(await helm(['template', 'shop', parent.path], {})).map((document) => {
+      // Such as a label that occurs twice.
+      expect(document.errors).toEqual([]);
+      return document.toJS() as Rendered;
+    });
+  }
+  const renderOperator = (values: object) =>
+    render({ operator: OPERATOR_CHART }, { operator: { ...operator, ...values } });
+  const ofKind = (objects: readonly Rendered[], kind: string) =>
+    objects.filter((object) => object.kind === kind);
+
+  it.each([
+    ['atomic-operator', OPERATOR_CHART, operator, 'Deployment'],
+    ['operator', OPERATOR_CHART, operator, 'Deployment'],
+    ['atomic-cluster', CLUSTER_CHART, {}, 'AtomicCluster'],
+    ['counters', CLUSTER_CHART, {}, 'AtomicCluster'],
+  ])(
+    '%s follows its condition and has the name of the release',
+    async (alias, chart, values, kind) => {
+      const objects = (enabled: boolean) =>
+        render({ [alias]: chart }, { [alias]: { ...values, enabled } });
+      expect(ofKind(await objects(true), kind)).toMatchObject([{ metadata: { name: 'shop' } }]);
+      expect(await objects(false)).toEqual([]);
+    },
+  );
+
+  it("common labels reach every object, but neither a selector nor the cluster's spec", async () => {
+    const commonLabels = {
+      team: 'own',
+      'app.kubernetes.io/name': 'x',
+      'app.kubernetes.io/part-of': 'x',
+    };
+    const counters = { fullnameOverride: 'numbers' };
+    const objects = await render(both, {
+      global: {
+        commonLabels: { team: 'parent', cost: 7 },
+        imagePullSecrets: ['a', { name: 'b' }],
+        other: 1,
+      },
+      operator: { ...operator, commonLabels },
+      counters: { ...counters, commonLabels },
+    });
+    const plain = await render(both, { operator, counters });
+    expect(objects).toMatchObject(plain.map(({ metadata }) => ({ metadata })));
+    expect(objects).toMatchObject(
+      plain.map(() => ({ metadata: { labels: { team: 'own', cost: '7' } } })),
+    );
+    expect(objects.map(({ spec }) => spec?.selector)).toEqual(
+      plain.map(({ spec }) => spec?.selector),
+    );
+    expect(ofKind(objects, 'AtomicCluster')[0]?.spec).toEqual({});
+    const template = { spec: { imagePullSecrets: [{ name: 'a' }, { name: 'b' }] } };
+    expect(ofKind(objects, 'Deployment')).toMatchObject([{ spec: { template } }]);
+  });
+
+  it.each([
+    [{ nameOverride: 'manager' }, 'shop-manager'],
+    [{ nameOverride: 'ignored', fullnameOverride: 'manager' }, 'manager'],
+  ])("%j renames the operator's objects, but not its Lease or labels", async (values, name) => {
+    const plain = JSON.stringify(await renderOperator({}));
+    const renamed = plain.replaceAll(/(?<!instance":"|lease-name=|name=\\")\bshop\b/g, name);
+    expect(await renderOperator(values)).toEqual(JSON.parse(renamed));
+  });
+
+  it.each([
+    [true, ''],
+    [false, 'watched'],
+  ])(
+    'bindings and policies follow the service account (create: %s)',
+    async (create, watchNamespace) => {
+      const metadata = { name: 'robot', annotations: { role: 'reader' } };
+      const objects = await renderOperator({
+        watchNamespace,
+        guardPolicies: { enabled: true },
+        serviceAccount: { create, ...metadata },
+      });
+      expect(ofKind(objects, 'ServiceAccount')).toMatchObject(create ? [{ metadata }] : []);
+      const uses = /(?<="ServiceAccount","name":"|"serviceAccountName":"|endsWith\(':)[\w-]+/g;
+      expect(new Set(JSON.stringify(objects).match(uses))).toEqual(new Set(['robot']));
+    },
+  );
+
+  it.each([
+    ['its own fullnameOverride', both, { operator }],
+    ['its own fullnameOverride', { a: CLUSTER_CHART, b: CLUSTER_CHART }, {}],
+    ['its own release', { a: OPERATOR_CHART, b: OPERATOR_CHART }, { a: operator, b: operator }],
+    [
+      'set serviceAccount.name',
+      { a: OPERATOR_CHART },
+      { a: { ...operator, serviceAccount: { create: false } } },
+    ],
+  ])('an unusable parent fails with the remedy "%s"', async (remedy, charts, values) => {
+    await expect(render(charts, values)).rejects.toThrow(remedy);
+  });
 });

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { SCHEMA } from '../../operator/api/schema-revision.ts';
 import { systemClock } from '../../operator/controller/clock.ts';
 import { SchemaCheck } from '../../operator/schema-check.ts';
@@ -10,6 +10,7 @@ import { run } from '../../scripts/local-kubernetes/command.ts';
 import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
+import { extract } from '../support/releases/commit-build.ts';
 import { BareApiServer } from './support/bare-api-server.ts';
 import { CLUSTER_CHART, OPERATOR_CHART } from './support/helm.ts';
 
@@ -162,6 +163,41 @@ describe('validation', () => {
     await validate('--set=storage.size=3Gi');
     expect(await specOf('checked')).toMatchObject({ storage: { size: '2Gi' } });
   });
+});
+
+describe('an upgrade from 0.4.0', () => {
+  const operator = [
+    '--set=image.repository=registry.example/atomicraft,crds.enabled=false,replicas=2',
+    '--set=monitoring.dashboards=true',
+  ];
+
+  beforeAll(() => extract('ce6477d4', ['helm'], folder));
+
+  async function objectsOf(release: string): Promise<string> {
+    const columns = '-o=custom-columns=:kind,:metadata.name,:metadata.uid,:spec.selector';
+    return command('kubectl', ['get', '-f', '-', columns], await helm('get', 'manifest', release));
+  }
+
+  it.each([
+    [OPERATOR_CHART, operator],
+    [CLUSTER_CHART, []],
+    [CLUSTER_CHART, ['--set=nameOverride=numbers']],
+  ])(
+    'keeps the objects and selectors of %s with %j',
+    async (chart, values) => {
+      await using cleanup = new AsyncDisposableStack();
+      await helm('install', 'old', join(folder, 'helm', basename(chart)), ...values);
+      cleanup.defer(async () => {
+        await helm('uninstall', 'old');
+      });
+      const before = await objectsOf('old');
+      for (const mode of ['--reuse-values', '--reset-then-reuse-values']) {
+        await helm('upgrade', 'old', chart, mode, '--set=commonLabels.team=storage');
+        expect(await objectsOf('old')).toBe(before);
+      }
+    },
+    2 * MINUTES,
+  );
 });
 
 // These tests run in order, and last, because they replace the CRDs.

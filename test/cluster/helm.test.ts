@@ -5,8 +5,9 @@ import { PRODUCT_IMAGE } from '../../scripts/local-kubernetes/images.ts';
 import { STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
 import { read } from './support/api-reads.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { CLUSTER_CHART, helm, OPERATOR_CHART, trimDocuments } from './support/helm.ts';
+import { CLUSTER_CHART, helm, OPERATOR_CHART, runNotes, trimDocuments } from './support/helm.ts';
 import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
+import { parentChart } from './support/parent-chart.ts';
 import { RedisClient } from './support/redis-client.ts';
 
 const SYSTEM = 'atomicraft-system';
@@ -27,13 +28,17 @@ const canI = async (verb: string, what: string, namespace: string): Promise<stri
   return kubectl('auth', 'can-i', verb, resource, ...about, '-n', namespace, as).catch(() => 'no');
 };
 
-beforeAll(async () => {
-  await apply(restrictedNamespace(SYSTEM), restrictedNamespace(NAMESPACE));
-  // Helm does not adopt objects that it did not install.
+/** Helm does not adopt objects that the release did not install. */
+async function deleteCrds(): Promise<void> {
   const crds = ['atomicclusters', 'atomicclusterrecoveries', 'atomicbackups'].map(
     (name) => `${name}.atomicraft.dev`,
   );
   await kubectl('delete', 'crd', ...crds, '--ignore-not-found');
+}
+
+beforeAll(async () => {
+  await apply(restrictedNamespace(SYSTEM), restrictedNamespace(NAMESPACE));
+  await deleteCrds();
 }, 2 * MINUTES);
 
 afterAll(async () => {
@@ -88,10 +93,18 @@ describe('the charts', () => {
 
 describe('Helm', () => {
   it(
-    'installs the operator, and its chart test passes',
+    'installs the operator, and the commands of its notes work',
     async () => {
       await helm('install', RELEASE, OPERATOR_CHART, '-n', SYSTEM, ...operatorValues, '--wait');
-      expect(await helm('test', RELEASE, '-n', SYSTEM)).toMatch(/Phase:\s+Succeeded/);
+      try {
+        expect(await runNotes(RELEASE, SYSTEM)).toMatch(
+          /Phase:\s+Succeeded[^]*\n1\n.*counters scaled$/,
+        );
+      } finally {
+        await kubectl('delete', '-n', 'default', 'ac/counters', '--ignore-not-found');
+        const claims = ['pvc', '--selector=atomicraft.dev/cluster=counters'];
+        await kubectl('delete', '-n', 'default', ...claims, '--wait=false');
+      }
     },
     5 * MINUTES,
   );
@@ -140,15 +153,14 @@ describe('Helm', () => {
   );
 
   it(
-    'installs a cluster, and its chart test passes',
+    'installs a cluster, and the commands of its notes work',
     async () => {
-      await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE, '--wait');
-      await cluster.ready(3);
+      await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE);
       const [output] = await Promise.all([
-        helm('test', 'counters', '-n', NAMESPACE),
-        redis.start(),
+        runNotes('counters', NAMESPACE),
+        cluster.ready(3).then(() => redis.start()),
       ]);
-      expect(output).toMatch(/Phase:\s+Succeeded/);
+      expect(output).toMatch(/\n1\n[^]*Phase:\s+Succeeded[^]*grpc-uri/);
     },
     5 * MINUTES,
   );
@@ -214,6 +226,50 @@ describe('Helm', () => {
       });
       const claims = await cluster.kubectl('get', 'pvc', '-o=name');
       expect(claims.split('\n').length).toBeGreaterThanOrEqual(3);
+    },
+    5 * MINUTES,
+  );
+
+  it(
+    'installs both charts as renamed dependencies of one parent',
+    async () => {
+      using parent = parentChart(
+        { operator: OPERATOR_CHART, counters: CLUSTER_CHART },
+        {
+          global: { commonLabels: { team: 'shop' } },
+          operator: {
+            fullnameOverride: 'manager',
+            serviceAccount: { name: 'robot' },
+            image: { repository: REPOSITORY, tag: TAG },
+          },
+          counters: { fullnameOverride: 'numbers', replicas: 1 },
+        },
+      );
+      const release = ['shop', parent.path, '-n', NAMESPACE];
+      await deleteCrds();
+      await expect(helm('install', ...release)).rejects.toThrow('dependency counters disabled');
+      try {
+        await helm('install', ...release, '--set=counters.enabled=false');
+        // As `npm run deploy` waits.
+        const selector = '--selector=app.kubernetes.io/instance=shop';
+        expect(await cluster.kubectl('rollout', 'status', 'deployment', selector)).toContain(
+          '"manager" successfully',
+        );
+        await helm('upgrade', ...release, '--set=counters.enabled=true', '--wait');
+        const output = await helm('test', 'shop', '-n', NAMESPACE);
+        expect(output.match(/Phase:\s+Succeeded/g)).toHaveLength(2);
+
+        const asOperator = `--as=system:serviceaccount:${NAMESPACE}:robot`;
+        const resize = ['patch', 'sts/numbers', '-p={"spec":{"replicas":2}}', '--dry-run=server'];
+        await expect(cluster.kubectl(...resize)).rejects.toThrow('the operator sets the number');
+        await cluster.kubectl(...resize, asOperator);
+        await cluster.kubectl('create', 'secret', 'generic', 'foreign');
+        await expect(cluster.kubectl('delete', 'secret/foreign', asOperator)).rejects.toThrow(
+          'only Secrets of the type',
+        );
+      } finally {
+        await helm('uninstall', 'shop', '-n', NAMESPACE, '--ignore-not-found');
+      }
     },
     5 * MINUTES,
   );

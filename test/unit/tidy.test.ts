@@ -63,6 +63,11 @@ describe('text', () => {
     expect(linesMatching(TEXT, /\b(TODO|FIXME|XXX|HACK)\b/)).toEqual([]);
   });
 
+  it('contains no indented heredoc, which a shell would not end when it is pasted', () => {
+    const files = [...TEXT, ...globSync('helm/*/templates/NOTES.txt')];
+    expect(linesMatching(files, /^ +(EOF|END|YAML)$/)).toEqual([]);
+  });
+
   it('contains no machine-specific paths', () => {
     expect(linesMatching(TEXT, /(^|[\s'"`(])(\/work\/|\/root\/|(\.\.\/)+shared\/)/)).toEqual([]);
   });

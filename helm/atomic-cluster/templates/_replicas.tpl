@@ -7,8 +7,8 @@ Returns YAML with:
   value     the value `replicas`, or that of the previous revision if it is omitted
   replicas  spec.replicas of the manifest; absent if the manifest omits the field
 */}}
-{{- define "cluster.size" -}}
-{{- $name := .Values.nameOverride | default .Release.Name }}
+{{- define "atomic-cluster.size" -}}
+{{- $name := include "atomic-cluster.name" . }}
 {{- /* Empty if Helm is not connected to an API server, as in `helm template`. */}}
 {{- $clusters := lookup "atomicraft.dev/v1alpha1" "AtomicCluster" .Release.Namespace "" }}
 {{- $live := dict }}

@@ -1,12 +1,12 @@
 {{/* The operator's image, from the ConfigMap of its chart. Empty if there is none. */}}
-{{- define "cluster.operatorImage" -}}
+{{- define "atomic-cluster.operatorImage" -}}
 {{- $shared := lookup "v1" "ConfigMap" .Release.Namespace "atomicraft-image" }}
 {{- if not $shared }}{{ $shared = lookup "v1" "ConfigMap" "kube-public" "atomicraft-image" }}{{ end }}
 {{- dig "data" "image" "" $shared }}
 {{- end }}
 
 {{/* The image of the test pod: by default that of the servers. Empty if it is unknown. */}}
-{{- define "cluster.testImage" -}}
+{{- define "atomic-cluster.testImage" -}}
 {{- $server := .Values.image | default dict }}
 {{- $version := .Values.version }}
 {{- if .Values.test.image }}
@@ -16,7 +16,7 @@
 {{- else if and $server.repository $version }}
   {{- printf "%s:%s" $server.repository $version }}
 {{- else }}
-  {{- $operator := include "cluster.operatorImage" . }}
+  {{- $operator := include "atomic-cluster.operatorImage" . }}
   {{- $tagged := regexReplaceAll "@.*$" $operator "" }}
   {{- $tag := regexFind "[^:]*$" $tagged }}
   {{- $repository := regexReplaceAll ":[^:/]*$" $tagged "" }}
@@ -24,7 +24,7 @@
   {{- $isOperators := eq (toString $version) $tag }}
   {{- with $server.digest }}{{ $isOperators = hasSuffix . $operator }}{{ end }}
   {{- if and $operator (not $isOperators) }}
-    {{- $live := lookup "atomicraft.dev/v1alpha1" "AtomicCluster" .Release.Namespace (.Values.nameOverride | default .Release.Name) }}
+    {{- $live := lookup "atomicraft.dev/v1alpha1" "AtomicCluster" .Release.Namespace (include "atomic-cluster.name" .) }}
     {{- $repository = dig "status" "imageRepository" $repository $live }}
     {{- $tag = dig "status" "version" $tag $live }}
   {{- end }}

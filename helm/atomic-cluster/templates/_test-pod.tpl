@@ -2,7 +2,7 @@
 What the test pod inherits from `commonMetadata`, `pod` and `podTemplate`, so that it is admitted and scheduled like the
 operator's Jobs (operator/resources/job-pod.ts). YAML with labels, annotations, spec, container and env.
 */}}
-{{- define "cluster.testPod" -}}
+{{- define "atomic-cluster.testPod" -}}
 {{- $values := deepCopy .Values.AsMap }}
 {{- $pod := dig "pod" dict $values }}
 {{- $common := dig "commonMetadata" dict $values }}
@@ -13,7 +13,8 @@ operator's Jobs (operator/resources/job-pod.ts). YAML with labels, annotations, 
   {{- if eq .name "server" }}{{ $server = . }}{{ end }}
 {{- end }}
 
-{{- $labels := mergeOverwrite (dig "labels" dict $common) (dig "labels" dict $pod) (dig "labels" dict $metadata) }}
+{{- $labels := omit (include "atomic-cluster.commonLabels" . | fromYaml) "app.kubernetes.io/component" "app.kubernetes.io/part-of" "atomicraft.dev/cluster" }}
+{{- $labels = mergeOverwrite $labels (dig "labels" dict $common) (dig "labels" dict $pod) (dig "labels" dict $metadata) }}
 {{- $annotations := dig "annotations" dict $common }}
 {{- range $key, $value := mergeOverwrite (dig "annotations" dict $pod) (dig "annotations" dict $metadata) }}
   {{- if not (regexMatch "^(prometheus[.]io/|kubectl[.]kubernetes[.]io/default-)" $key) }}

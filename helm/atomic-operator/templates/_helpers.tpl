@@ -1,23 +1,9 @@
-{{- define "operator.image" -}}
+{{- define "atomic-operator.image" -}}
 {{ required "image.repository is not set, and there is no default image: use `npm run deploy -- --registry HOST/NAME`, or set image.repository and image.tag to an image that you built" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
-{{- define "operator.selector" -}}
-app.kubernetes.io/name: atomic-operator
-app.kubernetes.io/instance: {{ .Release.Name }}
-{{- end }}
-
-{{- define "operator.labels" -}}
-{{ include "operator.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/component: operator
-app.kubernetes.io/part-of: atomicraft
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
-{{- end }}
-
-{{- define "operator.podSecurityContext" -}}
+{{- define "atomic-operator.podSecurityContext" -}}
 {{- $context := .Values.podSecurityContext }}
 {{- if .Values.platformAssignedUID }}
   {{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" }}
@@ -26,9 +12,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
 {{/* Fields that the operator's pods and the test pod share. */}}
-{{- define "operator.podSettings" -}}
-securityContext: {{- include "operator.podSecurityContext" . | nindent 2 }}
-{{- with .Values.image.pullSecrets }}
+{{- define "atomic-operator.podSettings" -}}
+securityContext: {{- include "atomic-operator.podSecurityContext" . | nindent 2 }}
+{{- $secrets := .Values.image.pullSecrets | default list }}
+{{- range (.Values.global).imagePullSecrets }}
+  {{- $secrets = append $secrets (kindIs "string" . | ternary (dict "name" .) .) }}
+{{- end }}
+{{- with uniq $secrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- range $field := list "priorityClassName" "runtimeClassName" "schedulerName" "nodeSelector" "tolerations" }}
@@ -42,15 +32,15 @@ imagePullSecrets: {{- toYaml . | nindent 2 }}
 Prefix of the names of cluster-scoped objects. Only operators that watch one namespace each can
 coexist, so only their names need the release's namespace, which kustomize could not replace.
 */}}
-{{- define "operator.clusterPrefix" -}}
-{{ empty .Values.watchNamespace | ternary "atomicraft" .Release.Namespace }}-{{ .Release.Name }}
+{{- define "atomic-operator.clusterPrefix" -}}
+{{ empty .Values.watchNamespace | ternary "atomicraft" .Release.Namespace }}-{{ include "atomic-operator.fullname" . }}
 {{- end }}
 
 {{/*
 Takes the chart's schema revision, and fails if an installed CRD has a higher one: the API server
 drops fields that a CRD does not define.
 */}}
-{{- define "operator.rejectCrdDowngrade" -}}
+{{- define "atomic-operator.rejectCrdDowngrade" -}}
 {{- $revision := . }}
 {{- range list "atomicclusters" "atomicclusterrecoveries" "atomicbackups" }}
   {{- $live := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" (print . ".atomicraft.dev") }}
@@ -64,13 +54,13 @@ drops fields that a CRD does not define.
 {{- end }}
 
 {{/* Whether the release installs the guard policies, "true" or "false". */}}
-{{- define "operator.guarded" -}}
+{{- define "atomic-operator.guarded" -}}
 {{- $enabled := toString .Values.guardPolicies.enabled -}}
 {{- if eq $enabled "Auto" }}{{ empty .Values.watchNamespace }}{{ else }}{{ $enabled }}{{ end -}}
 {{- end }}
 
 {{/* Lets the operator check that approval permissions are enforced. */}}
-{{- define "operator.guardRules" -}}
+{{- define "atomic-operator.guardRules" -}}
 - apiGroups: [admissionregistration.k8s.io]
   resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
   resourceNames: [atomicraft-recovery-approvals]
@@ -78,7 +68,7 @@ drops fields that a CRD does not define.
 {{- end }}
 
 {{/* Permissions of the operator in watched namespaces. It cannot list or watch Secrets. */}}
-{{- define "operator.rules" -}}
+{{- define "atomic-operator.rules" -}}
 - apiGroups: [atomicraft.dev]
   resources: [atomicclusters]
   verbs: [get, list, watch]

@@ -1,21 +1,25 @@
+{{- include "atomic-operator.rejectConflicts" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "atomic-operator.fullname" . }}
   namespace: {{ .Release.Namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
   selector:
-    matchLabels: {{- include "operator.selector" . | nindent 6 }}
+    matchLabels: {{- include "atomic-operator.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "operator.labels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- include "atomic-operator.podLabels" . | nindent 8 }}
       {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" "8081" }}
       annotations: {{- mergeOverwrite $scrape .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
-      serviceAccountName: {{ .Release.Name }}
-      {{- include "operator.podSettings" . | nindent 6 }}
+      serviceAccountName: {{ include "atomic-operator.serviceAccountName" . }}
+      {{- if not (dig "serviceAccount" "create" true .Values.AsMap) }}
+      automountServiceAccountToken: true
+      {{- end }}
+      {{- include "atomic-operator.podSettings" . | nindent 6 }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -24,14 +28,15 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {{- include "operator.selector" . | nindent 14 }}
+            matchLabels: {{- include "atomic-operator.selector" . | nindent 14 }}
       containers:
         - name: operator
-          image: {{ include "operator.image" . }}
+          image: {{ include "atomic-operator.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - operator
             - --namespace={{ .Values.watchNamespace }}
+            {{- /* Ignores the name overrides, so that the pods before and after a rename never both lead. */}}
             - --lease-name={{ .Release.Name }}
             - --workers={{ .Values.workers }}
             - --max-concurrent-rolls={{ .Values.maxConcurrentRolls }}
@@ -72,11 +77,11 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "atomic-operator.fullname" . }}
   namespace: {{ .Release.Namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 spec:
   minAvailable: 1
   selector:
-    matchLabels: {{- include "operator.selector" . | nindent 6 }}
+    matchLabels: {{- include "atomic-operator.selector" . | nindent 6 }}
 {{- end }}

@@ -8,10 +8,10 @@ kind: ConfigMap
 metadata:
   name: atomicraft-image
   namespace: {{ $namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
   annotations: {{- toYaml $annotations | nindent 4 }}
 data:
-  image: {{ include "operator.image" . }}
+  image: {{ include "atomic-operator.image" . }}
 {{- if not .Values.watchNamespace }}
 ---
 # Without this permission, a user who is limited to one namespace could not install that chart.
@@ -20,7 +20,7 @@ kind: Role
 metadata:
   name: atomicraft-image
   namespace: {{ $namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
   annotations: {{- toYaml $annotations | nindent 4 }}
 rules:
   - apiGroups: ['']
@@ -33,7 +33,7 @@ kind: RoleBinding
 metadata:
   name: atomicraft-image
   namespace: {{ $namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
   annotations: {{- toYaml $annotations | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io

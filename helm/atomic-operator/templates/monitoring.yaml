@@ -1,12 +1,12 @@
-{{- $labels := merge (include "operator.selector" . | fromYaml) .Values.monitoring.labels (include "operator.labels" . | fromYaml) -}}
+{{- $labels := merge (include "atomic-operator.selector" . | fromYaml) .Values.monitoring.labels (include "atomic-operator.labels" . | fromYaml) -}}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-metrics
+  name: {{ include "atomic-operator.fullname" . }}-metrics
   namespace: {{ .Release.Namespace }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
-  selector: {{- include "operator.selector" . | nindent 4 }}
+  selector: {{- include "atomic-operator.selector" . | nindent 4 }}
   ports:
     - name: http
       port: 8081
@@ -17,12 +17,12 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "atomic-operator.fullname" . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
   selector:
-    matchLabels: {{- include "operator.selector" . | nindent 6 }}
+    matchLabels: {{- include "atomic-operator.selector" . | nindent 6 }}
   endpoints:
     - port: http
       # Keep the namespace label of per-cluster metrics, which is the cluster's namespace.
@@ -33,15 +33,25 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "atomic-operator.fullname" . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
   {{- $operator := printf "name=%q" .Release.Name }}
-  {{- .Files.Get "alerts.yaml"
-    | replace `name="atomic-operator"` $operator
-    | replace "docs/runbooks/alerts.md#" (print .Values.monitoring.runbook "#")
-    | nindent 2 }}
+  {{- $alerts := .Files.Get "alerts.yaml" | replace `name="atomic-operator"` $operator | fromYaml }}
+  {{- $runbook := .Values.monitoring.runbook }}
+  {{- /* This path was the default until 0.4.0, and --reuse-values keeps it. */}}
+  {{- if and $runbook (ne $runbook "docs/runbooks/alerts.md") }}
+    {{- if not (regexMatch "^https?://" $runbook) }}
+      {{- fail "monitoring.runbook is not an absolute URL: start it with https:// or http://, or leave it empty" }}
+    {{- end }}
+    {{- range $alerts.groups }}
+      {{- range .rules }}
+        {{- $_ := set .annotations "runbook_url" (printf "%s#%s" $runbook (lower .alert)) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+  {{- toYaml $alerts | nindent 2 }}
 {{- end }}
 {{- if .Values.monitoring.dashboards }}
 {{- range $path, $_ := .Files.Glob "dashboards/*.json" }}
@@ -49,7 +59,7 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ $.Release.Name }}-dashboard-{{ base $path | trimSuffix ".json" }}
+  name: {{ include "atomic-operator.fullname" $ }}-dashboard-{{ base $path | trimSuffix ".json" }}
   namespace: {{ $.Release.Namespace }}
   labels: {{- merge (dict) $labels (dict "grafana_dashboard" "1") | toYaml | nindent 4 }}
 data:

@@ -1,16 +1,21 @@
+{{- if dig "serviceAccount" "create" true .Values.AsMap -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "atomic-operator.serviceAccountName" . }}
   namespace: {{ .Release.Namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ .Release.Name }}-lease
+  name: {{ include "atomic-operator.fullname" . }}-lease
   namespace: {{ .Release.Namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -23,88 +28,88 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ .Release.Name }}-lease
+  name: {{ include "atomic-operator.fullname" . }}-lease
   namespace: {{ .Release.Namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ .Release.Name }}-lease
+  name: {{ include "atomic-operator.fullname" . }}-lease
 subjects:
   - kind: ServiceAccount
-    name: {{ .Release.Name }}
+    name: {{ include "atomic-operator.serviceAccountName" . }}
     namespace: {{ .Release.Namespace }}
 ---
 {{- if .Values.watchNamespace }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "atomic-operator.fullname" . }}
   namespace: {{ .Values.watchNamespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 rules:
-  {{- include "operator.rules" . | nindent 2 }}
+  {{- include "atomic-operator.rules" . | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "atomic-operator.fullname" . }}
   namespace: {{ .Values.watchNamespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ .Release.Name }}
+  name: {{ include "atomic-operator.fullname" . }}
 {{- else }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ include "operator.clusterPrefix" . }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  name: {{ include "atomic-operator.clusterPrefix" . }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 rules:
-  {{- include "operator.rules" . | nindent 2 }}
+  {{- include "atomic-operator.rules" . | nindent 2 }}
   # Used to detect that a volume's node no longer exists.
   - apiGroups: ['']
     resources: [nodes, persistentvolumes]
     verbs: [get, list, watch]
-  {{- include "operator.guardRules" . | nindent 2 }}
+  {{- include "atomic-operator.guardRules" . | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ include "operator.clusterPrefix" . }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  name: {{ include "atomic-operator.clusterPrefix" . }}
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ include "operator.clusterPrefix" . }}
+  name: {{ include "atomic-operator.clusterPrefix" . }}
 {{- end }}
 subjects:
   - kind: ServiceAccount
-    name: {{ .Release.Name }}
+    name: {{ include "atomic-operator.serviceAccountName" . }}
     namespace: {{ .Release.Namespace }}
-{{- if and .Values.watchNamespace (eq (include "operator.guarded" .) "true") }}
+{{- if and .Values.watchNamespace (eq (include "atomic-operator.guarded" .) "true") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ include "operator.clusterPrefix" . }}-guard
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  name: {{ include "atomic-operator.clusterPrefix" . }}-guard
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 rules:
-  {{- include "operator.guardRules" . | nindent 2 }}
+  {{- include "atomic-operator.guardRules" . | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ include "operator.clusterPrefix" . }}-guard
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  name: {{ include "atomic-operator.clusterPrefix" . }}-guard
+  labels: {{- include "atomic-operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ include "operator.clusterPrefix" . }}-guard
+  name: {{ include "atomic-operator.clusterPrefix" . }}-guard
 subjects:
   - kind: ServiceAccount
-    name: {{ .Release.Name }}
+    name: {{ include "atomic-operator.serviceAccountName" . }}
     namespace: {{ .Release.Namespace }}
 {{- end }}
 {{- if .Values.aggregateRoles }}
@@ -113,10 +118,10 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ include "operator.clusterPrefix" . }}-view
+  name: {{ include "atomic-operator.clusterPrefix" . }}-view
   labels:
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
-    {{- include "operator.labels" . | nindent 4 }}
+    {{- include "atomic-operator.labels" . | nindent 4 }}
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters, atomicclusterrecoveries, atomicbackups]
@@ -125,11 +130,11 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ include "operator.clusterPrefix" . }}-edit
+  name: {{ include "atomic-operator.clusterPrefix" . }}-edit
   labels:
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
-    {{- include "operator.labels" . | nindent 4 }}
+    {{- include "atomic-operator.labels" . | nindent 4 }}
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters, atomicclusters/scale, atomicclusterrecoveries, atomicbackups]

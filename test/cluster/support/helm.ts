@@ -1,4 +1,4 @@
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { program, runInCluster } from './cluster-access.ts';
 
 const CHARTS = resolve(import.meta.dirname, '../../../helm');
@@ -9,6 +9,17 @@ export const CLUSTER_CHART = join(CHARTS, 'atomic-cluster');
 /** Runs helm against the cluster and resolves with its output. */
 export function helm(...args: readonly string[]): Promise<string> {
   return runInCluster([program('helm'), ...args]);
+}
+
+/**
+ * Pastes the commands of a release's notes, unchanged, into a shell that stops at the first failure,
+ * and resolves with the output. The commands are the paragraphs that follow a colon.
+ */
+export async function runNotes(release: string, namespace: string): Promise<string> {
+  const paragraphs = (await helm('get', 'notes', release, '-n', namespace)).split('\n\n');
+  const commands = paragraphs.filter((_, at) => paragraphs[at - 1]?.endsWith(':') === true);
+  const path = `PATH=${dirname(program('helm'))}:${process.env['PATH'] ?? ''}`;
+  return runInCluster(['env', path, 'bash', '-e'], `${commands.join('\n')}\n`);
 }
 
 /** Removes blank lines at the end of each YAML document, which differ between Helm versions. */

@@ -100,7 +100,11 @@ async function commitOf(revision: string): Promise<string> {
 }
 
 /** Writes files of a commit to `cwd`; all of them if `paths` is empty. */
-async function extract(commit: string, paths: readonly string[], cwd: string): Promise<void> {
+export async function extract(
+  commit: string,
+  paths: readonly string[],
+  cwd: string,
+): Promise<void> {
   const archive = join(cwd, 'sources.tar');
   await run('git', ['archive', `--output=${archive}`, commit, ...paths], { cwd: ROOT });
   await run('tar', ['-xf', archive], { cwd });

@@ -48,11 +48,11 @@ describe('each alert', () => {
     }
   });
 
-  it('links to its runbook section, and the runbook has no other alert sections', () => {
+  it('has a runbook section but no relative link to it, and the runbook has no other alert sections', () => {
     const sections = [...read(RUNBOOK).matchAll(/^#+ (Atomic\w+)$/gm)].map(([, name]) => name);
     expect(sections).toEqual(names);
-    for (const { alert, annotations } of rules) {
-      expect(annotations?.runbook_url).toBe(`${RUNBOOK}#${alert.toLowerCase()}`);
+    for (const { annotations } of rules) {
+      expect(annotations?.runbook_url).toBeUndefined();
     }
   });
 

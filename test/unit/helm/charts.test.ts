@@ -18,7 +18,8 @@ type Rule = {
 /** Returns the RBAC rules that the operator has in every watched namespace. */
 function operatorRules(): readonly Rule[] {
   const text = read('helm/atomic-operator/templates/_helpers.tpl');
-  const [, rules = ''] = /define "operator\.rules" -}}\n([\s\S]*?){{- end }}/.exec(text) ?? [];
+  const [, rules = ''] =
+    /define "atomic-operator\.rules" -}}\n([\s\S]*?){{- end }}/.exec(text) ?? [];
   return parse(rules) as readonly Rule[];
 }
 
@@ -38,7 +39,15 @@ describe('the charts', () => {
 
   it('set no default for any spec field, including replicas', () => {
     const values = parse(read('helm/atomic-cluster/values.yaml')) as Record<string, unknown>;
-    expect(Object.keys(values).sort()).toEqual(['annotations', 'nameOverride', 'test']);
+    expect(Object.keys(values).sort()).toEqual([
+      'annotations',
+      'commonLabels',
+      'enabled',
+      'fullnameOverride',
+      'global',
+      'nameOverride',
+      'test',
+    ]);
   });
 });
 

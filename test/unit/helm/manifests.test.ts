@@ -136,7 +136,8 @@ describe("the operator's permissions", () => {
 
   it('match the current templates', () => {
     const text = read('helm/atomic-operator/templates/_helpers.tpl');
-    const [, rules = ''] = /define "operator\.rules" -}}\n([\s\S]*?){{- end }}/.exec(text) ?? [];
+    const [, rules = ''] =
+      /define "atomic-operator\.rules" -}}\n([\s\S]*?){{- end }}/.exec(text) ?? [];
     expect(permissions(parse(rules) as readonly Rule[])).toEqual(PERMISSIONS);
   });
 });

@@ -20,7 +20,7 @@ const defaults = (chart: string): Readonly<Record<string, unknown>> =>
 /** Values whose nested fields are defined by Kubernetes, not by the chart. */
 const FOREIGN = ['resources', 'podSecurityContext', 'securityContext'];
 /** Values that only group others. */
-const GROUPS = ['crds', 'guardPolicies', 'monitoring', 'test'];
+const GROUPS = ['crds', 'guardPolicies', 'monitoring', 'serviceAccount', 'test'];
 
 /** Returns the paths of values that have no comment. */
 function uncommented(map: YAMLMap, prefix = ''): readonly string[] {
@@ -54,7 +54,7 @@ describe('the values of the operator', () => {
     const schema = JSON.parse(read('atomic-operator/values.schema.json')) as {
       readonly properties: object;
     };
-    const known = Object.keys(schema.properties).filter((name) => name !== 'global');
+    const known = Object.keys(schema.properties);
     expect(Object.keys(defaults('atomic-operator')).sort()).toEqual(known.sort());
   });
 
@@ -62,6 +62,7 @@ describe('the values of the operator', () => {
     ['a misspelled value', { replica: 2 }],
     ['a misspelled nested value', { image: { repo: 'a/b' } }],
     ['a string instead of a number', { replicas: 'many' }],
+    ['a name that would end a string in a policy', { serviceAccount: { name: "a')" } }],
     ['zero replicas', { replicas: 0 }],
     ['a tag that YAML reads as a number', { image: { tag: 1.5 } }],
     ['an unknown log level', { logLevel: 'loud' }],

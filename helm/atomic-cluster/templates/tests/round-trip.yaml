@@ -1,6 +1,6 @@
-{{- $name := .Values.nameOverride | default .Release.Name }}
-{{- $inherited := include "cluster.testPod" . | fromYaml }}
-{{- $user := include "cluster.testUser" . }}
+{{- $name := include "atomic-cluster.name" . }}
+{{- $inherited := include "atomic-cluster.testPod" . | fromYaml }}
+{{- $user := include "atomic-cluster.testUser" . }}
 {{- $certificate := .Values.test.tlsSecretName }}
 {{- $hasTls := kindIs "map" .Values.tls }}
 # Runs a write, a matching compare-exchange and a mismatching one through the client Service, with
@@ -34,7 +34,7 @@ spec:
   {{- toYaml $inherited.spec | nindent 2 }}
   containers:
     - name: test
-      image: {{ include "cluster.testImage" . | quote }}
+      image: {{ include "atomic-cluster.testImage" . | quote }}
       {{- toYaml $inherited.container | nindent 6 }}
       env:
         {{- with $inherited.env }}

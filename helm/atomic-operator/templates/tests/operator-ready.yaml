@@ -3,12 +3,12 @@
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ .Release.Name }}-test
+  name: {{ include "atomic-operator.fullname" . }}-test
   namespace: {{ .Release.Namespace }}
-  {{- $labels := include "operator.labels" . | fromYaml }}
+  {{- $labels := include "atomic-operator.podLabels" . | fromYaml }}
   {{- $_ := set $labels "app.kubernetes.io/name" "atomic-operator-test" }}
   {{- $_ := set $labels "app.kubernetes.io/component" "test" }}
-  labels: {{- merge $labels .Values.podLabels | toYaml | nindent 4 }}
+  labels: {{- toYaml $labels | nindent 4 }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -20,14 +20,14 @@ metadata:
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
-  {{- include "operator.podSettings" . | nindent 2 }}
+  {{- include "atomic-operator.podSettings" . | nindent 2 }}
   {{- with .Values.affinity.nodeAffinity }}
   affinity:
     nodeAffinity: {{- toYaml . | nindent 6 }}
   {{- end }}
   containers:
     - name: test
-      image: {{ include "operator.image" . }}
+      image: {{ include "atomic-operator.image" . }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       {{- with .Values.env }}
       env: {{- toYaml . | nindent 8 }}
@@ -37,7 +37,7 @@ spec:
         - -e
         - |
           // A Service becomes reachable shortly after its pod is ready.
-          const url = 'http://{{ .Release.Name }}-metrics:8081/readyz';
+          const url = 'http://{{ include "atomic-operator.fullname" . }}-metrics:8081/readyz';
           const endsAt = Date.now() + 30_000;
           const isReady = async () => {
             try {
