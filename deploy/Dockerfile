@@ -1,16 +1,14 @@
-# One image with the server, the operator and the client. `npm run deploy` builds it. To build it
-# yourself with docker, podman or buildah, first bundle the programs:
+# One image with the server, the operator and the client. Build it in the project's root with docker,
+# podman or buildah:
 #
-#   npm run build -- image-files
 #   docker build -f deploy/Dockerfile -t atomicraft:0.4.0 .
 #
-# The bundles are plain JavaScript and the build runs no command, so it needs no npm settings and
-# no emulator for other platforms.
+# To use your npm settings, such as a mirror and its token, add --secret id=npmrc,src=$HOME/.npmrc.
 
-# Any image with /bin/sh and with Node 24 on its PATH. The digest is that of the multi-platform index.
+# Any image with /bin/sh, Node 24 and npm. The digest is that of the multi-platform index.
 ARG NODE_IMAGE=docker.io/library/node:24.21.0-bookworm-slim@sha256:d6aa754f16b3197301076f047b5def2f02ea1dbbc2ca920407d46d7ec7f87b20
 
-FROM ${NODE_IMAGE}
+FROM ${NODE_IMAGE} AS runtime
 ARG VERSION=0.4.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="atomicraft" \
@@ -21,8 +19,35 @@ LABEL org.opencontainers.image.title="atomicraft" \
 ENV NODE_ENV=production
 # These reduce memory use; see scripts/server-environment.ts.
 ENV MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=1048576
-# If dist/image is not found, run `npm run build -- image-files`.
-COPY dist/image/ /
 WORKDIR /app
 USER 65532:65532
+# gRPC, HTTP and the Redis protocol.
+EXPOSE 8100 8200 6379
 ENTRYPOINT ["node", "/app/deploy/entrypoint.mjs"]
+
+# `--target prebuilt` runs no command and only copies the output of `npm run build -- image-files`.
+# `npm run deploy` and the release use it. It comes before the build stage, because some builders run
+# every stage that precedes the target.
+FROM runtime AS prebuilt
+COPY dist/image/programs/ /
+COPY --chown=65532:0 dist/image/writable/ /
+
+# The bundles are the same on every platform, so this stage runs on the builder's own platform, and
+# an image for another platform needs no emulator.
+FROM --platform=$BUILDPLATFORM ${NODE_IMAGE} AS build
+WORKDIR /src
+COPY package.json package-lock.json ./
+# Of the development dependencies, only esbuild is needed; the lock file gives its version.
+# npm's records of the download are removed, because the registry's URL may contain a credential.
+RUN --mount=type=secret,id=npmrc \
+  npm pkg delete devDependencies workspaces && \
+  npm pkg set 'dependencies.esbuild=*' && \
+  npm ci --userconfig=/run/secrets/npmrc --cache=/tmp/npm --ignore-scripts --no-audit --no-fund && \
+  rm -rf /tmp/npm node_modules/.package-lock.json
+COPY . .
+RUN node scripts/build.ts image-files
+
+# The default target.
+FROM runtime AS from-source
+COPY --from=build /src/dist/image/programs/ /
+COPY --from=build --chown=65532:0 /src/dist/image/writable/ /

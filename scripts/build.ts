@@ -39,7 +39,7 @@ program
 
 program
   .command('image-files')
-  .description('Write the files that deploy/Dockerfile copies into the image.')
+  .description('Write the files that the target "prebuilt" of deploy/Dockerfile copies.')
   .action(async () => {
     await buildImageFiles();
     console.log(IMAGE_FILES_FOLDER);

@@ -13,18 +13,33 @@ import { dirname, join } from 'node:path';
 import { bundleStandalonePrograms } from './bundle-programs.ts';
 import { thirdPartyNotices } from './third-party-notices.ts';
 
-/** The folder that deploy/Dockerfile copies to `/`. */
+/**
+ * deploy/Dockerfile copies two of its folders to `/`: `programs`, which belongs to root, and
+ * `writable`, which belongs to the image's user.
+ */
 export const IMAGE_FILES_FOLDER = 'dist/image';
 
 const ATOMIC_COMMAND = '#!/bin/sh\nexec node /app/deploy/entrypoint.mjs client "$@"\n';
 
-/** Replaces the contents of `IMAGE_FILES_FOLDER`. Must run before each build of deploy/Dockerfile. */
+/** Replaces the contents of `IMAGE_FILES_FOLDER`. */
 export async function buildImageFiles(): Promise<void> {
   rmSync(IMAGE_FILES_FOLDER, { recursive: true, force: true });
-  await writeImageFiles(IMAGE_FILES_FOLDER);
+  await writeImageFiles(join(IMAGE_FILES_FOLDER, 'programs'));
+  createDataFolder(join(IMAGE_FILES_FOLDER, 'writable'));
 }
 
-/** Writes the image's files to the empty or missing folder `root`, which represents `/`. */
+/**
+ * Creates `/data` below `root`. A new Docker volume inherits its owner and mode. The group may write,
+ * because a container that is given another UID runs in group 0.
+ */
+export function createDataFolder(root: string): void {
+  const data = join(root, 'data');
+  mkdirSync(data, { recursive: true });
+  chmodSync(root, 0o755);
+  chmodSync(data, 0o775);
+}
+
+/** Writes the image's read-only files to the empty or missing folder `root`, which represents `/`. */
 export async function writeImageFiles(root: string): Promise<void> {
   const app = join(root, 'app');
   const inputs = await bundleStandalonePrograms(join(app, 'dist'));

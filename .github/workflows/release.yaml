@@ -71,7 +71,7 @@ jobs:
           SHA256: ${{ needs.build.outputs.sha256 }}
         run: |
           sha256sum --check <<<"$SHA256"
-          tar -xf release.tar
+          tar --preserve-permissions -xf release.tar
       - uses: sigstore/cosign-installer@faadad0cce49287aee09b3a48701e75088a2c6ad # v4.0.0
       - uses: azure/setup-helm@1a275c3b69536ee54be43f2070a358922e12c8d4 # v4.3.1
         with:
@@ -86,7 +86,7 @@ jobs:
         run: |
           version=${GITHUB_REF_NAME#v}
           docker buildx create --use
-          docker buildx build --file deploy/Dockerfile --platform linux/amd64,linux/arm64 \
+          docker buildx build --file deploy/Dockerfile --target prebuilt --platform linux/amd64,linux/arm64 \
             --build-arg "VERSION=$version" --build-arg "REVISION=$GITHUB_SHA" \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
             --sbom=true --tag "$REGISTRY/atomicraft:$version" --metadata-file image.json --push .

@@ -69,6 +69,7 @@ export async function buildImage(
   const args = [
     'build',
     '--file=deploy/Dockerfile',
+    '--target=prebuilt',
     `--tag=${BUILD_NAME}`,
     `--iidfile=${idFile}`,
     `--build-arg=VERSION=${packageVersion()}`,

@@ -20,6 +20,13 @@ export type ImageConfig = {
   readonly User?: string;
 };
 
+export type Image = {
+  readonly reference: string;
+  readonly config: ImageConfig;
+  /** The UID for each path, such as `./data`, that does not belong to root. */
+  readonly owners?: Readonly<Record<string, number>>;
+};
+
 type Descriptor = { readonly digest: string; readonly size: number };
 
 /**
@@ -32,13 +39,13 @@ const OCI = 'application/vnd.oci.image';
 /** Packs a folder as a single-layer OCI image archive that containerd can import. */
 export async function packImage(
   folder: string,
-  image: { readonly reference: string; readonly config: ImageConfig; readonly archive: string },
+  image: Image & { readonly archive: string },
 ): Promise<void> {
-  const { reference, config, archive } = image;
+  const { reference, config, owners = {}, archive } = image;
   const work = mkdtempSync(`${archive}.`);
   try {
     const store = new BlobStore(work);
-    const layer = await store.addLayer(folder);
+    const layer = await store.addLayer(folder, owners);
     const configBlob = store.addJson({
       architecture: process.arch === 'x64' ? 'amd64' : process.arch,
       os: 'linux',
@@ -81,9 +88,14 @@ class BlobStore {
     mkdirSync(this.#blobs, { recursive: true });
   }
 
-  async addLayer(folder: string): Promise<Descriptor> {
+  async addLayer(folder: string, owners: Readonly<Record<string, number>>): Promise<Descriptor> {
     const file = join(this.#work, 'layer.tar');
-    await run('tar', ['-C', folder, ...REPRODUCIBLE, '-cf', file, '.']);
+    const flags = ['-C', folder, ...REPRODUCIBLE];
+    const exclusions = Object.keys(owners).map((path) => `--exclude=${path}`);
+    await run('tar', [...flags, ...exclusions, '-cf', file, '.']);
+    for (const [path, uid] of Object.entries(owners)) {
+      await run('tar', [...flags, `--owner=${uid}`, '--append', '-f', file, path]);
+    }
     return this.#add(file);
   }
 

@@ -1,9 +1,11 @@
 import {
   chmodSync,
   copyFileSync,
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
+  realpathSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -11,10 +13,10 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { bundle } from '../bundle-programs.ts';
-import { writeImageFiles } from '../image-files.ts';
+import { createDataFolder, writeImageFiles } from '../image-files.ts';
 import { SERVER_ASSIGNMENTS } from '../server-environment.ts';
 import { run, succeeds } from './command.ts';
-import { packImage, type ImageConfig } from './image.ts';
+import { packImage, type Image } from './image.ts';
 import { IMAGES_FOLDER } from './paths.ts';
 
 export const PAUSE_IMAGE = 'registry.local/pause:test';
@@ -47,23 +49,37 @@ export async function packImages(): Promise<void> {
   mkdirSync(IMAGES_FOLDER, { recursive: true });
   // The pause container only has to keep the namespaces of its pod open.
   const pause = { Entrypoint: [BUSYBOX, 'sleep', String(2 ** 31 - 1)], User: '65535:65535' };
-  await pack(PAUSE_IMAGE, pause, copyBusybox);
+  await pack({ reference: PAUSE_IMAGE, config: pause }, copyBusybox);
   const config = {
     Entrypoint: ['node', '/app/deploy/entrypoint.mjs'],
     Env: [PATH, 'NODE_ENV=production', ...SERVER_ASSIGNMENTS],
     WorkingDir: '/app',
     User: '65532:65532',
   };
-  await pack(PRODUCT_IMAGE, config, fillProductImage);
+  await pack({ reference: PRODUCT_IMAGE, config, owners: { './data': 65_532 } }, fillProductImage);
 }
 
 /**
- * Writes an OCI archive with this machine's Node and BusyBox. It replaces the Node image as the base
+ * Writes an OCI archive with this machine's Node, npm and BusyBox. It replaces the Node image as the base
  * of deploy/Dockerfile (NODE_IMAGE) where no registry is reachable. `buildah pull oci-archive:FILE`
  * loads it and prints its ID.
  */
 export async function packBaseImage(archive: string): Promise<void> {
-  await pack(BASE_IMAGE, { Env: [PATH] }, fillBaseImage, archive);
+  const fill = async (root: string): Promise<void> => {
+    await fillBaseImage(root);
+    await copyNpm(root);
+  };
+  await pack({ reference: BASE_IMAGE, config: { Env: [PATH] } }, fill, archive);
+}
+
+async function copyNpm(root: string): Promise<void> {
+  // npm names its own program for the commands that it runs. The `npm` on the PATH may be a wrapper.
+  const program = await run('npm', ['exec', '--call', 'echo "$npm_execpath"']);
+  const source = join(realpathSync(program.trim()), '../..');
+  const folder = '/usr/local/lib/node_modules/npm';
+  cpSync(source, join(root, folder), { recursive: true, dereference: true });
+  const wrapper = `#!/bin/sh\nexec node ${folder}/bin/npm-cli.js "$@"\n`;
+  writeFileSync(join(root, 'usr/local/bin/npm'), wrapper, { mode: 0o755 });
 }
 
 async function fillBaseImage(root: string): Promise<void> {
@@ -79,6 +95,7 @@ async function fillBaseImage(root: string): Promise<void> {
 /** Adds the same files to the base as deploy/Dockerfile does, without needing a builder. */
 async function fillProductImage(root: string): Promise<void> {
   await writeImageFiles(root);
+  createDataFolder(root);
   await fillBaseImage(root);
   // Tests run scripts in pods that import the client library.
   const outfile = join(root, 'app/dist/client/index.js');
@@ -106,17 +123,16 @@ async function copyProgram(program: string, to: string, root: string): Promise<v
 }
 
 async function pack(
-  reference: string,
-  config: ImageConfig,
+  image: Image,
   fill: (root: string) => Promise<void>,
-  archive = join(IMAGES_FOLDER, `${basename(reference).replace(':', '-')}.tar`),
+  archive = join(IMAGES_FOLDER, `${basename(image.reference).replace(':', '-')}.tar`),
 ): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'atomicraft-image-'));
   try {
     // mkdtemp gives access only to the owner, and containers run as other users.
     chmodSync(root, 0o755);
     await fill(root);
-    await packImage(root, { reference, config, archive });
+    await packImage(root, { ...image, archive });
   } finally {
     rmSync(root, { recursive: true, force: true });
   }

@@ -56,7 +56,7 @@ describe('with a registry', () => {
     expect(code).toBe(0);
     const [bundle, build, push, install, ...others] = programs.calls(EXPENSIVE);
     expect(bundle).toContain('build -- image-files');
-    expect(build).toMatch(/^docker build --file=deploy\/Dockerfile /);
+    expect(build).toMatch(/^docker build --file=deploy\/Dockerfile --target=prebuilt /);
     expect(build).toContain('--build-arg=NODE_IMAGE=mirror/node --platform=linux/arm64');
     expect(push).toBe(`docker push ${IMAGE}`);
     expect(install).toMatch(/^helm --kube-context=production upgrade --install atomic-operator /);

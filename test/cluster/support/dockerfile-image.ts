@@ -1,41 +1,123 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { getCACertificates } from 'node:tls';
 import { nodeAddress } from '../../../scripts/local-kubernetes/addresses.ts';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
+import type { ImageConfig } from '../../../scripts/local-kubernetes/image.ts';
 import { packBaseImage } from '../../../scripts/local-kubernetes/images.ts';
 import { importImage } from '../../../scripts/local-kubernetes/node.ts';
 import { kubectl } from './kubectl.ts';
 
 type Buildah = (...args: readonly string[]) => Promise<string>;
 
+export type BuildOptions = {
+  /** `prebuilt` needs the output of `buildImageFiles`. The default target downloads npm packages. */
+  readonly target?: 'prebuilt';
+  /** The build context, which also has the Dockerfile. Default: the project. */
+  readonly context?: string;
+  /** More flags for `buildah build`. */
+  readonly flags?: readonly string[];
+  /** More lines for the secret `npmrc`. */
+  readonly npmSettings?: readonly string[];
+};
+
+/** Disposal deletes the image and all of its files. */
+export type BuiltImage = Disposable & {
+  /** An unpacked copy of the root file system, with the image's owners and modes. */
+  readonly rootfs: string;
+  readonly config: ImageConfig & {
+    readonly ExposedPorts?: Readonly<Record<string, object>>;
+    readonly Volumes?: Readonly<Record<string, object>>;
+  };
+  /** The uncompressed size of the layers that the image adds to its base. */
+  readonly addedBytes: number;
+  /** The folder in which buildah keeps the layers and their metadata, uncompressed. */
+  readonly store: string;
+  /** Writes a Docker archive that names the image `reference`, and resolves with its path. */
+  save(reference: string): Promise<string>;
+};
+
+const NAME = 'localhost/atomicraft:test';
+
 /**
- * Builds deploy/Dockerfile with buildah, from the files in dist/image and on a base made from this
- * machine's Node, and loads the image into all nodes as `reference`. Resolves with the uncompressed
- * size of the layers that it adds. `root` is the folder that has both.
+ * Builds deploy/Dockerfile with buildah, on a base made from this machine's Node. Needs root, but no
+ * cluster.
+ */
+export async function buildDockerfile(options: BuildOptions = {}): Promise<BuiltImage> {
+  await run('scripts/install-packages.sh', ['buildah', 'busybox-static=/bin/busybox']);
+  const folder = mkdtempSync(join(tmpdir(), 'atomicraft-dockerfile-'));
+  const remove = (): void => {
+    rmSync(folder, { recursive: true, force: true });
+  };
+  try {
+    return { ...(await buildIn(folder, options)), [Symbol.dispose]: remove };
+  } catch (error) {
+    remove();
+    throw error;
+  }
+}
+
+async function buildIn(
+  folder: string,
+  { target, context = '.', flags = [], npmSettings = [] }: BuildOptions,
+): Promise<Omit<BuiltImage, keyof Disposable>> {
+  // A private store leaves the user's images alone, and vfs works on every file system.
+  const store = join(folder, 'root');
+  const storage = [`--root=${store}`, `--runroot=${folder}/run`, '--storage-driver=vfs'];
+  const buildah: Buildah = async (...args) => (await run('buildah', [...storage, ...args])).trim();
+  await packBaseImage(join(folder, 'base.tar'));
+  const base = await buildah('pull', '--quiet', `oci-archive:${folder}/base.tar`);
+  const npmrc = join(folder, 'npmrc');
+  writeFileSync(npmrc, [...(await registrySettings()), ...npmSettings].join('\n'));
+  await buildah(
+    'build',
+    `--file=${join(context, 'deploy/Dockerfile')}`,
+    '--isolation=chroot',
+    `--build-arg=NODE_IMAGE=${base}`,
+    `--tag=${NAME}`,
+    target === undefined ? `--secret=id=npmrc,src=${npmrc}` : `--target=${target}`,
+    ...flags,
+    context,
+  );
+  const description = await buildah('inspect', '--type=image', '--format={{.Config}}', NAME);
+  return {
+    rootfs: await buildah('mount', await buildah('from', '--pull-never', NAME)),
+    config: (JSON.parse(description) as Pick<BuiltImage, 'config'>).config,
+    addedBytes: (await sizeOf(NAME, buildah)) - (await sizeOf(base, buildah)),
+    store,
+    async save(reference) {
+      const archive = join(folder, 'image.tar');
+      await buildah('push', NAME, `docker-archive:${archive}:${reference}`);
+      return archive;
+    },
+  };
+}
+
+/** Returns the npm settings with which the build reaches the same registry as this machine. */
+async function registrySettings(): Promise<readonly string[]> {
+  const registry = (await run('npm', ['config', 'get', 'registry'])).trim();
+  const authorities = getCACertificates().map((pem) => `ca[]=${JSON.stringify(pem)}`);
+  return [`registry=${registry}`, ...authorities];
+}
+
+/**
+ * Builds the image from the files in `context`/dist/image, and loads it into all nodes as
+ * `reference`.
  */
 export async function buildAndLoadImage(
   reference: string,
-  root = '.',
+  context = '.',
 ): Promise<{ addedBytes: number }> {
-  await run('scripts/install-packages.sh', ['buildah']);
-  const folder = mkdtempSync(join(tmpdir(), 'atomicraft-dockerfile-'));
-  // A private store leaves the user's images alone, and vfs works on every file system.
-  const store = [`--root=${folder}/root`, `--runroot=${folder}/run`, '--storage-driver=vfs'];
-  const buildah: Buildah = async (...args) => (await run('buildah', [...store, ...args])).trim();
-  try {
-    await packBaseImage(join(folder, 'base.tar'));
-    const base = await buildah('pull', '--quiet', `oci-archive:${folder}/base.tar`);
-    const flags = ['--isolation=chroot', `--build-arg=NODE_IMAGE=${base}`, `--tag=${reference}`];
-    await buildah('build', `--file=${join(root, 'deploy/Dockerfile')}`, ...flags, root);
-    const archive = join(folder, 'image.tar');
-    await buildah('push', reference, `docker-archive:${archive}:${reference}`);
-    const nodes = (await kubectl('get', 'nodes', '-o=name')).split('\n');
-    await Promise.all(nodes.map((_, at) => importImage(nodeAddress(at + 1), archive)));
-    return { addedBytes: (await sizeOf(reference, buildah)) - (await sizeOf(base, buildah)) };
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  // Up to version 0.4.0, the Dockerfile had a single stage, which copied those files.
+  const hasTargets = readFileSync(join(context, 'deploy/Dockerfile'), 'utf8').includes(
+    'AS prebuilt',
+  );
+  using image = await buildDockerfile({ context, ...(hasTargets && { target: 'prebuilt' }) });
+  const archive = await image.save(reference);
+  const nodes = (await kubectl('get', 'nodes', '-o=name')).split('\n');
+  await Promise.all(nodes.map((_, at) => importImage(nodeAddress(at + 1), archive)));
+  return { addedBytes: image.addedBytes };
 }
 
 /** Returns the total size of an image's layers. They are uncompressed in both images. */

@@ -17,10 +17,26 @@ const { version, bin } = JSON.parse(readFileSync(join(PROJECT, 'package.json'), 
   readonly bin: Readonly<Record<string, string>>;
 };
 
+/** Returns the lines of a stage after its FROM. */
+function stage(name: string): readonly string[] {
+  const stages = dockerfile.join('\n').split(/\n(?=FROM )/);
+  return (
+    stages
+      .find((text) => text.includes(` AS ${name}\n`))
+      ?.split('\n')
+      .slice(1) ?? []
+  );
+}
+
 describe('the Dockerfile', () => {
   it('takes its base image only from the build argument, which can pin a digest', () => {
     const bases = dockerfile.filter((line) => line.startsWith('FROM '));
-    expect(bases).toEqual(['FROM ${NODE_IMAGE}']);
+    expect(bases).toEqual([
+      'FROM ${NODE_IMAGE} AS runtime',
+      'FROM runtime AS prebuilt',
+      'FROM --platform=$BUILDPLATFORM ${NODE_IMAGE} AS build',
+      'FROM runtime AS from-source',
+    ]);
   });
 
   it('pins the Node version of the tests by digest', () => {
@@ -41,14 +57,28 @@ describe('the Dockerfile', () => {
     expect(lines('docs/guides/servers.md')).toContain(`export ${assignments}`);
   });
 
-  it('runs no command, so a build needs no network and no emulator for other platforms', () => {
-    expect(dockerfile.filter((line) => line.startsWith('RUN '))).toEqual([]);
+  it('runs commands only in the build stage, so other platforms need no emulator', () => {
+    const isCommand = (line: string): boolean => line.startsWith('RUN ');
+    expect(dockerfile.filter(isCommand)).toEqual(stage('build').filter(isCommand));
   });
 
-  it('copies only the image files, and the build context holds nothing else', () => {
-    const copies = dockerfile.filter((line) => /^(COPY|ADD) /.test(line));
-    expect(copies).toEqual([`COPY ${IMAGE_FILES_FOLDER}/ /`]);
-    expect(lines('.dockerignore')).toEqual(['*', `!${IMAGE_FILES_FOLDER}`]);
+  it('copies only the image files, in both targets', () => {
+    expect(stage('runtime').filter((line) => /^(COPY|ADD) /.test(line))).toEqual([]);
+    expect(stage('prebuilt')).toEqual([
+      `COPY ${IMAGE_FILES_FOLDER}/programs/ /`,
+      `COPY --chown=65532:0 ${IMAGE_FILES_FOLDER}/writable/ /`,
+    ]);
+    const copies = stage('from-source').map((line) =>
+      line.replaceAll(/--from=build |\/src\//g, ''),
+    );
+    expect(copies).toEqual(stage('prebuilt'));
+  });
+
+  it('runs none of our code in the job that signs a release', () => {
+    const builds = lines('.github/workflows/release.yaml').filter((line) =>
+      /docker (buildx )?build /.test(line),
+    );
+    expect(builds).toEqual([expect.stringContaining(' --target prebuilt ')]);
   });
 });
 
