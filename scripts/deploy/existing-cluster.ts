@@ -1,8 +1,14 @@
 import { ADMIN_MANAGER } from '../../operator/api/field-manager.ts';
 import { BUILDER_NAMES, buildImage, findBuilder } from './builder.ts';
+import {
+  findDevelopmentCluster,
+  LOADED_REPOSITORY,
+  loadImage,
+  whyRegistryIsNeeded,
+  type DevelopmentCluster,
+} from './development-cluster.ts';
 import type { DeployFlags } from './flags.ts';
 import { referenceText, type ImageReference } from './image-reference.ts';
-import { findKindCluster, KIND_CONTEXT_PREFIX, KIND_REPOSITORY, loadIntoKind } from './kind.ts';
 import {
   checkConnection,
   checkHelm,
@@ -13,10 +19,10 @@ import {
 import { checkManifestsFile, writeManifests } from './manifests.ts';
 import { OperatorRelease, RELEASE, type ClusterClients } from './operator-release.ts';
 import { checkRegistry, pushImage } from './registry.ts';
-import { print, shellWord, step } from './terminal.ts';
+import { explain, print, shellWord, step } from './terminal.ts';
 
-/** Where the image goes: to the nodes of `kindCluster` if it is set, otherwise to the registry. */
-type Destination = { readonly repository: string; readonly kindCluster?: string };
+/** Where the image goes: to the nodes of `cluster` if it is set, otherwise to the registry. */
+type Destination = { readonly repository: string; readonly cluster?: DevelopmentCluster };
 
 /** Builds the image, makes it available to the user's cluster, and installs the operator. */
 export async function deployToExistingCluster(
@@ -73,13 +79,15 @@ async function findDestination(
   { registry }: DeployFlags,
   signal: AbortSignal,
 ): Promise<Destination> {
-  const kindCluster = await findKindCluster(context, signal);
-  if (kindCluster !== undefined) return { repository: registry ?? KIND_REPOSITORY, kindCluster };
-  if (registry !== undefined) return { repository: registry };
-  const cause = context.startsWith(KIND_CONTEXT_PREFIX)
-    ? `kind is not installed, or "kind get clusters" does not list the cluster of ${context}`
-    : `the nodes of ${context} need a registry to pull the image from`;
-  throw new Error(`${cause}. Name a registry: npm run deploy -- --registry HOST/NAME`);
+  const cluster = await findDevelopmentCluster(context, signal);
+  if (registry !== undefined) {
+    // On kind, --registry only names the image.
+    return { repository: registry, ...(cluster?.tool === 'kind' && { cluster }) };
+  }
+  if (cluster !== undefined) return { repository: LOADED_REPOSITORY, cluster };
+  throw new Error(
+    `${whyRegistryIsNeeded(context)}. Name a registry: npm run deploy -- --registry HOST/NAME`,
+  );
 }
 
 async function choosePlatform(clients: ClusterClients): Promise<string | undefined> {
@@ -93,7 +101,7 @@ async function choosePlatform(clients: ClusterClients): Promise<string | undefin
 }
 
 async function publishImage(
-  { repository, kindCluster }: Destination,
+  { repository, cluster }: Destination,
   flags: Omit<DeployFlags, 'platform'> & { readonly platform?: string | undefined },
   signal: AbortSignal,
 ): Promise<ImageReference> {
@@ -101,17 +109,20 @@ async function publishImage(
   const candidates = flags.builder === undefined ? BUILDER_NAMES : [flags.builder];
   const builder = await findBuilder(candidates, signal);
   const registry = { builder, repository, insecure: flags.insecureRegistry };
-  if (kindCluster === undefined) {
+  if (cluster === undefined) {
     await step('Checking the registry', () => checkRegistry(registry, signal));
   }
   const image = await step(`Building the image with ${builder}`, () =>
     buildImage(builder, { repository, baseImage, platform }, signal),
   );
-  if (kindCluster === undefined) {
+  if (cluster === undefined) {
     await step(`Pushing ${referenceText(image)}`, () => pushImage(registry, image, signal));
   } else {
-    await step(`Loading ${referenceText(image)} into the kind cluster ${kindCluster}`, () =>
-      loadIntoKind({ builder, cluster: kindCluster }, image, signal),
+    const name = referenceText(image);
+    await step(`Loading ${name} into the ${cluster.tool} cluster ${cluster.name}`, () =>
+      loadImage(cluster, { builder, name }, signal),
+    ).catch(
+      explain('load the image', 'Check that all nodes are running and have free disk space.'),
     );
   }
   return image;

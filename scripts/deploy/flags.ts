@@ -25,7 +25,7 @@ const EXAMPLES = `
 Examples (npm needs the -- before the options):
   npm run deploy -- --registry registry.example.com/team/atomicraft
   npm run deploy -- --registry registry.example.com/team/atomicraft --manifests operator.yaml
-  npm run deploy               on a kind context
+  npm run deploy               on kind, minikube, k3d or Docker Desktop
   npm run deploy -- --local    on Linux as root, without a cluster`;
 
 /** The options that concern the builder, the registry or the user's own cluster. */

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
+import { LOADED_REPOSITORY } from './development-cluster.ts';
 import type { DeployFlags } from './flags.ts';
 import { referenceText, type ImageReference } from './image-reference.ts';
 import { explain, messageOf } from './terminal.ts';
@@ -22,6 +23,10 @@ const RETRY_DELAY_MS = 500;
 const PULL_REMEDY =
   'The nodes must be able to pull from the registry. If it requires a login, create a pull Secret ' +
   "in the operator's namespace and add: --set 'image.pullSecrets[0].name=SECRET'";
+
+const LOAD_REMEDY =
+  'A node lacks the image that was loaded. Check that all nodes are running and have free disk ' +
+  'space, and that image.pullPolicy is not Always. Then run the command again.';
 
 const containerStatus = z.object({
   state: z.object({
@@ -106,13 +111,15 @@ export class OperatorRelease {
       .filter(({ spec }) => spec.containers.some((one) => one.image === referenceText(image)))
       .flatMap(({ status }) => status.containerStatuses.flatMap((one) => one.state.waiting ?? []));
     for (const { reason, message } of states) {
-      const remedy = this.#podRemedy(reason);
+      const remedy = this.#podRemedy(reason, image);
       if (remedy !== undefined) explain('start the operator', remedy)(`${reason}: ${message}`);
     }
   }
 
-  #podRemedy(reason: string): string | undefined {
-    if (/ImagePullBackOff|ErrImageNeverPull|InvalidImageName/.test(reason)) return PULL_REMEDY;
+  #podRemedy(reason: string, image: ImageReference): string | undefined {
+    if (/ImagePullBackOff|ErrImageNeverPull|InvalidImageName/.test(reason)) {
+      return image.repository === LOADED_REPOSITORY ? LOAD_REMEDY : PULL_REMEDY;
+    }
     if (reason !== 'CrashLoopBackOff') return undefined;
     return `See: kubectl -n ${this.#flags.namespace} logs -l app.kubernetes.io/instance=${RELEASE}`;
   }

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { closeSync, openSync } from 'node:fs';
 
 export type CommandOptions = {
   readonly cwd?: string;
@@ -7,6 +8,8 @@ export type CommandOptions = {
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** Written to standard input. */
   readonly input?: string;
+  /** The file that becomes standard input, instead of `input`. */
+  readonly inputFile?: string;
   /** Terminates the program. */
   readonly signal?: AbortSignal;
 };
@@ -21,13 +24,15 @@ export async function run(
   args: readonly string[],
   options: CommandOptions = {},
 ): Promise<string> {
-  const { cwd, env, input, signal } = options;
+  const { cwd, env, input, inputFile, signal } = options;
+  const file = inputFile === undefined ? undefined : openSync(inputFile, 'r');
   const child = spawn(program, args, {
     ...(cwd === undefined ? {} : { cwd }),
     ...(signal === undefined ? {} : { signal }),
     env: { ...process.env, ...env },
-    stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
+    stdio: [file ?? (input === undefined ? 'ignore' : 'pipe'), 'pipe', 'pipe'],
   });
+  if (file !== undefined) closeSync(file);
   let stdout = '';
   let stderr = '';
   child.stdout?.on('data', (chunk: Buffer) => (stdout += chunk.toString()));

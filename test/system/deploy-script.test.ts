@@ -142,6 +142,15 @@ describe('on kind', () => {
     expect(programs.calls(EXPENSIVE).at(-1)).toContain(`image.tag=${TAG}`);
   });
 
+  it('does not blame a registry if a node lacks the image', async () => {
+    const status = { containerStatuses: [{ state: { waiting: { reason: 'ImagePullBackOff' } } }] };
+    const spec = { containers: [{ image: `localhost/atomicraft:${TAG}` }] };
+    const pods = JSON.stringify({ items: [{ spec, status }] });
+    const responses = { '*rollout*': fail('timed out'), '*get pods*': `echo '${pods}'` };
+    using programs = machine({ ...onKind, kubectl: kubectl(responses, 'kind-dev') });
+    expect((await deploy(programs)).output).toContain('A node lacks the image');
+  });
+
   it.each(['podman', 'buildah'])('loads an archive from %s', async (name) => {
     using programs = machine({ ...onKind, docker: undefined, [name]: builder() });
     expect(await deploy(programs)).toMatchObject({ code: 0 });
@@ -149,6 +158,65 @@ describe('on kind', () => {
     const [, archive = ''] = /^kind load image-archive (\S+) --name=dev$/.exec(load) ?? [];
     const image = `localhost/atomicraft:${TAG}`;
     expect(save).toBe(`${name} push ${image} docker-archive:${archive}:${image}`);
+  });
+});
+
+describe.each(['docker', 'podman', 'buildah'])('without a registry, with %s', (name) => {
+  const image = `localhost/atomicraft:${TAG}`;
+  const saving = builder({
+    'info --format*': 'echo Docker Desktop',
+    'save *': 'echo "$3" >"${2#*=}"',
+    'push * docker-archive:*': 'file=${3#*:}; echo "$2" >"${file%%:*}"',
+    'load|exec*': `read -r saved && [ "$saved" = ${image} ]`,
+  });
+  const readsArchive = `read -r saved <"$3" && [ "$saved" = ${image} ]`;
+  const minikube = {
+    'profile list*': `echo '{"invalid":[],"valid":[{"Name":"minikube"},{"Name":"kind-of"}]}'`,
+    'image load*': readsArchive,
+    'image ls*': `echo ${image}`,
+  };
+  const k3d = { 'cluster list*': 'echo "a   1/1"; echo "dev   1/1"', 'image *': readsArchive };
+  const tools = { docker: saving, [name]: saving, minikube, k3d };
+  const deployTo = (context: string, programs: RecordedPrograms, ...args: readonly string[]) =>
+    deploy(programs, `--builder=${name}`, `--context=${context}`, ...args);
+
+  it.each([
+    ['kind-of', /^minikube image load \S+ --profile=kind-of$/],
+    ['k3d-dev', /^k3d image import \S+ --cluster=dev$/],
+  ])('loads an archive into the cluster of %s', async (context, load) => {
+    using programs = machine(tools);
+    expect(await deployTo(context, programs)).toMatchObject({ code: 0 });
+    expect(programs.calls(/ (pull|load|import) /)).toEqual([expect.stringMatching(load)]);
+    expect(programs.calls(EXPENSIVE).at(-1)).toContain('image.repository=localhost/atomicraft ');
+  });
+
+  it.each([
+    ['kubeadm', 'echo docker-desktop docker://28.0.1', ['docker load']],
+    [
+      'kind',
+      'echo desktop-control-plane containerd://2.1.3; echo desktop-worker containerd://2.1.3',
+      ['desktop-control-plane', 'desktop-worker'].map(
+        (node) => `docker exec --interactive ${node} ctr --namespace=k8s.io images import -`,
+      ),
+    ],
+  ])('loads an archive into Docker Desktop with %s', async (_provisioner, nodes, loads) => {
+    using programs = machine({ ...tools, kubectl: kubectl({ '*containerRuntime*': nodes }) });
+    expect(await deployTo('docker-desktop', programs)).toMatchObject({ code: 0 });
+    expect(programs.calls(/^docker (pull|load|exec)/)).toEqual(loads);
+  });
+
+  it('does not install if minikube silently fails to load the image', async () => {
+    using programs = machine({ ...tools, minikube: { ...minikube, 'image ls*': 'echo pause' } });
+    const { code, output } = await deployTo('minikube', programs);
+    expect(output).toContain(`does not list ${image}`);
+    expect(code).toBe(1);
+    expect(programs.calls(EXPENSIVE).at(-1)).not.toMatch(/^helm /);
+  });
+
+  it('pushes instead once --registry is given', async () => {
+    using programs = machine(tools);
+    expect(await deployTo('minikube', programs, REGISTRY)).toMatchObject({ code: 0 });
+    expect(programs.calls(/ (push|load) /)).toEqual([`${name} push ${IMAGE}`]);
   });
 });
 
@@ -178,6 +246,9 @@ describe('before building anything', () => {
   it.each([
     [[], 1, '--registry HOST/NAME'],
     [['--context=kind-dev'], 1, 'kind is not installed'],
+    [['--context=k3d-dev'], 1, 'k3d is not installed'],
+    [['--context=minikube'], 1, 'minikube is not installed'],
+    [['--context=docker-desktop'], 1, 'docker uses another engine'],
     [[REGISTRY, '--manifests=missing/out.yaml'], 1, 'another file'],
     [['--registry=https://registry.example/a'], 64, 'without a scheme or tag'],
     [['--registry=registry.example/a:1'], 64, 'without a scheme or tag'],
