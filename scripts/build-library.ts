@@ -3,8 +3,9 @@
 // The code is compiled once, as CommonJS, and each ES module entry point re-exports it. A program
 // that both imports and requires the package then has one copy of each class, so `instanceof` works.
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
+import { NOTICES_FILE, thirdPartyNotices } from './third-party-notices.ts';
 
 type Files = { readonly types: string; readonly default: string };
 type Manifest = { readonly exports: Record<string, Record<'import' | 'require', Files>> };
@@ -24,5 +25,8 @@ if (status === 0) {
     writeFileSync(join(folder, entry.import.types), code);
   }
   copyFileSync('LICENSE', join(folder, 'LICENSE'));
+  // A library bundles no package, but may have code that is generated from others' protocol files.
+  const generated = globSync(`${output}/proto/gen/{google,health}/**/*.js`);
+  if (generated.length > 0) writeFileSync(join(output, NOTICES_FILE), thirdPartyNotices(generated));
 }
 process.exitCode = status ?? 1;

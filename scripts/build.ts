@@ -1,10 +1,11 @@
 // Builds the files that are published, in dist/; development runs the sources.
 import { spawnSync } from 'node:child_process';
-import { chmodSync, renameSync, rmSync } from 'node:fs';
+import { appendFileSync, chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { packageVersion } from '../common/process/version.ts';
 import { bundle, bundleAllPrograms } from './bundle-programs.ts';
 import { buildImageFiles, IMAGE_FILES_FOLDER } from './image-files.ts';
+import { NOTICES_FILE, thirdPartyNotices } from './third-party-notices.ts';
 
 const PLUGIN = 'dist/kubectl-atomic';
 const TESTING = 'dist/server/testing';
@@ -17,8 +18,8 @@ program
     rmSync('dist', { recursive: true, force: true });
     const { status } = spawnSync('tsc', ['-p', 'tsconfig.build.json'], { stdio: 'inherit' });
     if (status === 0) {
-      await bundleAllPrograms();
-      await convertTestingEntry();
+      const inputs = [...(await bundleAllPrograms()), ...(await convertTestingEntry())];
+      writeFileSync(`dist/${NOTICES_FILE}`, thirdPartyNotices(inputs));
     }
     process.exitCode = status ?? 1;
   });
@@ -27,12 +28,14 @@ program
   .command('plugin')
   .description(`Bundle the kubectl plugin into ${PLUGIN}, an executable that needs only Node.`)
   .action(async () => {
-    await bundle({
+    const inputs = await bundle({
       entryPoints: ['operator/plugin/main.ts'],
       outfile: PLUGIN,
       format: 'esm',
       define: { BUNDLED_VERSION: JSON.stringify(packageVersion()) },
     });
+    // The plugin is distributed as one file, so the notices are comments at its end.
+    appendFileSync(PLUGIN, thirdPartyNotices(inputs).replaceAll(/^(?=.)/gm, '// '));
     chmodSync(PLUGIN, 0o755);
     console.log(PLUGIN);
   });
@@ -45,9 +48,12 @@ program
     console.log(IMAGE_FILES_FOLDER);
   });
 
-/** Makes `atomicraft/testing` CommonJS, because Jest loads no ES module by default. */
-async function convertTestingEntry(): Promise<void> {
-  await bundle({
+/**
+ * Makes `atomicraft/testing` CommonJS, because Jest loads no ES module by default. Resolves with the
+ * paths of the input files.
+ */
+async function convertTestingEntry(): Promise<readonly string[]> {
+  const inputs = await bundle({
     entryPoints: [`${TESTING}.js`],
     outfile: `${TESTING}.cjs`,
     format: 'cjs',
@@ -55,6 +61,7 @@ async function convertTestingEntry(): Promise<void> {
   });
   rmSync(`${TESTING}.js`);
   renameSync(`${TESTING}.d.ts`, `${TESTING}.d.cts`);
+  return inputs;
 }
 
 await program.parseAsync();

@@ -76,8 +76,14 @@ function fileOf(name: keyof typeof PROGRAMS, root: string): string {
  * separate modules, which shortens server restarts and CLI commands.
  */
 export async function bundleProgram(name: keyof typeof PROGRAMS, root = 'dist'): Promise<string> {
-  await bundleWithAssets(name, root, EXTERNAL_PACKAGES, { __dirname: 'reflectionOfBundle.folder' });
+  await bundleForPackage(name, root);
   return fileOf(name, root);
+}
+
+function bundleForPackage(name: keyof typeof PROGRAMS, root: string): Promise<readonly string[]> {
+  return bundleWithAssets(name, root, EXTERNAL_PACKAGES, {
+    __dirname: 'reflectionOfBundle.folder',
+  });
 }
 
 /**
@@ -150,6 +156,9 @@ function temporary(file: string): string {
   return `${file}.${String(process.pid)}`;
 }
 
-export async function bundleAllPrograms(): Promise<void> {
-  for (const name of NAMES) await bundleProgram(name);
+/** Bundles the programs of the npm package. Resolves with the paths of all input files. */
+export async function bundleAllPrograms(): Promise<readonly string[]> {
+  const inputs = [LUA_SOURCE];
+  for (const name of NAMES) inputs.push(...(await bundleForPackage(name, 'dist')));
+  return inputs;
 }

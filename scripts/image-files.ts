@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { bundleStandalonePrograms } from './bundle-programs.ts';
-import { thirdPartyNotices } from './third-party-notices.ts';
+import { NOTICES_FILE, thirdPartyNotices } from './third-party-notices.ts';
 
 /**
  * deploy/Dockerfile copies two of its folders to `/`: `programs`, which belongs to root, and
@@ -43,7 +43,7 @@ export function createDataFolder(root: string): void {
 export async function writeImageFiles(root: string): Promise<void> {
   const app = join(root, 'app');
   const inputs = await bundleStandalonePrograms(join(app, 'dist'));
-  writeFileSync(join(app, 'THIRD-PARTY-NOTICES'), thirdPartyNotices(inputs));
+  writeFileSync(join(app, NOTICES_FILE), thirdPartyNotices(inputs));
   writeFileSync(join(app, 'package.json'), runtimeManifest());
   for (const file of ['LICENSE', 'deploy/entrypoint.mjs']) cpSync(file, join(app, file));
   const atomic = join(root, 'usr/bin/atomic');

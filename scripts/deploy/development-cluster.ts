@@ -14,9 +14,6 @@ export type DevelopmentCluster = {
 /** An image in the store of the program that built it. `name` includes the tag. */
 type StoredImage = { readonly builder: BuilderName; readonly name: string };
 
-/** Has a host, so that the builders and the nodes do not expand the name differently. */
-export const LOADED_REPOSITORY = 'localhost/atomicraft';
-
 const DOCKER_DESKTOP_CONTEXT = 'docker-desktop';
 
 /** These tools name a context TOOL-CLUSTER. Each line of their list starts with a cluster's name. */

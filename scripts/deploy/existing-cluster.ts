@@ -2,13 +2,12 @@ import { ADMIN_MANAGER } from '../../operator/api/field-manager.ts';
 import { BUILDER_NAMES, buildImage, findBuilder } from './builder.ts';
 import {
   findDevelopmentCluster,
-  LOADED_REPOSITORY,
   loadImage,
   whyRegistryIsNeeded,
   type DevelopmentCluster,
 } from './development-cluster.ts';
 import type { DeployFlags } from './flags.ts';
-import { referenceText, type ImageReference } from './image-reference.ts';
+import { LOADED_REPOSITORY, referenceText, type ImageReference } from './image-reference.ts';
 import {
   checkConnection,
   checkHelm,

@@ -2,6 +2,12 @@ import { packageVersion } from '../../common/process/version.ts';
 
 const HASH_DIGITS = 12;
 
+/**
+ * Names an image that is loaded into the nodes instead of pushed. Has a host, so that the builders
+ * and the nodes do not expand the name differently.
+ */
+export const LOADED_REPOSITORY = 'localhost/atomicraft';
+
 export type ImageReference = { readonly repository: string; readonly tag: string };
 
 /**

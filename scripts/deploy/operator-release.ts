@@ -1,9 +1,8 @@
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
-import { LOADED_REPOSITORY } from './development-cluster.ts';
 import type { DeployFlags } from './flags.ts';
-import { referenceText, type ImageReference } from './image-reference.ts';
+import { LOADED_REPOSITORY, referenceText, type ImageReference } from './image-reference.ts';
 import { explain, messageOf } from './terminal.ts';
 
 /** Runs kubectl or Helm against one cluster and resolves with the output. */

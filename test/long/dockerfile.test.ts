@@ -17,9 +17,10 @@ const CREDENTIAL = `//registry.example/:_authToken=${TOKEN}`;
 
 const resources = new DisposableStack();
 let fromSource: BuiltImage;
+let buildStage: BuiltImage;
 let prebuilt: BuiltImage;
 
-async function buildFromSource(): Promise<BuiltImage> {
+async function buildFromSource(...flags: readonly string[]): Promise<BuiltImage> {
   using context = temporaryFolder();
   cpSync('.', context.path, {
     recursive: true,
@@ -28,8 +29,6 @@ async function buildFromSource(): Promise<BuiltImage> {
   for (const file of ['.npmrc', 'client/.npmrc', 'server/library/.npmrc', 'server/.env', 'token']) {
     writeFileSync(join(context.path, file), CREDENTIAL);
   }
-  // Keeps the files of the build stage in the store, as a build cache would.
-  const flags = ['--no-cache', '--rm=false'];
   return await buildDockerfile({ context: context.path, flags, npmSettings: [CREDENTIAL] });
 }
 
@@ -44,6 +43,7 @@ async function buildFromPrebuiltFiles(): Promise<BuiltImage> {
 
 beforeAll(async () => {
   fromSource = resources.use(await buildFromSource());
+  buildStage = resources.use(await buildFromSource('--target=build'));
   prebuilt = resources.use(await buildFromPrebuiltFiles());
 }, BUILD_TIMEOUT_MS);
 
@@ -55,8 +55,11 @@ describe.each([
   ['the sources', () => fromSource],
   ['prebuilt files', () => prebuilt],
 ])('the image built from %s', (_name, image) => {
-  const runAs = (user: string, ...command: readonly string[]): Promise<string> =>
-    run('chroot', [`--userspec=${user}`, '--groups=', image().rootfs, ...command]);
+  function runAs(user: string, ...command: readonly string[]): Promise<string> {
+    const { rootfs } = image();
+    const chroot = ['chroot', `--userspec=${user}`, '--groups=', rootfs];
+    return run('unshare', [`--mount-proc=${rootfs}/proc`, ...chroot, ...command]);
+  }
 
   it.each(['server', 'client', 'operator'])('runs the %s', async (program) => {
     const { User = '', Entrypoint = [] } = image().config;
@@ -90,7 +93,7 @@ it('has the same programs and settings in both targets', async () => {
 
 describe('the build stage', () => {
   const installed = (name: string): readonly string[] =>
-    globSync(`vfs/dir/*/src/node_modules/${name}`, { cwd: fromSource.store });
+    globSync(`src/node_modules/${name}`, { cwd: buildStage.rootfs });
 
   it('installs no development tools except the bundler', () => {
     expect(
@@ -99,8 +102,7 @@ describe('the build stage', () => {
   });
 
   it('leaves no credential from the secret or the context in any stage', () => {
-    expect(installed('esbuild')).not.toEqual([]);
-    const args = ['--recursive', '--files-with-matches', TOKEN, fromSource.store];
+    const args = ['--recursive', '--files-with-matches', TOKEN, buildStage.store, fromSource.store];
     expect(spawnSync('grep', args, { encoding: 'utf8' })).toMatchObject({ stdout: '', status: 1 });
   });
 });

@@ -97,6 +97,14 @@ describe('the installed packages', () => {
     expect([...root.bins(), ...client.bins(), ...raft.bins()]).not.toContain('node');
   });
 
+  it('have the notices of the third-party code that they contain', async () => {
+    const notices = async (project: Project): Promise<string> =>
+      (await project.run('tar', '-xOf', project.tarball(), 'package/dist/THIRD-PARTY-NOTICES'))
+        .stdout;
+    expect(await notices(root)).toMatch(/^@grpc\/grpc-js [^]*Lua\.org, PUC-Rio/m);
+    expect(await notices(client)).toContain('Google Inc.');
+  });
+
   it('keep the client within 20 MB', () => {
     expect(client.installedBytes()).toBeLessThanOrEqual(CLIENT_BYTES_MAX);
   });

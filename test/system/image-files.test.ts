@@ -55,6 +55,20 @@ describe("the image's files", () => {
     );
     expect(notices.filter((notice) => !notice.trim().includes('\n'))).toEqual([]);
   });
+
+  it.each([
+    [
+      'compiled to WebAssembly',
+      ['Lua.org, PUC-Rio', 'Emscripten authors', 'Rich Felker', 'Fedor Indutny'],
+    ],
+    ['licensed in a subfolder', ['lib/web/fetch/LICENSE:', 'google/LICENSE:']],
+    ['credited only in a comment', ['Georges Menie', 'The Closure Library Authors']],
+    ['bundled by a dependency', ['\njsep ', '\ncolor-convert ']],
+    ['generated from protocol files', ['protobuf (embedded)', '2015 The gRPC Authors']],
+  ])('include the notices of code that is %s', (_kind, notices) => {
+    const text = readFileSync(join(root, 'app/THIRD-PARTY-NOTICES'), 'utf8');
+    expect(notices.filter((notice) => !text.includes(notice))).toEqual([]);
+  });
 });
 
 describe("a server that runs from the image's files", () => {

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { env, execPath } from 'node:process';
@@ -23,6 +23,8 @@ it(
     try {
       const program = join(folder, 'kubectl-atomic');
       copyFileSync(join(PROJECT, 'dist/kubectl-atomic'), program);
+      const notices = readFileSync(program, 'utf8').match(/(?<=^\/\/ )\S+(?= \S+, licence: )/gm);
+      expect(notices).toEqual(expect.arrayContaining(['@kubernetes/client-node', 'llhttp']));
       const args = { encoding: 'utf8', env: { PATH: '/nowhere' } } as const;
       const run = (...argv: readonly string[]) => {
         const { stdout, stderr } = spawnSync(execPath, [program, ...argv], args);
