@@ -6,7 +6,7 @@ const PROJECT = resolve(import.meta.dirname, '../../..');
 
 /**
  * Writes the kustomization of docs/guides/gitops.md with this image to a temporary folder, next to
- * the manifests with the image name of a release.
+ * the manifests with the image name that the guide uses.
  */
 export function overlay(image: {
   readonly repository: string;
@@ -17,7 +17,10 @@ export function overlay(image: {
   const kustomization = example
     .replace(/(?<=newName: ).*/, image.repository)
     .replace(/(?<=newTag: ).*/, JSON.stringify(image.tag));
-  const manifests = read('deploy/operator.yaml').replaceAll('registry.invalid', 'ghcr.io/OWNER');
+  const manifests = read('deploy/operator.yaml').replaceAll(
+    'registry.invalid/atomicraft',
+    'HOST/NAME',
+  );
   const path = mkdtempSync(join(tmpdir(), 'overlay-'));
   writeFileSync(join(path, 'kustomization.yaml'), kustomization);
   writeFileSync(join(path, 'operator.yaml'), manifests);
