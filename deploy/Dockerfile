@@ -21,14 +21,15 @@ ENV NODE_ENV=production
 ENV MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=1048576
 WORKDIR /app
 USER 65532:65532
-# gRPC, HTTP and the Redis protocol.
-EXPOSE 8100 8200 6379
+# The ports of `server --dev`: gRPC, HTTP and the Redis protocol.
+EXPOSE 8300 8400 6379
 ENTRYPOINT ["node", "/app/deploy/entrypoint.mjs"]
 
 # `--target prebuilt` runs no command and only copies the output of `npm run build -- image-files`.
 # `npm run deploy` and the release use it. It comes before the build stage, because some builders run
 # every stage that precedes the target.
 FROM runtime AS prebuilt
+# If this fails without `--target prebuilt`, Docker is using its legacy builder: install buildx.
 COPY dist/image/programs/ /
 COPY --chown=65532:0 dist/image/writable/ /
 

@@ -25,9 +25,9 @@ export type NewGroup = {
 };
 
 /**
- * Creates a group if all its servers respond and are empty, or completes an interrupted creation.
- * It is safe to call at every start: servers that have lost their disks never form a second group
- * beside a server that has the data. Resolves with false if the group already exists.
+ * Creates a group if all its servers respond and are empty. If `peer` is the only voter of an existing
+ * group, as after an interrupted creation, it adds the others. It is safe to call at every start:
+ * servers that have lost their disks never form a second group beside a server that has the data.
  *
  * @throws Error if a server does not respond in time or belongs to another cluster, or if only
  * some servers are empty.
@@ -35,7 +35,7 @@ export type NewGroup = {
 export async function bootstrapGroup(
   { peer, newPeers, clusterId }: NewGroup,
   options: MembershipClientOptions,
-): Promise<boolean> {
+): Promise<'created' | 'completed' | 'unchanged'> {
   const founder = toPeerId(peer);
   const parsed = parsePeers(newPeers);
   if (!parsed.ok) throw new Error(`new_peers: ${parsed.reason}`);
@@ -49,12 +49,12 @@ export async function bootstrapGroup(
   const canResume = members.some(({ peerId }) => peerId === founder) && members.every(isUnfinished);
   if (members.length > 0 && !canResume) {
     checkNoneEmpty(statuses);
-    return false;
+    return 'unchanged';
   }
   await using client = new MembershipClient({ ...options, conf: founder });
   await client.bootstrap(founder, clusterId);
   await client.changePeers(newPeers);
-  return true;
+  return members.length === 0 ? 'created' : 'completed';
 }
 
 async function waitForStatuses(

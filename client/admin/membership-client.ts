@@ -528,7 +528,8 @@ export class MembershipClient implements AsyncDisposable {
   /** From this client's network, the address that a member advertises may lead to another server. */
   async #mayCall(address: string): Promise<boolean> {
     const addresses = this.#addresses;
-    if (!this.#credentials.isConfidential || !addresses.isOnlyAdvertised(address)) return true;
+    const needsCheck = this.#credentials.isConfidential || addresses.isSoleAdvertised(address);
+    if (!needsCheck || !addresses.isOnlyAdvertised(address)) return true;
     const timeoutMs = this.#timeoutMs < 0 ? GET_LEADER_TIMEOUT_MS : this.#timeoutMs;
     return leadsToMember(address, { group: this.#group, pool: this.#pool, addresses, timeoutMs });
   }

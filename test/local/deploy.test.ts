@@ -1,4 +1,4 @@
-// Runs `npm run deploy -- --local` as the README describes. The tests depend on their order, and
+// Runs `npm run deploy -- --local` as its guide describes. The tests depend on their order, and
 // replace the local Kubernetes cluster if one is running.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { spawn } from 'node:child_process';
@@ -19,7 +19,7 @@ import { runClient } from '../../scripts/local-kubernetes/clients.ts';
 import { hasRunningDaemons } from '../../scripts/local-kubernetes/daemon.ts';
 import { RUN_FOLDER } from '../../scripts/local-kubernetes/paths.ts';
 import { stopTestCluster } from '../../scripts/local-kubernetes/test-cluster.ts';
-import { countAndScale, readmeBlock, shell } from '../support/documents/readme-commands.ts';
+import { codeBlock, readmeSteps, shell } from '../support/documents/readme-commands.ts';
 
 const DEPLOY = 'npm run deploy -- --local';
 const NETWORK = `/run/netns/${CONTROL_PLANE_NAMESPACE}`;
@@ -64,15 +64,18 @@ it('leaves nothing behind after Ctrl-C', async () => {
   expect([NETWORK, RUN_FOLDER].filter(existsSync)).toEqual([]);
 });
 
-it("counts and scales 3-5-3 with the README's commands, despite the state that a reboot left", async () => {
+it("counts and scales with the README's commands, despite the state that a reboot left", async () => {
   mkdirSync(join(RUN_FOLDER, 'pids'), { recursive: true });
   for (const name of ['programs', 'started']) writeFileSync(join(RUN_FOLDER, name), '');
   // If a reused process ID were taken for a daemon, this test would be killed.
   writeFileSync(join(RUN_FOLDER, 'pids/etcd'), String(process.pid));
 
-  const { commands, output } = countAndScale();
-  const printed = await shell(readmeBlock(DEPLOY) + commands, userEnv);
-  expect(printed.slice(-output.length)).toBe(output);
+  const guide = codeBlock('docs/start/kubernetes.md', DEPLOY);
+  const defineKubectl = /^kubectl\(\).*/m.exec(guide)?.[0] ?? 'false';
+  await shell(DEPLOY, userEnv);
+  for (const { command, output } of ['$ kubectl wait', '$ kubectl scale'].flatMap(readmeSteps)) {
+    expect(await shell(`${defineKubectl}\n${command}`, userEnv)).toMatch(output);
+  }
   expect(await voters()).toBe(3);
 });
 

@@ -80,7 +80,7 @@ describe.each([
 
   it('declares its ports and no volume', () => {
     const { ExposedPorts, Volumes } = image().config;
-    expect(ExposedPorts).toEqual({ '6379/tcp': {}, '8100/tcp': {}, '8200/tcp': {} });
+    expect(ExposedPorts).toEqual({ '6379/tcp': {}, '8300/tcp': {}, '8400/tcp': {} });
     expect(Volumes).toBeUndefined();
   });
 });

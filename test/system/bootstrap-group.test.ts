@@ -43,7 +43,10 @@ it('completes a creation that was interrupted while a server was catching up', a
   expect(await admin('add_learner', ...learner)).toMatchObject({ code: 0 });
   await cluster.kill(cluster.server(0));
   cluster.restart(cluster.server(0));
-  expect(await bootstrap()).toMatchObject({ code: 0, stderr: '' });
+  expect(await bootstrap()).toMatchObject({
+    stdout: expect.stringContaining('had one voter'),
+    stderr: '',
+  });
   expect(await founderStatus()).toMatchObject({ peers: peers() });
 });
 

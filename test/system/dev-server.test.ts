@@ -30,7 +30,9 @@ async function startDev(slot: number, dataPath = folder) {
     child.kill('SIGKILL');
     return ended;
   };
-  resources.adopt(child, async () => void (await kill()));
+  resources.defer(async () => {
+    await kill();
+  });
   const isReady = async () => {
     if (child.exitCode !== null) throw new Error((await ended).stderr);
     const url = `http://127.0.0.1:${ports.at(100 + slot)}/readyz`;

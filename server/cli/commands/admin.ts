@@ -68,6 +68,12 @@ const ALREADY_VOTER =
   'the peer was already a voter, so the voters did not change; the leader replicates to it ' +
   'without add_peer, and atomic status shows whether it has caught up';
 
+const BOOTSTRAP_OUTCOMES = {
+  created: 'created the group',
+  completed: 'the group had one voter, and now has all of --new_peers',
+  unchanged: 'the group already exists',
+} as const;
+
 /** The text is braft's, which says "changed" even if the voters are the same. */
 function changed(group: string, change: MembershipChange, warning = UNCHANGED): Report {
   const { oldPeers, newPeers } = change;
@@ -193,9 +199,8 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     run: async (client, flags) => {
       const { peer, clusterId } = flags;
       if (Object.hasOwn(flags, 'newPeers')) {
-        const created = await bootstrapGroup(flags, clientOptionsOf(flags));
-        const text = created ? 'created the group' : 'the group already exists';
-        return { text, json: { created } };
+        const outcome = await bootstrapGroup(flags, clientOptionsOf(flags));
+        return { text: BOOTSTRAP_OUTCOMES[outcome], json: { outcome } };
       }
       const incarnation = await client.bootstrap(peer, clusterId);
       return { text: incarnation, json: { incarnation } };

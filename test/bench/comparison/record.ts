@@ -17,11 +17,10 @@ export async function record(
   root = ROOT,
 ): Promise<void> {
   const page = join(root, 'docs/reference/performance.md');
-  const comparison = comparisonOf(measurements);
-  await replaceBlock(join(root, 'README.md'), 'comparison', `${comparison}\n\n${source}`);
+  await replaceBlock(join(root, 'README.md'), 'source', source);
   await replaceBlock(page, 'source', source);
   await replaceBlock(page, 'expectations', expectationsOf(measurements));
-  await replaceBlock(page, 'comparison', comparison);
+  await replaceBlock(page, 'comparison', comparisonOf(measurements));
   await writeFile(join(root, 'docs/pictures/performance.svg'), svgOf(chartOf(measurements)));
 }
 

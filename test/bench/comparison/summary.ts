@@ -37,6 +37,9 @@ const COMPARED: readonly (Pairing & { readonly title: string })[] = [
   { title: 'Compare-and-swap, batched by our client', workload: 'client', others: ['etcd'] },
 ];
 
+/** The chart is also in the README, so it has only a write, a read and a gRPC call. */
+const CHARTED: ReadonlySet<Workload> = new Set(['incr', 'get', 'stock']);
+
 const EXPECTED: readonly (readonly [Workload, title: string])[] = [
   ['single', '`INCR`, one connection'],
   ['incr', '`INCR`, 64 connections'],
@@ -137,7 +140,8 @@ export function chartOf(measurements: Measurements): BarChart {
     const rate = figureOf(slotsOf(row, measurements.slots), rateOf);
     return { ...LABELS[row.setup], value: rate.value, text: withError(rate, '/s') };
   };
-  const byWorkload = Map.groupBy(comparedIn(measurements), ({ workload }) => workload);
+  const charted = comparedIn(measurements).filter(({ workload }) => CHARTED.has(workload));
+  const byWorkload = Map.groupBy(charted, ({ workload }) => workload);
   const throughputs = [...byWorkload].map(([workload, rows]) => ({
     title: rows[0]?.title.replaceAll('`', '') ?? '',
     bars: [own(workload), ...rows.map(({ other }) => other)].map(barOf),

@@ -1,14 +1,15 @@
-// Runs the README's steps for an existing cluster with buildah and a real registry. Only the
-// registry and the base image are substituted. The tests depend on their order.
+// Runs the README's steps and `npm run deploy` on an existing cluster, with buildah and a real
+// registry. The tests depend on their order.
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { buildImageFiles } from '../../../scripts/image-files.ts';
 import { clientCommand } from '../../../scripts/local-kubernetes/clients.ts';
 import { packBaseImage } from '../../../scripts/local-kubernetes/images.ts';
 import { ADMIN_KUBECONFIG } from '../../../scripts/local-kubernetes/paths.ts';
 import { leasePort } from '../../support/network/port-lease.ts';
-import { readmeBlock, shell } from '../../support/documents/readme-commands.ts';
+import { readmeBlock, readmeSteps, shell } from '../../support/documents/readme-commands.ts';
 import { requires } from '../../support/requires.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';
@@ -85,10 +86,37 @@ beforeAll(async () => {
 
 afterAll(() => resources.disposeAsync());
 
-// test/local runs the README's commands that count and scale.
-onTestCluster("installs the operator and a cluster with the README's commands", async () => {
-  const install = readmeBlock('--registry HOST/NAME').replace('HOST/NAME', deployArguments());
-  await asUser(install);
+onTestCluster('installs, scales and recovers as the README shows', async () => {
+  // The build from the sources has a test of its own.
+  await buildImageFiles();
+  const docker = `docker() {
+    case $1 in
+      build) buildah build --target=prebuilt --isolation=chroot --build-arg=NODE_IMAGE=${baseImage} "\${@:2}" ;;
+      push) buildah push --tls-verify=false "\${@:2}" ;;
+      *) buildah "$@" ;;
+    esac
+  }\n`;
+  const install = readmeBlock('helm install').replace(/registry\.example\.com/, REGISTRY_HOST);
+  await asUser(docker + readmeBlock('docker build') + install + readmeBlock('kind: AtomicCluster'));
+  await followReadme('$ kubectl wait');
+  await followReadme('$ kubectl scale');
+  await asUser(readmeBlock('kubectl delete'));
+  await followReadme('$ kubectl atomic recover');
+  await uninstall();
+});
+
+async function followReadme(text: string): Promise<void> {
+  let printed = '';
+  for (const { command, output } of readmeSteps(text)) {
+    const hash = /\w*$/.exec(printed.trim())?.[0] ?? '';
+    printed = await asUser(`PATH=$PWD/dist:$PATH; ${command.replace('HASH', hash)}`);
+    expect(printed).toMatch(output);
+  }
+}
+
+onTestCluster('installs the operator with npm run deploy', async () => {
+  await redeploy();
+  await asUser('kubectl apply -f deploy/examples/minimal.yaml');
   expect(await operatorImage()).toContain(`${REPOSITORY}:`);
   await kubectl('wait', 'ac/counters', '--for=condition=Ready', '--timeout=5m');
   expect(await kubectl('get', 'ac/counters', '-o=jsonpath={.status.readyReplicas}')).toBe('3');

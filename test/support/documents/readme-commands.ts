@@ -4,21 +4,35 @@ import { run, type CommandOptions } from '../../../scripts/local-kubernetes/comm
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 
-/** Returns the first code block of the README that contains `text`. */
-export function readmeBlock(text: string): string {
-  const readme = readFileSync(join(PROJECT, 'README.md'), 'utf8');
-  const blocks = [...readme.matchAll(/^```\w+\n([^]*?)^```$/gm)].map(([, body = '']) => body);
+/** Returns the first code block of a Markdown file that contains `text`. */
+export function codeBlock(page: string, text: string): string {
+  const markdown = readFileSync(join(PROJECT, page), 'utf8');
+  const blocks = [...markdown.matchAll(/^```\w+\n([^]*?)^```$/gm)].map(([, body = '']) => body);
   const block = blocks.find((body) => body.includes(text));
-  if (block === undefined) throw new Error(`no code block of the README contains "${text}"`);
+  if (block === undefined) throw new Error(`no code block of ${page} contains "${text}"`);
   return block;
 }
 
-/** Returns the README's commands that count and scale, and the output that it shows for them. */
-export function countAndScale(): { readonly commands: string; readonly output: string } {
-  const lines = readmeBlock('$ kubectl scale').split('\n');
-  const commands = lines.filter((line) => line.startsWith('$ ')).map((line) => line.slice(2));
-  const output = lines.filter((line) => !line.startsWith('$ '));
-  return { commands: commands.join('\n'), output: output.join('\n') };
+/** Returns the first code block of the README that contains `text`. */
+export function readmeBlock(text: string): string {
+  return codeBlock('README.md', text);
+}
+
+/**
+ * Returns the commands of a console block of the README. Each has a pattern for the lines that the
+ * README shows of its output, in which `...` stands for any text.
+ */
+export function readmeSteps(text: string): { readonly command: string; readonly output: RegExp }[] {
+  const [, ...steps] = readmeBlock(text).split(/^\$ /m);
+  return steps.map((step) => {
+    const [command = '', ...lines] = step.trimEnd().split('\n');
+    return { command, output: new RegExp(lines.map(patternOf).join('[^]*'), 'm') };
+  });
+}
+
+function patternOf(line: string): string {
+  const literals = line.split('...').map((part) => part.replaceAll(/[^\w ]/g, '\\$&'));
+  return `^${literals.join('.*').replaceAll(/ +/g, ' +')}$`;
 }
 
 /** Runs commands in the project's root until one fails, and resolves with their output. */

@@ -74,9 +74,10 @@ it('replaces the results in the documents, and keeps their text', async () => {
     for (const page of pages) {
       const text = readFileSync(join(root, page), 'utf8');
       expect(text.match(/Commit \w+/g)).toEqual(['Commit 0123abcd']);
-      expect(text.match(/Valkey, asynchronous: \S+/g)).toEqual(['Valkey, asynchronous: 1,660/s']);
       expect(headingsOf(text)).toEqual(headingsOf(readFileSync(page, 'utf8')));
     }
+    const tables = readFileSync(join(root, 'docs/reference/performance.md'), 'utf8');
+    expect(tables.match(/Valkey, asynchronous: \S+/g)).toEqual(['Valkey, asynchronous: 1,660/s']);
     expect(readFileSync(join(root, picture), 'utf8')).toContain('1,660/s');
   } finally {
     rmSync(root, { recursive: true });
