@@ -18,6 +18,9 @@ export const PERMITS_MAX = 1_000_000;
 /** The leader holds one call for at most this long. The next call shows that the waiter is alive. */
 export const WAIT_KEEPALIVE_MS = 1_000;
 
+/** How long a waiter stays present for its next call. It covers a round trip and a sender's backoff. */
+export const NEXT_CALL_MS = 500;
+
 /** A valid request for a lock. */
 export type LockRequest = {
   /** The name and the token have 1 to 512 bytes of UTF-8. */
@@ -29,9 +32,11 @@ export type LockRequest = {
   readonly permits: number;
   /** Only the Redis protocol port selects another than 0. */
   readonly database: number;
+  /** The caller may repeat a denied request, so its token stays in the queue for `NEXT_CALL_MS`. */
+  readonly keepsPlace?: boolean | undefined;
 };
 
-export type LockArguments = Pick<LockRequest, 'name' | 'token' | 'ttlMs'> & {
+export type LockArguments = Pick<LockRequest, 'name' | 'token' | 'ttlMs' | 'keepsPlace'> & {
   readonly permits?: number | undefined;
   readonly shared?: boolean | undefined;
   readonly database?: number | undefined;
@@ -85,7 +90,7 @@ export function lockFailureOf(status: number): Failure | undefined {
 
 /** Validates arguments, including their types. @throws the dialect's error for the first invalid one. */
 export function lockRequestOf(given: LockArguments, dialect: Dialect): LockRequest {
-  const { name, token, ttlMs, shared = false, database = 0 } = given;
+  const { name, token, ttlMs, keepsPlace, shared = false, database = 0 } = given;
   const { permits = shared ? PERMITS_MAX : 1 } = given;
   const problems = {
     name: checkName(name),
@@ -97,7 +102,7 @@ export function lockRequestOf(given: LockArguments, dialect: Dialect): LockReque
     if (problem !== undefined) throw dialect.error(`${dialect.nameOf(field)}: ${problem}`);
   }
   operationOf({ type: 'lock', key: token, parts: 1n, ttlMs }, dialect);
-  return { name, token, ttlMs, permits, database };
+  return { name, token, ttlMs, permits, database, keepsPlace };
 }
 
 /** @throws the dialect's error unless the argument is from 0 to 100 years, in whole milliseconds. */
@@ -111,13 +116,19 @@ export function claimOf(permits: number): { readonly amount: number; readonly ma
   return permits === 1 ? { amount: PERMITS_MAX, max: PERMITS_MAX } : { amount: 1, max: permits };
 }
 
+/** The inverse of `claimOf`. */
+export function permitsOf({ amount, max }: ReturnType<typeof claimOf>): number {
+  return amount === PERMITS_MAX ? 1 : max;
+}
+
 /** Returns the two rows of a request. The first has the `LockResult`. */
 export function lockOperations(request: LockRequest): RowOperation[] {
   const { amount, max } = claimOf(request.permits);
   const modifiers = request.database << DATABASE_SHIFT;
+  const hold = { key: request.name, amount: BigInt(amount), max: BigInt(max), modifiers };
   return [
     { type: 'lock', key: request.token, parts: 1n, ttlMs: request.ttlMs, modifiers },
-    { type: 'hold', key: request.name, amount: BigInt(amount), max: BigInt(max), modifiers },
+    { type: 'hold', ...hold, ...(request.keepsPlace === true && { ttlMs: NEXT_CALL_MS }) },
   ];
 }
 

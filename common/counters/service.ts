@@ -1,3 +1,4 @@
+import type { Arrival, EntryId } from './arrivals.ts';
 import type { ReservationInfo } from './reservations.ts';
 import type { Payload } from './procedures.ts';
 import type { ResultColumns } from './results.ts';
@@ -35,6 +36,8 @@ type Attempt = {
   readonly isOnlyCopy?: boolean | undefined;
   /** How many calls a sender in this process has merged into this one. Default: 1. */
   readonly requests?: number;
+  /** A member's sender sets them for the calls that may ask for a lock. */
+  readonly arrivals?: readonly Arrival[] | undefined;
 };
 
 export type WriteCall = Omit<Call<ResultColumns>, 'succeeded'> &
@@ -68,13 +71,16 @@ export type ReadCall = Call<ResultColumns> & {
 };
 
 /** It is safe to repeat, so it has no sequence number, and a wait does not block a session's window. */
-export type LockCall = Call<LockResult> & {
-  readonly request: LockRequest;
-  /** The end of the whole wait, on the service's clock. The call ends earlier with STILL_WAITING. */
-  readonly waitsUntil: number;
-  /** Aborts when the caller no longer waits. The call then fails, and its token is absent. */
-  readonly signal: AbortSignal;
-};
+export type LockCall = Call<LockResult> &
+  Pick<Attempt, 'arrivals'> & {
+    /** The calls of one wait share this object, in which a member's sender keeps their arrival. */
+    readonly wait?: { arrival?: EntryId | undefined };
+    readonly request: LockRequest;
+    /** The end of the whole wait, on the service's clock. The call ends earlier with STILL_WAITING. */
+    readonly waitsUntil: number;
+    /** Aborts when the caller no longer waits. The call then fails, and its token is absent. */
+    readonly signal: AbortSignal;
+  };
 
 export type CloseCall = Call<void> & { readonly sessionId: number };
 

@@ -1,3 +1,4 @@
+import { precedes, type Arrival, type EntryId } from '../counters/arrivals.ts';
 import type { Failure } from '../counters/failure.ts';
 import type { Payload } from '../counters/procedures.ts';
 import { encodeRows, joinRows, type RowWriter } from '../counters/row-writer.ts';
@@ -40,6 +41,8 @@ export type PendingCall = {
   readonly batch: Batch;
   /** The number of operations, and at least 1. */
   readonly size: number;
+  /** Undefined at a client, and for a call that cannot ask for a lock. */
+  arrival: EntryId | undefined;
   isSettled: boolean;
 };
 
@@ -62,7 +65,7 @@ let batchesCreated = 0;
 export class Batch {
   readonly request: BatchRequest;
   /** Held batches are sent in this order. */
-  readonly arrival = batchesCreated++;
+  readonly order = batchesCreated++;
   state: BatchState = 'forming';
   /** The batch's place among the sender's incomplete batches. */
   entry: Link<Batch> | undefined;
@@ -116,7 +119,7 @@ export class Batch {
   }
 
   add(caller: Caller, size: number): PendingCall {
-    const call = { caller, batch: this, size, isSettled: false };
+    const call = { caller, batch: this, size, arrival: undefined, isSettled: false };
     this.calls.push(call);
     this.size += size;
     this.awaited += size;
@@ -168,12 +171,23 @@ export class Batch {
     const isOnlyCopy = this.#isOnlyCopy();
     const requests = this.calls.length;
     const deadline = this.#latestDeadline();
+    const arrivals = this.#arrivals();
     switch (request.type) {
       case 'write': {
         const { transaction, requestId } = request;
         const writeId = request.writeId ?? numbers?.numbering.writeIdOf(numbers);
         const batch = { rows: this.rows(), transaction, writeId, requestId };
-        link.write({ deadline, seen, isAwaited, succeeded, failed, batch, isOnlyCopy, requests });
+        link.write({
+          deadline,
+          seen,
+          isAwaited,
+          succeeded,
+          failed,
+          batch,
+          isOnlyCopy,
+          requests,
+          arrivals,
+        });
         return;
       }
       case 'evaluate': {
@@ -189,6 +203,7 @@ export class Batch {
           writeId,
           isOnlyCopy,
           requests,
+          arrivals,
         });
         return;
       }
@@ -202,7 +217,7 @@ export class Batch {
         link.list({ ...request.query, deadline, seen, isAwaited, succeeded, failed });
         return;
       case 'lock':
-        link.lock({ ...request, deadline, seen, isAwaited, succeeded, failed });
+        link.lock({ ...request, arrivals, deadline, seen, isAwaited, succeeded, failed });
         return;
       case 'registerSession':
         link.registerSession({ ...request, deadline, seen, isAwaited, succeeded, failed });
@@ -210,6 +225,19 @@ export class Batch {
       case 'closeSession':
         link.closeSession({ ...request, deadline, seen, isAwaited, succeeded, failed });
     }
+  }
+
+  #arrivals(): Arrival[] {
+    const arrivals: Arrival[] = [];
+    let first = 0;
+    for (const { arrival, size } of this.calls) {
+      const previous = arrivals.at(-1);
+      if (arrival !== undefined && (previous === undefined || precedes(previous, arrival))) {
+        arrivals.push({ first, term: arrival.term, index: arrival.index });
+      }
+      first += size;
+    }
+    return arrivals;
   }
 
   #latestDeadline(): number {

@@ -1,5 +1,7 @@
+import type { EntryId } from '../counters/arrivals.ts';
 import type { Failure } from '../counters/failure.ts';
 import type { LinkService } from '../counters/service.ts';
+import type { CommitPosition } from '../model/commit-position.ts';
 import type { Batch, Caller } from './batch.ts';
 
 /** A source of time. Raft's clock and the simulator's implement it. */
@@ -38,5 +40,7 @@ export type Route = {
   /** Runs every 10 ms while the sender has calls, and once afterwards. */
   tick(): void;
   /** Runs before the sender accepts the result of an attempt. It can still fail the calls. */
-  beforeResult?(): void;
+  beforeResult?(position?: CommitPosition): void;
+  /** Returns the newest log entry that a member knows of; see common/counters/arrivals.ts. */
+  newestEntry?(): EntryId;
 };

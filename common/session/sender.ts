@@ -1,6 +1,6 @@
 import type { Failure } from '../counters/failure.ts';
 import { WAIT_CANCELLED } from '../counters/locks.ts';
-import type { ResultColumns } from '../counters/results.ts';
+import { STILL_WAITING, type ResultColumns } from '../counters/results.ts';
 import { DEFERRED, PART_OVERHEAD_BYTES, type Payload } from '../counters/procedures.ts';
 import { sizeOf, type RowWriter } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
@@ -215,14 +215,21 @@ export class Sender implements CounterService {
   }
 
   lock(call: LockCall): void {
-    const { request, waitsUntil, signal } = call;
+    const { request, waitsUntil, signal, wait = {} } = call;
     if (signal.aborted) {
       call.failed({ ...WAIT_CANCELLED, outcome: 'notProposed' });
       return;
     }
     if (!this.#admit(call, 1, CALL_BYTES)) return;
     const batch = new Batch({ type: 'lock', request, waitsUntil, signal });
-    const pending = this.#join(batch, call, 1, CALL_BYTES);
+    const newest = this.#options.route.newestEntry?.();
+    const succeeded: LockCall['succeeded'] = (result, position) => {
+      // The leader has found no unlock up to this call, so it need not remember older ones.
+      if (result.status === STILL_WAITING) wait.arrival = newest;
+      call.succeeded(result, position);
+    };
+    const pending = this.#join(batch, { ...call, succeeded }, 1, CALL_BYTES);
+    pending.arrival = wait.arrival ??= newest;
     // This listener precedes the link's, whose failure would otherwise start a backoff for all calls.
     const cancel = (): void => {
       this.cancel(pending, WAIT_CANCELLED);
@@ -330,7 +337,11 @@ export class Sender implements CounterService {
     this.#operations[batch.state] += size;
     this.#earliestDeadline = Math.min(this.#earliestDeadline, caller.deadline);
     this.#cancelTick ??= this.#scheduleTick();
-    return batch.add(caller, size);
+    const call = batch.add(caller, size);
+    // A request for a lock has two rows.
+    const mayLock = caller.procedure !== undefined || (size > 1 && !batch.isRead);
+    if (mayLock) call.arrival = this.#options.route.newestEntry?.();
+    return call;
   }
 
   #move(batch: Batch, state: BatchState): void {
@@ -376,7 +387,7 @@ export class Sender implements CounterService {
     const held = this.#held;
     const retryAt = this.#retryAt;
     if (held.length === 0 || this.#options.clock.now() < retryAt) return;
-    if (!this.#isHeldSorted) held.sort((first, second) => first.arrival - second.arrival);
+    if (!this.#isHeldSorted) held.sort((first, second) => first.order - second.order);
     this.#isHeldSorted = true;
     let kept = 0;
     let visited = 0;
@@ -444,7 +455,7 @@ export class Sender implements CounterService {
     batch.deliver(
       link,
       (value, position) => {
-        route.beforeResult?.();
+        route.beforeResult?.(position);
         if (batch.state === 'sent') this.#succeed(batch, value, position);
       },
       (failure) => {

@@ -191,6 +191,7 @@ export class SenderStream implements LinkService {
     batch.firstWriteId = writeId;
     batch.requestId = requestId;
     batch.onlyCopy = call.isOnlyCopy === true;
+    batch.arrivals = [...(call.arrivals ?? [])];
     this.#enqueue(call, batch, rows.count, call.succeeded);
   }
 
@@ -209,6 +210,7 @@ export class SenderStream implements LinkService {
     const batch = batchOf(Kind.KIND_EVALUATE, packParts(procedures.map(encodingOf)));
     batch.firstWriteId = writeId;
     batch.onlyCopy = call.isOnlyCopy === true;
+    batch.arrivals = [...(call.arrivals ?? [])];
     this.#enqueue(call, batch, procedures.length, ({ outputs = NO_BYTES }, position) => {
       const parts = unpackParts(outputs);
       if (parts?.length === procedures.length) call.succeeded(parts, position);
@@ -234,6 +236,7 @@ export class SenderStream implements LinkService {
     const leftMs = Math.ceil(waitsUntil - this.#options.clock.now());
     batch.lock = { ...request, waitMs: Math.min(Math.max(leftMs, 0), TIMEOUT_MS_MAX) };
     batch.database = request.database;
+    batch.arrivals = [...(call.arrivals ?? [])];
     const cancel = (): void => {
       const cancellation = batchOf(Kind.KIND_CANCEL_LOCK);
       cancellation.cancelledNumber = batch.number;
@@ -389,6 +392,7 @@ function batchOf(kind: Kind, operations: Uint8Array = NO_BYTES): OperationBatch 
     lock: undefined,
     cancelledNumber: undefined,
     withTexts: undefined,
+    arrivals: [],
   };
 }
 

@@ -37,6 +37,7 @@ import { CorruptStateError } from './state/verifier.ts';
 import type { Pausable } from './state/pausable.ts';
 import { findUnmatched } from './state/raise.ts';
 import { ApplyTurns } from './apply-turns.ts';
+import { RecentUnlocks } from './recent-unlocks.ts';
 import { TurnBudget } from './turn-budget.ts';
 
 type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
@@ -78,6 +79,7 @@ export type AtomicStateMachineOptions = {
 /** The replicated counters of one group on one member. */
 export class AtomicStateMachine implements StateMachine<Proposal> {
   readonly outputs = new RecentOutputs();
+  readonly unlocks = new RecentUnlocks();
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #turns: ApplyTurns;
@@ -246,6 +248,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#appliedIndex = reader.meta.lastIncluded.index;
     this.#lastWriteIndex = this.#appliedIndex;
     this.#checkpoints.clear();
+    this.unlocks.skipTo(reader.meta.lastIncluded);
     this.#loading = undefined;
     loading.resolve(undefined);
   }
@@ -313,6 +316,10 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     const command = this.#decode(iterator);
     if (command === undefined) return;
     const proposal = iterator.context();
+    const entry = { term: iterator.term(), index };
+    this.#state.onUnlock = (keyspace, database, token) => {
+      this.unlocks.record(keyspace, database, token, entry);
+    };
     const problem = yield* this.#execute(command, index, proposal);
     if (problem !== undefined) {
       iterator.setErrorAndRollback(1, problem);

@@ -48,7 +48,10 @@ export const hold = defineRow({
     amount: { kind: 'int64', required: true, min: 1n },
     /** Inclusive upper bound of the key's value, which includes all held amounts. */
     max: { kind: 'int64', required: true },
-    /** Time to live of the key in whole milliseconds. Set only if the key has none. */
+    /**
+     * Time to live of the key in whole milliseconds. Set only if the key has none. The key of a lock
+     * never gets one; there, the field tells the leader's queue that the token keeps its place.
+     */
     ttlMs: { kind: 'duration' },
   },
   isPart: true,

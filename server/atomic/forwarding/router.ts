@@ -1,3 +1,4 @@
+import { laterEntry, type EntryId } from '../../../common/counters/arrivals.ts';
 import {
   DEADLINE_PASSED,
   STOPPING,
@@ -15,7 +16,7 @@ import { OPERATION_BYTES_MAX, type Pacer } from '../../../common/session/lane.ts
 import type { Route, RoutedBatch } from '../../../common/session/route.ts';
 import { Sender } from '../../../common/session/sender.ts';
 import { MEMBER_WINDOW } from '../../../common/session/window.ts';
-import type { Clock, NodeApi, Origin, PeerId } from '../../raft/index.ts';
+import type { Clock, CommitPosition, NodeApi, Origin, PeerId } from '../../raft/index.ts';
 import { BatchPacer } from '../service/batch-pacer.ts';
 import type { Availability } from './availability.ts';
 
@@ -55,7 +56,7 @@ const DEFAULT_LIMITS: RouterLimits = {
 };
 
 export type RouterOptions = {
-  readonly node: Pick<NodeApi<unknown>, 'peer' | 'leaderId' | 'origin'>;
+  readonly node: Pick<NodeApi<unknown>, 'peer' | 'leaderId' | 'origin' | 'lastLogId'>;
   /** Returns this member's service for a keyspace. */
   readonly local: (keyspace: string) => LinkService;
   /** The pacer of the local service. Default: the lanes use their own at the leader too. */
@@ -121,6 +122,8 @@ export class ForwardingRouter {
   #resent = 0;
   #origin: Origin;
   #leader: PeerId | undefined;
+  /** The newest position in a response, which can be ahead of this member's log. */
+  #reportedEntry: EntryId | undefined;
   #connection: LeaderConnection | undefined;
   /** Since when all pings on the connection have failed. */
   #failingSince = Infinity;
@@ -173,6 +176,7 @@ export class ForwardingRouter {
       ...caller,
       succeeded: (nothing, position) => {
         this.#failingSince = Infinity;
+        this.#observePosition(position);
         caller.succeeded(nothing, position);
       },
       failed: (failure) => {
@@ -207,9 +211,11 @@ export class ForwardingRouter {
           this.#tick(route);
         },
         // A result from before a reset must not be reported under the new lineage.
-        beforeResult: () => {
+        beforeResult: (position) => {
           this.#observeOrigin();
+          this.#observePosition(position);
         },
+        newestEntry: () => laterEntry(this.#reportedEntry, this.#options.node.lastLogId()),
       }),
     };
     this.#routes.set(keyspace, route);
@@ -378,11 +384,17 @@ export class ForwardingRouter {
     return candidates[(at + 1) % candidates.length];
   }
 
+  #observePosition(position: CommitPosition | undefined): void {
+    if (position?.lineage !== this.#origin.lineage) return;
+    this.#reportedEntry = laterEntry(this.#reportedEntry, position);
+  }
+
   #observeOrigin(): void {
     const previous = this.#origin;
     const origin = this.#options.node.origin();
     if (origin.lineage === previous.lineage && origin.clusterId === previous.clusterId) return;
     this.#origin = origin;
+    this.#reportedEntry = undefined;
     for (const route of this.#active) this.#observeLineage(route);
     this.#disconnect();
   }

@@ -1,3 +1,4 @@
+import { arrivalAt, type EntryId } from '../../../common/counters/arrivals.ts';
 import { supports } from '../../../common/counters/format.ts';
 import {
   DEFERRED,
@@ -87,7 +88,7 @@ type EvaluatedBatch = {
 /** One keyspace's part of a round. `bytes` is at least what it adds to the entry. */
 type Part = {
   readonly draft: Draft;
-  readonly review?: WriteReview | undefined;
+  readonly review: WriteReview;
   readonly batches: readonly EvaluatedBatch[];
   readonly bytes: number;
 };
@@ -148,7 +149,6 @@ export class Evaluations {
       reading.length > 0 && this.#confirm(reading, time, term),
     ]);
     for (const { review } of writing) {
-      if (review === undefined) continue;
       review.submitted();
       void done.then(review.applied);
     }
@@ -172,9 +172,11 @@ export class Evaluations {
       if (candidates.length === 0) continue;
       const startedAt = clock.now();
       const review = this.#deps.locks.review(keyspace);
-      const draft = new Draft(stateMachine.state, keyspace, time, review?.adjust);
-      const part = this.#evaluate(candidates, draft, keyspace, { endsAt, bytes });
-      parts.push(review === undefined ? part : { ...part, review });
+      const draft = new Draft(stateMachine.state, keyspace, time, (rows, procedure) =>
+        review.adjust(rows, () => arrivalOf(candidates, procedure)),
+      );
+      const part = { ...this.#evaluate(candidates, draft, keyspace, { endsAt, bytes }), review };
+      parts.push(part);
       this.#waiting.record(keyspace, {
         startedAt,
         wasBlocked: draft.wasBlocked,
@@ -205,7 +207,7 @@ export class Evaluations {
     draft: Draft,
     keyspace: string,
     limits: RoundLimits,
-  ): Part {
+  ): Omit<Part, 'review'> {
     // A deleted keyspace keeps no versions for WATCH, and only the log tells a sender to register again.
     const isDeleted = this.#deps.stateMachine.state.keyspaces.get(keyspace) === undefined;
     const procedures: Payload[] = [];
@@ -328,6 +330,16 @@ export class Evaluations {
     else if (failure !== undefined) pending.fail(failure);
     return failure !== undefined;
   }
+}
+
+/** Returns the arrival of a procedure, by its position among those of all batches. */
+function arrivalOf(batches: readonly PendingBatch[], procedure: number): EntryId | undefined {
+  let position = procedure;
+  for (const { request } of batches) {
+    if (position < request.procedures.length) return arrivalAt(request.arrivals, position);
+    position -= request.procedures.length;
+  }
+  return undefined;
 }
 
 function needsEntry({ batches }: Part): boolean {

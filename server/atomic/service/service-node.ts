@@ -11,6 +11,7 @@ export type ServiceNode = Pick<
   | 'peer'
   | 'origin'
   | 'formatStatus'
+  | 'lastLogId'
   | 'commitPosition'
   | 'lacksPosition'
   | 'logContinuity'

@@ -5,7 +5,7 @@ import type { LoggedBatch } from './fingerprint.ts';
 import { KeyedHashing, type Seed } from './table/hashing.ts';
 import { NO_RECORD, type KeyChunk } from './table/key-chunk.ts';
 import { KeyTable } from './table/key-table.ts';
-import type { Keyspace, Usage } from './keyspace.ts';
+import type { Keyspace, Usage, KeyspaceGroup } from './keyspace.ts';
 import { Keyspaces } from './keyspaces.ts';
 import { ScratchResults, type Results } from './results.ts';
 import type { Registration } from './retries/sessions.ts';
@@ -41,7 +41,8 @@ export class AtomicState {
   /** Receives the results that no caller waits for on this member. */
   readonly #unusedResults = new ScratchResults();
 
-  /** @param capacity - number of counters to preallocate memory for. This is not a limit. */
+  /** @param capacity - number of counters to preallocate memory for. This is not a limit. */ onUnlock: KeyspaceGroup['onUnlock'];
+
   constructor(capacity = 0) {
     this.keyspaces = new Keyspaces(this, capacity);
     this.sequences = new Sequences(this.keyspaces);

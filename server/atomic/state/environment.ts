@@ -1,3 +1,4 @@
+import type { Key } from '../../../common/counters/operation.ts';
 import type { Quota } from './quota.ts';
 import type { Sequence } from './sequences/sequence.ts';
 
@@ -9,4 +10,6 @@ export type Environment = {
   readonly requestWindowMs: number;
   readonly quota: Pick<Quota, 'keyBytesMax'>;
   readonly sequences: readonly Sequence[];
+  /** Observes each `settle` that has the form of an unlock, even if its token holds nothing. */
+  onUnlock?(database: number, token: Key): void;
 };

@@ -1,3 +1,4 @@
+import type { Key } from '../../../common/counters/operation.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import type { Rows } from '../../../common/counters/rows.ts';
 import type { CounterPage, ListQuery } from '../../../common/counters/service.ts';
@@ -45,7 +46,11 @@ export type Usage = {
 };
 
 /** What a keyspace needs of the state that contains it. */
-export type KeyspaceGroup = GroupScalars & { readonly format: number };
+export type KeyspaceGroup = GroupScalars & {
+  readonly format: number;
+  /** See `Environment.onUnlock`. */
+  readonly onUnlock?: ((keyspace: string, database: number, token: Key) => void) | undefined;
+};
 
 /** The replicated state of one keyspace: its counters, reservations, settlements, request IDs and sessions. */
 export class Keyspace {
@@ -94,6 +99,10 @@ export class Keyspace {
   /** The quota of the current batch. It is computed on first use, because most batches need none. */
   get quota(): Quota {
     return (this.#quota ??= this.#quotaOf(this));
+  }
+
+  onUnlock(database: number, token: Key): void {
+    this.#group.onUnlock?.(this.name, database, token);
   }
 
   get keyBytes(): number {

@@ -4,7 +4,7 @@ import type { CounterService, LockCall } from '../../../common/counters/service.
 import { acquireLock, type Acquisition } from '../../../common/session/acquire-lock.ts';
 import type { Clock } from '../../raft/index.ts';
 
-/** The time for the last attempt of a server that stops. It is within the time that a shutdown allows. */
+/** The time for the last attempt of a wait that ends early. It is within the time that a shutdown allows. */
 const LAST_ATTEMPT_MS = 2_000;
 
 type Terms = Pick<LockCall, 'request' | 'deadline' | 'seen'> & { readonly waitMs: number };
@@ -23,7 +23,7 @@ export class LockWait {
     terms: Terms,
   ): Promise<Acquisition> {
     const { waitMs, ...rest } = terms;
-    const call = { ...rest, waitsUntil: clock.now() + waitMs, isPinned: true };
+    const call = { ...rest, waitsUntil: clock.now() + waitMs, wait: {}, isPinned: true };
     let result = await acquireLock(service, { ...call, signal: this.#attempt.signal });
     if (isFailure(result) && this.isCutShort && !this.#isCancelled) {
       // A grant may have been in flight, and only another call can tell.
@@ -32,11 +32,11 @@ export class LockWait {
       const last = await acquireLock(service, { ...call, waitsUntil: 0, deadline, signal });
       result = isFailure(last) ? { ...last, outcome: 'unknown' } : last;
     }
-    if (isFailure(result) || result.status !== RANGE_EXHAUSTED || waitMs === 0) return result;
-    return { ...result, status: NOT_APPLIED };
+    if (isFailure(result) || result.status !== RANGE_EXHAUSTED) return result;
+    return rest.request.keepsPlace === true ? { ...result, status: NOT_APPLIED } : result;
   }
 
-  /** Ends the wait as if its time were up, so that it does not delay a shutdown. */
+  /** Ends the wait as if its time were up, so that it delays neither a shutdown nor other commands. */
   readonly stopWaiting = (): void => {
     if (this.isCutShort) return;
     this.isCutShort = true;

@@ -36,7 +36,11 @@ export class CommandReader {
   /** Whether there is nothing to do before more input arrives. */
   get isEmpty(): boolean {
     if (this.#next !== undefined || this.interpreter.hasEnded) return false;
-    return this.queuedBytes === 0 && this.#parser.isEmpty;
+    return !this.hasUndecodedInput;
+  }
+
+  get hasUndecodedInput(): boolean {
+    return this.queuedBytes > 0 || !this.#parser.isEmpty;
   }
 
   /** Whether the client is in the middle of a request or of a transaction. */

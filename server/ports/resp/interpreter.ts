@@ -3,6 +3,7 @@ import { RowWriter } from '../../../common/counters/row-writer.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import type {
   Client,
+  Command,
   LoginChange,
   LoginState,
   PendingLock,
@@ -17,6 +18,7 @@ import { OK, error, simple, type Reply } from './protocol/reply.ts';
 import { REQUEST_LIMITS, type RequestLimits } from './protocol/request-parser.ts';
 import type { Request } from './protocol/request.ts';
 import { Transaction, discarded } from './transaction.ts';
+import { WaitYield } from './wait-yield.ts';
 import { WatchedKeys } from './watched-keys.ts';
 
 /** A decoded request: its reply, or what the connection must do to get one. */
@@ -26,6 +28,8 @@ export type Pending = Reply | PendingRows | PendingStep | PendingLock | Scan | L
 export type InterpreterOwner = {
   readonly id: number;
   readonly login: LoginState;
+  /** Returns for how many milliseconds the command that is being decoded may wait for a lock. */
+  readonly waitMsMax: () => number;
   /** Returns the facts of the connection's current keyspace. */
   readonly server: () => ServerFacts;
   /** See `Client.sentUnsupported`. */
@@ -49,6 +53,7 @@ export class Interpreter implements Client {
   readonly login: LoginState;
   /** The rows of the commands that have been decoded and not sent. */
   readonly rows = new RowWriter();
+  readonly waits = new WaitYield();
   protocol: Client['protocol'] = 2;
   name: string | undefined;
   /** Whether QUIT or malformed input has ended the commands. */
@@ -115,7 +120,9 @@ export class Interpreter implements Client {
       if (this.login.identity === undefined && !ALLOWED_WITHOUT_PASSWORD.has(name)) {
         throw new CommandError('NOAUTH Authentication required.');
       }
-      return this.#decode(name, request, joinsProcedure);
+      const pending = this.#decode(name, request, joinsProcedure);
+      this.waits.decoded(name);
+      return pending;
     } catch (thrown) {
       if (!(thrown instanceof CommandError)) throw thrown;
       if (thrown instanceof LimitError) this.sentUnsupported(labelOf(name));
@@ -153,8 +160,17 @@ export class Interpreter implements Client {
     if (this.#transaction !== undefined) return this.#transaction.queue(command, request);
     if (name === 'unwatch') this.#watched = undefined;
     if (name === 'select') return this.#select(request);
-    const pending = command.decodeWait?.(request, this) ?? decodeCommand(command, request, this);
+    const pending = this.#decodeWait(command, request) ?? decodeCommand(command, request, this);
     return typeof pending !== 'string' && pending.type === 'login' ? this.#logIn(pending) : pending;
+  }
+
+  /** A wait whose time is up becomes rows, so that any number of them share a batch with other commands. */
+  #decodeWait(command: Command, request: Request): PendingLock | undefined {
+    const wait = command.decodeWait?.(request, this);
+    if (wait === undefined) return undefined;
+    const waitMsMax = this.#owner.waitMsMax();
+    if (waitMsMax <= 0 && supports(this.server.format(), 'locks')) return undefined;
+    return { ...wait, yields: waitMsMax < Infinity };
   }
 
   /** The versions of the watched keys mean nothing in another keyspace. */

@@ -397,6 +397,11 @@ export class Node<Context = unknown> {
     return { clusterId, lineage: supersededBy, incarnation: '', superseded: incarnation };
   }
 
+  /** Returns the last entry of this node's log, which may be neither durable nor committed. */
+  lastLogId(): LogId {
+    return this.#engine?.state.log.lastId() ?? { term: Term(0), index: LogIndex(0) };
+  }
+
   /**
    * Returns the last entry that this node knows to be committed. Undefined without a lineage, and
    * while a planned reset can still be rolled back.

@@ -123,7 +123,7 @@ class SimulatedConnection implements LeaderConnection {
   /** The leader learns of a cancellation or a closed connection by a message, which can be lost. */
   #lock(keyspace: string, call: LockCall): void {
     const { peer, clock, network, targetAt } = this.#member;
-    const { request, signal } = call;
+    const { request, arrivals, signal } = call;
     const waitMs = Math.max(0, call.waitsUntil - clock.now());
     const atLeader = new AbortController();
     const receiver = targetAt(this.#leader);
@@ -147,7 +147,9 @@ class SimulatedConnection implements LeaderConnection {
       { ...call, succeeded, failed },
       (target, reply) => {
         const waitsUntil = target.clock.now() + waitMs;
-        target.localOf(keyspace).lock({ ...reply, request, waitsUntil, signal: atLeader.signal });
+        target
+          .localOf(keyspace)
+          .lock({ ...reply, request, arrivals, waitsUntil, signal: atLeader.signal });
       },
       Math.min(waitMs, WAIT_KEEPALIVE_MS),
     );

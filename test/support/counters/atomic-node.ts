@@ -90,6 +90,7 @@ export class FakeAtomicNode implements Pick<
   | 'listPeers'
   | 'origin'
   | 'formatStatus'
+  | 'lastLogId'
   | 'commitPosition'
   | 'lacksPosition'
   | 'logContinuity'
@@ -143,6 +144,10 @@ export class FakeAtomicNode implements Pick<
 
   origin(): ReturnType<NodeApi<Proposal>['origin']> {
     return this.currentOrigin;
+  }
+
+  lastLogId() {
+    return { term: Term(1), index: LogIndex(this.#index) };
   }
 
   commitPosition(): CommitPosition {

@@ -1,5 +1,6 @@
 import type { LinkService } from '../../../common/counters/service.ts';
 import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
+import { LogIndex, Term } from '../../../common/model/ids.ts';
 import { toPeerId } from '../../../common/model/peer-id.ts';
 import type { Sender } from '../../../common/session/sender.ts';
 import {
@@ -30,6 +31,7 @@ export function leaderRouter(
     node: {
       peer,
       leaderId: () => peer,
+      lastLogId: () => ({ term: Term(1), index: LogIndex(0) }),
       origin: () => ({ clusterId: '', lineage: 'first', incarnation: '' }),
     },
     local: (keyspace) => ({

@@ -57,6 +57,7 @@ export class MemorySession {
   });
   readonly #evaluator: StepEvaluator;
   readonly #commands = new CommandReader({
+    waitMsMax: () => Infinity,
     id: 1,
     login: LOGIN,
     server: () => this.#server,

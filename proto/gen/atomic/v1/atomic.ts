@@ -379,7 +379,8 @@ export interface LockRequest {
     | undefined;
   /**
    * How long to wait. Default: not at all. The wait also ends at the call's deadline. The token then
-   * keeps its rank for 30 s, but gets no grant and blocks no other until it calls again.
+   * blocks later waiters for at most half a second, and keeps its rank for 30 s. It gets no grant
+   * until it calls again.
    */
   wait?:
     | Duration
@@ -604,7 +605,14 @@ export interface OperationBatch {
     | number
     | undefined;
   /** For reads: requests `packed_texts`. It is ignored unless a member sets it. */
-  withTexts?: boolean | undefined;
+  withTexts?:
+    | boolean
+    | undefined;
+  /**
+   * The leader grants no lock to a token that a later entry has unlocked. It is ignored unless a
+   * member sets it.
+   */
+  arrivals: OperationBatch_Arrival[];
 }
 
 /** In place of operations, a batch can hold one of the other calls of the service. */
@@ -655,6 +663,16 @@ export interface OperationBatch_Lock {
   /** What is left of the whole wait. */
   waitMs: number;
   permits: number;
+  /** After the wait, the token blocks later waiters for half a second, so that it can call again. */
+  keepsPlace?: boolean | undefined;
+}
+
+/** The newest log entry that a member knew of when it began to serve a call. */
+export interface OperationBatch_Arrival {
+  /** The position in the batch of the first row or procedure to which it applies. */
+  first: number;
+  term: number;
+  index: number;
 }
 
 export interface SessionResponse {
@@ -4839,6 +4857,7 @@ function createBaseOperationBatch(): OperationBatch {
     lock: undefined,
     cancelledNumber: undefined,
     withTexts: undefined,
+    arrivals: [],
   };
 }
 
@@ -4894,6 +4913,9 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     }
     if (message.withTexts !== undefined) {
       writer.uint32(160).bool(message.withTexts);
+    }
+    for (const v of message.arrivals) {
+      OperationBatch_Arrival.encode(v!, writer.uint32(170).fork()).join();
     }
     return writer;
   },
@@ -5039,6 +5061,14 @@ export const OperationBatch: MessageFns<OperationBatch> = {
             message.withTexts = reader.bool();
             continue;
           }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.arrivals.push(OperationBatch_Arrival.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5080,12 +5110,13 @@ export const OperationBatch: MessageFns<OperationBatch> = {
       : undefined;
     message.cancelledNumber = object.cancelledNumber ?? undefined;
     message.withTexts = object.withTexts ?? undefined;
+    message.arrivals = object.arrivals?.map((e) => OperationBatch_Arrival.fromPartial(e)) || [];
     return message;
   },
 };
 
 function createBaseOperationBatch_Lock(): OperationBatch_Lock {
-  return { name: "", token: "", ttlMs: 0, waitMs: 0, permits: 0 };
+  return { name: "", token: "", ttlMs: 0, waitMs: 0, permits: 0, keepsPlace: undefined };
 }
 
 export const OperationBatch_Lock: MessageFns<OperationBatch_Lock> = {
@@ -5104,6 +5135,9 @@ export const OperationBatch_Lock: MessageFns<OperationBatch_Lock> = {
     }
     if (message.permits !== 0) {
       writer.uint32(40).uint32(message.permits);
+    }
+    if (message.keepsPlace !== undefined) {
+      writer.uint32(48).bool(message.keepsPlace);
     }
     return writer;
   },
@@ -5161,6 +5195,14 @@ export const OperationBatch_Lock: MessageFns<OperationBatch_Lock> = {
             message.permits = reader.uint32();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.keepsPlace = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5183,6 +5225,92 @@ export const OperationBatch_Lock: MessageFns<OperationBatch_Lock> = {
     message.ttlMs = object.ttlMs ?? 0;
     message.waitMs = object.waitMs ?? 0;
     message.permits = object.permits ?? 0;
+    message.keepsPlace = object.keepsPlace ?? undefined;
+    return message;
+  },
+};
+
+function createBaseOperationBatch_Arrival(): OperationBatch_Arrival {
+  return { first: 0, term: 0, index: 0 };
+}
+
+export const OperationBatch_Arrival: MessageFns<OperationBatch_Arrival> = {
+  encode(message: OperationBatch_Arrival, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.first !== 0) {
+      writer.uint32(8).uint32(message.first);
+    }
+    if (message.term !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.term)) !== BigInt(message.term)) {
+        throw new globalThis.Error("value provided for field BigInt(message.term) of type uint64 too large");
+      }
+      writer.uint32(16).uint64(BigInt(message.term));
+    }
+    if (message.index !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.index)) !== BigInt(message.index)) {
+        throw new globalThis.Error("value provided for field BigInt(message.index) of type uint64 too large");
+      }
+      writer.uint32(24).uint64(BigInt(message.index));
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OperationBatch_Arrival {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOperationBatch_Arrival();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.first = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.term = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<OperationBatch_Arrival>): OperationBatch_Arrival {
+    return OperationBatch_Arrival.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OperationBatch_Arrival>): OperationBatch_Arrival {
+    const message = createBaseOperationBatch_Arrival();
+    message.first = object.first ?? 0;
+    message.term = object.term ?? 0;
+    message.index = object.index ?? 0;
     return message;
   },
 };

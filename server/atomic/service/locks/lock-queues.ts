@@ -1,5 +1,6 @@
+import { arrivalAt, precedes, type EntryId } from '../../../../common/counters/arrivals.ts';
 import { notProposed, type Failure } from '../../../../common/counters/failure.ts';
-import { lockOperations, type LockRequest } from '../../../../common/counters/locks.ts';
+import { lockOperations, NEXT_CALL_MS } from '../../../../common/counters/locks.ts';
 import {
   MISMATCH,
   NOT_APPLIED,
@@ -13,23 +14,29 @@ import type { Rows } from '../../../../common/counters/rows.ts';
 import type { LockCall, WriteCall } from '../../../../common/counters/service.ts';
 import { SharedCapacity } from '../../../../common/scheduling/fair-share.ts';
 import type { CommitPosition, Term } from '../../../raft/index.ts';
+import type { UnlockCheck } from '../../recent-unlocks.ts';
 import type { BatcherDependencies } from '../batching.ts';
 import { Draft } from '../draft.ts';
 import { notLeader } from '../failures.ts';
-import { HeldCall, idOf, LockQueue, type KeyspaceWaiters, type Waiter } from './waiters.ts';
-import { WriteReview } from './write-review.ts';
+import {
+  HeldCall,
+  idOf,
+  LockQueue,
+  type KeyspaceWaiters,
+  type Place,
+  type Waiter,
+} from './waiters.ts';
+import { needsReview, WriteReview } from './write-review.ts';
 
 type Dependencies = Pick<
   BatcherDependencies,
-  'stateMachine' | 'clock' | 'groupClock' | 'expiry' | 'counts' | 'leader'
+  'node' | 'stateMachine' | 'clock' | 'groupClock' | 'expiry' | 'counts' | 'leader'
 > & {
   readonly waitersMax: number;
   /** Proposes rows as they are, after all earlier writes. */
   readonly submit: (keyspace: string, call: WriteCall) => void;
 };
 
-/** How long a waiter stays present for its next call. It covers a round trip and a sender's backoff. */
-const NEXT_CALL_MS = 500;
 /** How long an absent token keeps its rank. It covers the backoff of stock Redis clients. */
 const RANK_MS = 30_000;
 /** While waiters are present, each tick ends their calls on time, and checks some of their locks. */
@@ -40,6 +47,15 @@ const ENDED_CALLS_PER_TICK = 128;
 const BATCH_GRANTS_MAX = 128;
 const GRANT_TIMEOUT_MS = 15_000;
 const TOKEN_CALLS_MAX = 16;
+
+/** The code makes our client repeat the call, but not the member, whose request stays too old. */
+const TOO_OLD = notProposed({
+  code: 'timeout',
+  reason: 'ETIMEDOUT',
+  message:
+    'the request was delayed, and the leader cannot tell whether its token has been unlocked ' +
+    'since; repeat the call if you still need the lock',
+});
 
 /**
  * The callers that wait for locks, in the leader's memory. It only decides whose rows are proposed
@@ -70,40 +86,59 @@ export class LockQueues {
 
   /** Serves a call at the leader. Its signal must not have aborted. */
   lock(keyspace: string, call: LockCall): void {
-    const { token, database } = call.request;
     const now = this.#deps.clock.now();
     this.#observeTerm();
-    const isHolder = this.#countersOf(keyspace).describeReservation(token, database) !== undefined;
-    if (isHolder || call.waitsUntil <= now) {
+    const unlocked = this.#checkUnlocked(keyspace, call.request, arrivalAt(call.arrivals, 0));
+    if (unlocked === 'unknown') {
+      call.failed(TOO_OLD);
+      return;
+    }
+    if (unlocked === 'yes') {
+      // The review denies its rows, unless a later request of the token holds the lock.
+      this.#submitRows(keyspace, { ...call, waitsUntil: 0 });
+      return;
+    }
+    if (this.#isHolder(keyspace, call.request) || call.waitsUntil <= now) {
       this.#tryOnce(keyspace, call);
       return;
     }
     const waiter = this.#admit(keyspace, call);
     if (waiter === undefined) return;
-    waiter.queue.setPresent(waiter, true);
-    waiter.seenAt = now;
+    this.#markPresent(waiter);
     waiter.calls.add(
       new HeldCall(waiter, call, now, () => {
         leave(waiter);
       }),
     );
-    this.#cancelTick ??= this.#deps.clock.after(TICK_MS, this.poll);
     this.#serve(waiter.queue);
   }
 
   /** Submits any caller's write, without letting its locks overtake the waiters. */
   write(keyspace: string, call: WriteCall): void {
-    const review = this.review(keyspace);
+    const isLeader = this.#deps.stateMachine.leaderTerm !== undefined;
+    const review = isLeader && needsReview(call.batch.rows) ? this.review(keyspace) : undefined;
     this.#deps.submit(keyspace, review?.adjustCall(call) ?? call);
     review?.submitted();
   }
 
-  /** Returns undefined if the keyspace has no waiters. */
-  review(keyspace: string): WriteReview | undefined {
-    const waiters = this.#keyspaces.get(keyspace);
-    if (waiters === undefined) return undefined;
-    const counters = this.#countersOf(keyspace);
-    return new WriteReview({ waiters, counters, serve: this.#serve, remove: this.#remove });
+  /** Starts the review of one batch of writes, or of one round of procedures, at the leader. */
+  review(keyspace: string): WriteReview {
+    const { node, stateMachine, clock } = this.#deps;
+    this.#observeTerm();
+    return new WriteReview({
+      waiters: () => this.#keyspaces.get(keyspace),
+      counters: this.#countersOf(keyspace),
+      serve: this.#serve,
+      remove: this.#remove,
+      keepPlace: (place, arrival) => this.#keepPlace(keyspace, place, arrival),
+      isOutdated: (place, arrival) => this.#checkUnlocked(keyspace, place, arrival) !== 'no',
+      // The state machine records it again with its own entry, but a request can arrive before that.
+      recordUnlock: (database, token) => {
+        const { term, index } = node.lastLogId();
+        stateMachine.unlocks.record(keyspace, database, token, { term, index: index + 1 });
+      },
+      now: () => clock.now(),
+    });
   }
 
   /** Ends calls and ranks whose time is up, and notices locks that have become free without a release. */
@@ -151,20 +186,62 @@ export class LockQueues {
     return this.#deps.stateMachine.state.keyspaces.view(keyspace).counters;
   }
 
+  #waiterOf(keyspace: string, { database, token }: Place): Waiter | undefined {
+    return this.#keyspaces.get(keyspace)?.tokens.get(idOf(database, token));
+  }
+
+  #isHolder(keyspace: string, { database, token }: Place): boolean {
+    return this.#countersOf(keyspace).describeReservation(token, database) !== undefined;
+  }
+
+  #checkUnlocked(keyspace: string, place: Place, arrival: EntryId | undefined): UnlockCheck {
+    // A token that stays in its queue does not depend on the records, which others can evict.
+    const queuedSince = this.#waiterOf(keyspace, place)?.arrival;
+    if (arrival && queuedSince && !precedes(arrival, queuedSince)) return 'no';
+    return this.#deps.stateMachine.unlocks.check(keyspace, place.database, place.token, arrival);
+  }
+
+  #markPresent(waiter: Waiter): void {
+    waiter.queue.setPresent(waiter, true);
+    waiter.seenAt = this.#deps.clock.now();
+    this.#cancelTick ??= this.#deps.clock.after(TICK_MS, this.poll);
+  }
+
+  #keepPlace(keyspace: string, place: Place, arrival: EntryId | undefined): Waiter | undefined {
+    if (this.#isHolder(keyspace, place)) return undefined;
+    const waiter = this.#findOrAdd(keyspace, place, arrival);
+    if (typeof waiter === 'string') return undefined;
+    this.#markPresent(waiter);
+    return waiter;
+  }
+
+  #findOrAdd(
+    keyspace: string,
+    place: Place,
+    arrival: EntryId | undefined,
+  ): Waiter | 'waitsElsewhere' | 'noRoom' {
+    const known = this.#waiterOf(keyspace, place);
+    if (known !== undefined) {
+      const { name, permits } = known.request;
+      if (name === place.name && permits === place.permits) return known;
+      if (known.calls.size > 0) return 'waitsElsewhere';
+      this.#forget(known);
+    }
+    return this.#makeRoom(keyspace) ? this.#add(keyspace, place, arrival) : 'noRoom';
+  }
+
   /** Returns the waiter of a call, or responds to the call. */
   #admit(keyspace: string, call: LockCall): Waiter | undefined {
-    const { name, token, permits, database } = call.request;
-    const known = this.#keyspaces.get(keyspace)?.tokens.get(idOf(database, token));
-    if (known?.request.name === name && known.request.permits === permits) {
-      if (known.calls.size < TOKEN_CALLS_MAX) return known;
+    const waiter = this.#findOrAdd(keyspace, call.request, arrivalAt(call.arrivals, 0));
+    if (waiter === 'waitsElsewhere') {
+      call.succeeded({ status: MISMATCH, value: 0n });
+    } else if (waiter === 'noRoom') {
+      this.#serveWithoutRoom(keyspace, call);
+    } else if (waiter.calls.size >= TOKEN_CALLS_MAX) {
       const problem = `${TOKEN_CALLS_MAX} calls already wait with this token; give each caller its own`;
       this.#reject(keyspace, call, problem);
-    } else if (known !== undefined && known.calls.size > 0) {
-      call.succeeded({ status: MISMATCH, value: 0n });
     } else {
-      if (known !== undefined) this.#forget(known);
-      if (this.#makeRoom(keyspace)) return this.#add(keyspace, call.request);
-      this.#serveWithoutRoom(keyspace, call);
+      return waiter;
     }
     return undefined;
   }
@@ -212,7 +289,7 @@ export class LockQueues {
     return true;
   }
 
-  #add(keyspace: string, request: LockRequest): Waiter {
+  #add(keyspace: string, request: Place, arrival: EntryId | undefined): Waiter {
     const all: KeyspaceWaiters = this.#keyspaces.get(keyspace) ?? {
       tokens: new Map(),
       queues: new Map(),
@@ -221,7 +298,15 @@ export class LockQueues {
     const lockId = idOf(request.database, request.name);
     const queue = all.queues.get(lockId) ?? new LockQueue(keyspace, lockId, all);
     const id = idOf(request.database, request.token);
-    const waiter: Waiter = { id, queue, request, calls: new Set(), isPresent: false, seenAt: 0 };
+    const waiter: Waiter = {
+      id,
+      queue,
+      request,
+      arrival,
+      calls: new Set(),
+      isPresent: false,
+      seenAt: 0,
+    };
     queue.waiters.add(waiter);
     all.tokens.set(id, waiter);
     all.queues.set(lockId, queue);
@@ -272,11 +357,18 @@ export class LockQueues {
   }
 
   /** Renews a grant, or serves a call that does not wait any more. A quorum confirms a denial too. */
-  #tryOnce(keyspace: string, { request, waitsUntil, deadline, succeeded, failed }: LockCall): void {
-    const waiter = this.#keyspaces.get(keyspace)?.tokens.get(idOf(request.database, request.token));
+  #tryOnce(keyspace: string, call: LockCall): void {
+    const waiter = this.#waiterOf(keyspace, call.request);
+    // With `keepsPlace`, the review of its rows makes the waiter present again.
     if (waiter !== undefined) leave(waiter);
+    this.#submitRows(keyspace, call);
+  }
+
+  #submitRows(keyspace: string, call: LockCall): void {
+    const { request, arrivals, waitsUntil, deadline, succeeded, failed } = call;
     this.write(keyspace, {
       batch: { rows: encodeRows(lockOperations(request)) },
+      arrivals,
       isOnlyCopy: true,
       deadline,
       succeeded: (columns, position) => {

@@ -1,3 +1,4 @@
+import type { EntryId } from '../../../../common/counters/arrivals.ts';
 import {
   claimOf,
   lockOperations,
@@ -54,17 +55,22 @@ export class HeldCall {
   }
 }
 
+/** What a token asks for, as far as its queue depends on it. */
+export type Place = Pick<LockRequest, 'name' | 'token' | 'permits' | 'database'>;
+
 /** A token with a rank in a queue. */
 export type Waiter = {
   readonly id: string;
   readonly queue: LockQueue;
-  readonly request: LockRequest;
+  readonly request: Place;
   /** More than one if the caller has reconnected, and its old connection still seems open. */
   readonly calls: Set<HeldCall>;
   /** A present waiter blocks later ones, also between two of its calls. Only its queue sets this. */
   isPresent: boolean;
   /** When it last had a call. */
   seenAt: number;
+  /** An arrival after which its token has not been unlocked, because an unlock removes a waiter. */
+  readonly arrival: EntryId | undefined;
   /** Why it has left its queue, for the calls whose rows were in flight then. */
   endStatus?: number;
 };
@@ -93,10 +99,10 @@ export class LockQueue {
     else this.#absent.add(waiter);
   }
 
-  /** Lowers the maximum of a call that is not in the queue, so that it leaves room for all waiters. */
-  maxBehindWaiters(max: number): number {
-    this.#claim ??= this.#sumClaims();
-    return Math.max(0, Math.min(max, this.#claim.max) - this.#claim.amount);
+  /** Lowers a row's maximum, so that it leaves room for all waiters, or for those ahead of `own`. */
+  maxBehindWaiters(max: number, own?: Waiter): number {
+    const claim = own === undefined ? (this.#claim ??= this.#sumClaims()) : this.#sumClaims(own);
+    return Math.max(0, Math.min(max, claim.max) - claim.amount);
   }
 
   /**
@@ -113,11 +119,12 @@ export class LockQueue {
     }
   }
 
-  #sumClaims(): ReturnType<typeof claimOf> {
+  #sumClaims(until?: Waiter): ReturnType<typeof claimOf> {
     const sum = { amount: 0, max: Infinity };
-    for (const { isPresent, request } of this.waiters) {
-      if (!isPresent) continue;
-      const { amount, max } = claimOf(request.permits);
+    for (const waiter of this.waiters) {
+      if (waiter === until) break;
+      if (!waiter.isPresent) continue;
+      const { amount, max } = claimOf(waiter.request.permits);
       sum.amount += amount;
       sum.max = Math.min(sum.max, max);
       if (sum.amount >= sum.max) break;

@@ -1,12 +1,17 @@
+import { arrivalAt, type EntryId } from '../../../../common/counters/arrivals.ts';
+import { permitsOf } from '../../../../common/counters/locks.ts';
+import type { Key } from '../../../../common/counters/operation.ts';
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import { NOT_APPLIED, STILL_WAITING } from '../../../../common/counters/results.ts';
 import { RowReader } from '../../../../common/counters/row-reader.ts';
+import { bufferOf, sizeOf, type RowWriter } from '../../../../common/counters/row-writer.ts';
 import type { Rows } from '../../../../common/counters/rows.ts';
 import type { WriteCall } from '../../../../common/counters/service.ts';
 import { writeSigned } from '../../../../common/counters/words.ts';
 import type { Counters } from '../../state/counters.ts';
 import { fingerprintOf } from '../../state/fingerprint.ts';
-import { idOf, type KeyspaceWaiters, type LockQueue, type Waiter } from './waiters.ts';
+import { isUnlock } from '../../state/reservations/reservations.ts';
+import { idOf, type KeyspaceWaiters, type LockQueue, type Place, type Waiter } from './waiters.ts';
 
 const HOLD = OPERATIONS.hold.layout.field;
 
@@ -14,13 +19,29 @@ const HOLD = OPERATIONS.hold.layout.field;
 const LOOKUPS_MAX = 128;
 
 type Dependencies = {
-  readonly waiters: KeyspaceWaiters;
+  /** Returns undefined while the keyspace has none. */
+  readonly waiters: () => KeyspaceWaiters | undefined;
   readonly counters: Pick<Counters, 'describeReservation'>;
   /** Submits the grants that will succeed, after the rows of a release that is not applied yet. */
   readonly serve: (queue: LockQueue, release?: Rows) => void;
   /** Ends a waiter's rank, and its calls with a status. */
   readonly remove: (waiter: Waiter, status: number) => void;
+  /** Makes a token present in its queue. Returns undefined if it cannot have that place. */
+  readonly keepPlace: (place: Place, arrival: EntryId | undefined) => Waiter | undefined;
+  /** Whether the token may have been unlocked since its request arrived at a member. */
+  readonly isOutdated: (place: Place, arrival: EntryId | undefined) => boolean;
+  readonly recordUnlock: (database: number, token: Key) => void;
+  readonly now: () => number;
 };
+
+/** Whether rows lock or settle. Each of those operations has at least two rows. */
+export function needsReview(rows: Rows | RowWriter): boolean {
+  if (rows.count < 2) return false;
+  for (const row = new RowReader(bufferOf(rows).subarray(0, sizeOf(rows))); row.next();) {
+    if (row.layout.type === 'lock' || row.layout.type === 'settle') return true;
+  }
+  return false;
+}
 
 /** Relates a batch of writes, or a round of procedures, to the waiters of its keyspace. */
 export class WriteReview {
@@ -29,38 +50,38 @@ export class WriteReview {
   readonly #releases = new Map<LockQueue, Rows>();
   /** The waiters whose tokens may get their lock outside the queue. */
   readonly #trying = new Set<Waiter>();
+  /** Those of them whose rows keep their place. */
+  readonly #placed = new Set<Waiter>();
+  #unlocks: { readonly database: number; readonly token: Key }[] = [];
   #lookups = 0;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
   }
 
-  /** Returns the rows, or a copy in which no lock overtakes a waiter. An unlock ends its token's wait. */
-  readonly adjust = (rows: Rows): Rows => {
-    const { tokens, queues } = this.#deps.waiters;
+  /**
+   * Returns the rows, or a copy in which no lock overtakes a waiter or goes to an outdated request. An
+   * unlock ends its token's wait.
+   */
+  adjust(rows: Rows, arrivalOf: (position: number) => EntryId | undefined): Rows {
     let bytes: Uint8Array | undefined;
-    for (const row = new RowReader(rows.bytes); row.next();) {
+    for (let row = new RowReader(rows.bytes), position = 0; row.next(); position++) {
       if (row.layout.type === 'settle') this.#reviewRelease(row);
       if (row.layout.type !== 'lock') continue;
-      const waiter = tokens.get(idOf(row.database, row.key()));
-      if (waiter !== undefined) this.#trying.add(waiter);
+      const token = String(row.key());
       row.next();
-      const queue = queues.get(idOf(row.database, row.key()));
-      if (queue === undefined) continue;
+      const max = this.#reviewLock(token, row, arrivalOf(position++));
+      if (max === undefined) continue;
       bytes ??= new Uint8Array(rows.bytes);
-      writeSigned(
-        bytes,
-        row.offsetOf(HOLD.max),
-        queue.maxBehindWaiters(Number(row.int64(HOLD.max))),
-      );
+      writeSigned(bytes, row.offsetOf(HOLD.max), max);
     }
     return bytes === undefined ? rows : { ...rows, bytes };
-  };
+  }
 
   /** Returns the call with adjusted rows. Its success calls `applied`. */
   adjustCall(call: WriteCall): WriteCall {
     const { batch } = call;
-    const rows = this.adjust(batch.rows);
+    const rows = this.adjust(batch.rows, (position) => arrivalAt(call.arrivals, position));
     // A resent batch finds other waiters, so its session must compare the rows that were sent.
     const fingerprint = rows === batch.rows ? undefined : fingerprintOf(batch);
     return {
@@ -70,36 +91,63 @@ export class WriteReview {
         this.applied();
         call.succeeded(columns, position);
       },
+      failed: (failure) => {
+        // A rejected batch is resent, and its own unlocks must not make its locks outdated.
+        this.#unlocks = [];
+        call.failed(failure);
+      },
     };
   }
 
   /** Call it once later writes follow the rows. A grant can then share the commit of a release. */
   submitted(): void {
+    for (const { database, token } of this.#unlocks) this.#deps.recordUnlock(database, token);
     for (const [queue, release] of this.#releases) this.#deps.serve(queue, release);
   }
 
   /** Call it once the rows are applied. */
   readonly applied = (): void => {
-    const { counters, remove, serve } = this.#deps;
+    const { counters, remove, serve, now } = this.#deps;
     for (const waiter of this.#trying) {
       const { token, database } = waiter.request;
       if (counters.describeReservation(token, database) !== undefined)
         remove(waiter, STILL_WAITING);
+      // Its time for the next call counts from this response.
+      else if (this.#placed.has(waiter)) waiter.seenAt = now();
     }
     for (const queue of this.#releases.keys()) serve(queue);
   };
 
+  /** Returns the maximum for the row `hold` of a lock, or undefined to leave it unchanged. */
+  #reviewLock(token: string, hold: RowReader, arrival: EntryId | undefined): number | undefined {
+    const { waiters, isOutdated, keepPlace } = this.#deps;
+    const { database } = hold;
+    const max = Number(hold.int64(HOLD.max));
+    const permits = permitsOf({ amount: Number(hold.int64(HOLD.amount)), max });
+    const place = { name: String(hold.key()), token, permits, database };
+    if (isOutdated(place, arrival)) return 0;
+    const own = hold.ttlMs === undefined ? undefined : keepPlace(place, arrival);
+    if (own !== undefined) this.#placed.add(own);
+    const waiter = waiters()?.tokens.get(idOf(database, token));
+    if (waiter !== undefined) this.#trying.add(waiter);
+    return waiters()?.queues.get(idOf(database, place.name))?.maxBehindWaiters(max, own);
+  }
+
   #reviewRelease(row: RowReader): void {
-    const { waiters, counters, remove } = this.#deps;
-    const { database, startAt, parts } = row;
+    const { counters, remove } = this.#deps;
+    const { database, startAt, endAt, parts } = row;
     const token = row.key();
+    if (isUnlock(row)) this.#unlocks.push({ database, token });
+    const waiters = this.#deps.waiters();
+    if (waiters === undefined) return;
     const waiter = waiters.tokens.get(idOf(database, token));
     if (waiter !== undefined) remove(waiter, NOT_APPLIED);
     if (parts > 1 || this.#lookups++ >= LOOKUPS_MAX) return;
     const [hold] = counters.describeReservation(token, database)?.holds ?? [];
     const queue = hold && waiters.queues.get(idOf(database, hold.name));
-    if (queue === undefined || !row.next()) return;
-    const bytes = new Uint8Array(row.bytes.subarray(startAt, row.endAt));
+    const part = new RowReader(row.bytes.subarray(endAt));
+    if (queue === undefined || !part.next()) return;
+    const bytes = new Uint8Array(row.bytes.subarray(startAt, endAt + part.endAt));
     this.#releases.set(queue, { bytes, count: 2, hasAbsoluteTimes: false });
   }
 }

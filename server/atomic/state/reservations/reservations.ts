@@ -171,6 +171,7 @@ export class Reservations {
   }
 
   settle(row: RowReader, results: Results, at: number): number {
+    if (isUnlock(row)) this.#environment.onUnlock?.(row.database, row.key());
     const foundAt = this.#find(row);
     const record = this.#isLive(foundAt) ? this.#copyOf(foundAt) : undefined;
     const amounts: bigint[] = [];
@@ -413,6 +414,13 @@ export class Reservations {
     this.#counter.find(row);
     this.#counter.report(results, at, status);
   }
+}
+
+/** Whether the row is a `settle` whose only amount is 0, as `unlockOperations` writes it. */
+export function isUnlock(row: RowReader): boolean {
+  if (row.layout.type !== 'settle' || row.parts !== 1) return false;
+  const part = new RowReader(row.bytes.subarray(row.endAt));
+  return part.next() && part.int64(SETTLEMENT.amount) === 0n;
 }
 
 /** Writes the result of a row that has no counter. */

@@ -25,7 +25,8 @@ type Call = Reply<api.LockResponse> & {
 /** @throws ArgumentError */
 export function lock(message: api.LockRequest, service: CounterService, call: Call): void {
   const { core, seen, timeoutMs = Infinity } = call;
-  const request = lockRequestOf({ ...message, ttlMs: ttlOf(message) }, DIALECT);
+  const given = { ...message, ttlMs: ttlOf(message), keepsPlace: waitMsOf(message) > 0 };
+  const request = lockRequestOf(given, DIALECT);
   // A caller that is paused or cut off cannot cancel the call at its deadline.
   const waitMs = Math.min(waitMsOf(message), timeoutMs);
   const wait = new LockWait();

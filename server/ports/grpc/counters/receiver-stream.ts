@@ -235,7 +235,16 @@ export class ReceiverStream {
       this.#service.read({ rows, consistency, withTexts, deadline, seen, succeeded, failed });
     } else {
       const isOnlyCopy = batch.onlyCopy;
-      this.#service.write({ batch: parsed, isOnlyCopy, deadline, seen, succeeded, failed });
+      const arrivals = this.#arrivalsOf(batch);
+      this.#service.write({
+        batch: parsed,
+        isOnlyCopy,
+        arrivals,
+        deadline,
+        seen,
+        succeeded,
+        failed,
+      });
     }
   }
 
@@ -245,6 +254,7 @@ export class ReceiverStream {
     this.#core.serviceOf(this.#keyspace).evaluate({
       ...parseProcedures(batch),
       isOnlyCopy: batch.onlyCopy,
+      arrivals: batch.arrivals,
       deadline: this.#core.deadlineAfter(batch.timeoutMs),
       succeeded: (outputs, position) => {
         this.#finish(
@@ -258,10 +268,12 @@ export class ReceiverStream {
     });
   }
 
-  #runLock(
-    { number, lock, database, timeoutMs }: OperationBatch,
-    seen: CommitPosition | undefined,
-  ): void {
+  #arrivalsOf({ arrivals }: OperationBatch): OperationBatch['arrivals'] | undefined {
+    return this.#source === 'member' ? arrivals : undefined;
+  }
+
+  #runLock(batch: OperationBatch, seen: CommitPosition | undefined): void {
+    const { number, lock, database, timeoutMs } = batch;
     if (lock === undefined) throw new ArgumentError('lock: is required for this kind; set it');
     if (this.#lockCalls.has(number)) throw new ArgumentError('number: is in use; choose another');
     this.#checkDatabase(database);
@@ -270,6 +282,7 @@ export class ReceiverStream {
     this.#lockCalls.set(number, cancellation);
     this.#service.lock({
       request,
+      arrivals: this.#arrivalsOf(batch),
       waitsUntil: this.#core.clock.now() + lock.waitMs,
       signal: cancellation.signal,
       deadline: this.#core.deadlineAfter(timeoutMs),

@@ -90,6 +90,8 @@ export type PendingLock = {
   readonly type: 'lock';
   readonly lock: LockRequest;
   readonly waitMs: number;
+  /** It shares its connection with other commands, and ends early; see `WaitYield`. */
+  readonly yields?: boolean;
   readonly reply: (result: LockResult) => Reply;
 };
 

@@ -89,7 +89,10 @@ function parse(request: Request, { rows }: CommandContext): Pick<PendingLock, 'l
   }
   checkWaitMs((waitMs ??= 0), DIALECT);
   const given = { name: keyOf(request.text(1)), token: idOf(request, 2), ttlMs, permits, shared };
-  return { lock: lockRequestOf({ ...given, database: rows.database }, DIALECT), waitMs };
+  return {
+    lock: lockRequestOf({ ...given, database: rows.database, keepsPlace: waitMs > 0 }, DIALECT),
+    waitMs,
+  };
 }
 
 function replyOf({ status, value }: LockResult, protocol: Protocol): Reply {

@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { decodeRows } from '../../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { KEYSPACES_MAX } from '../../../../common/model/keyspace.ts';
+import { LogIndex, Term } from '../../../../common/model/ids.ts';
 import { toPeerId } from '../../../../common/model/peer-id.ts';
 import { CALL_BYTES } from '../../../../common/session/sender.ts';
 import {
@@ -70,6 +71,7 @@ class Member {
       node: {
         peer: SELF,
         leaderId: () => this.leader,
+        lastLogId: () => ({ term: Term(1), index: LogIndex(0) }),
         origin: () => ({ clusterId: '', lineage: this.lineage, incarnation: '' }),
       },
       local: (keyspace) => this.#serviceAt(SELF, keyspace),
