@@ -4,7 +4,7 @@ import Runner from 'jest-runner';
  * These files cannot retry a command that has timed out, because they check exact replies under load,
  * or the order of waiters. The servers of other files would cause such timeouts on a small machine.
  */
-const ALONE = /[/\\](?:mixed-versions|lock-ports)\.test\.ts$/;
+const ALONE = /[/\\](?:mixed-versions|lock-ports|lock-shared-connection)\.test\.ts$/;
 
 /** Runs each of those files alone, and then the others in parallel. */
 export default class AloneFirst extends Runner {

@@ -10,6 +10,9 @@ export type EntryId = { readonly term: number; readonly index: number };
  */
 export type Arrival = EntryId & { readonly first: number };
 
+/** Consecutive calls that serve one request share this object, in which the sender keeps their arrival. */
+export type SharedArrival = { entry?: EntryId | undefined };
+
 /** Whether `a` precedes `b`: by term, then by index (Raft paper §5.4.1). */
 export function precedes(a: EntryId, b: EntryId): boolean {
   return a.term === b.term ? a.index < b.index : a.term < b.term;

@@ -1,4 +1,4 @@
-import type { Arrival, EntryId } from './arrivals.ts';
+import type { Arrival, SharedArrival } from './arrivals.ts';
 import type { ReservationInfo } from './reservations.ts';
 import type { Payload } from './procedures.ts';
 import type { ResultColumns } from './results.ts';
@@ -73,8 +73,7 @@ export type ReadCall = Call<ResultColumns> & {
 /** It is safe to repeat, so it has no sequence number, and a wait does not block a session's window. */
 export type LockCall = Call<LockResult> &
   Pick<Attempt, 'arrivals'> & {
-    /** The calls of one wait share this object, in which a member's sender keeps their arrival. */
-    readonly wait?: { arrival?: EntryId | undefined };
+    readonly arrival?: SharedArrival;
     readonly request: LockRequest;
     /** The end of the whole wait, on the service's clock. The call ends earlier with STILL_WAITING. */
     readonly waitsUntil: number;

@@ -1,3 +1,4 @@
+import type { SharedArrival } from '../counters/arrivals.ts';
 import type { Failure } from '../counters/failure.ts';
 import { WAIT_CANCELLED } from '../counters/locks.ts';
 import { STILL_WAITING, type ResultColumns } from '../counters/results.ts';
@@ -71,7 +72,10 @@ export type MergedCall = Omit<Call<never>, 'succeeded' | 'seen'> & {
 };
 
 /** A procedure (common/counters/procedures.ts), whose result is its output. */
-export type ProcedureCall = Omit<Call<Uint8Array>, 'seen'> & { readonly procedure: Payload };
+export type ProcedureCall = Omit<Call<Uint8Array>, 'seen'> & {
+  readonly procedure: Payload;
+  readonly arrival?: SharedArrival;
+};
 
 /** The memory of a call in the port, the sender and the service, without its operations. */
 export const CALL_BYTES = 2_048;
@@ -178,7 +182,9 @@ export class Sender implements CounterService {
     const bytes = PART_OVERHEAD_BYTES + call.procedure.length;
     if (!this.#admit(call, 1, bytes)) return;
     const batch = this.#laneOf('evaluate').batchFor(EVALUATE, { operations: 1, bytes }, false);
-    this.#join(batch, call, 1, bytes);
+    const { arrival = {} } = call;
+    arrival.entry ??= this.#options.route.newestEntry?.();
+    this.#join(batch, call, 1, bytes).arrival = arrival.entry;
   }
 
   write(call: WriteCall): void {
@@ -215,7 +221,7 @@ export class Sender implements CounterService {
   }
 
   lock(call: LockCall): void {
-    const { request, waitsUntil, signal, wait = {} } = call;
+    const { request, waitsUntil, signal, arrival = {} } = call;
     if (signal.aborted) {
       call.failed({ ...WAIT_CANCELLED, outcome: 'notProposed' });
       return;
@@ -225,11 +231,11 @@ export class Sender implements CounterService {
     const newest = this.#options.route.newestEntry?.();
     const succeeded: LockCall['succeeded'] = (result, position) => {
       // The leader has found no unlock up to this call, so it need not remember older ones.
-      if (result.status === STILL_WAITING) wait.arrival = newest;
+      if (result.status === STILL_WAITING) arrival.entry = newest;
       call.succeeded(result, position);
     };
     const pending = this.#join(batch, { ...call, succeeded }, 1, CALL_BYTES);
-    pending.arrival = wait.arrival ??= newest;
+    pending.arrival = arrival.entry ??= newest;
     // This listener precedes the link's, whose failure would otherwise start a backoff for all calls.
     const cancel = (): void => {
       this.cancel(pending, WAIT_CANCELLED);
@@ -339,8 +345,7 @@ export class Sender implements CounterService {
     this.#cancelTick ??= this.#scheduleTick();
     const call = batch.add(caller, size);
     // A request for a lock has two rows.
-    const mayLock = caller.procedure !== undefined || (size > 1 && !batch.isRead);
-    if (mayLock) call.arrival = this.#options.route.newestEntry?.();
+    if (size > 1 && !batch.isRead) call.arrival = this.#options.route.newestEntry?.();
     return call;
   }
 

@@ -181,7 +181,7 @@ describe.each(PLACES)('over %s at the %s', (port, role) => {
   });
 
   it.each(['timeout', 'disconnection'])(
-    'a token keeps its rank after a %s, and blocks no other',
+    'a token keeps its rank after a %s, and soon blocks no other',
     async (cause) => {
       const holder = await hold();
       const { caller } = await enqueue(here());
@@ -189,6 +189,7 @@ describe.each(PLACES)('over %s at the %s', (port, role) => {
       await untilWaiters(0);
       // It has its rank already, because such a short wait can end before it reaches the leader.
       if (cause === 'timeout') expect(await caller.lock(name, { waitMs: 100 })).toBeUndefined();
+      await untilWaiters(0);
       const second = await enqueue();
       const third = await enqueue();
       await holder.caller.unlock();
@@ -201,16 +202,31 @@ describe.each(PLACES)('over %s at the %s', (port, role) => {
     },
   );
 
+  it('a writer that repeats short waits stays ahead of later readers', async () => {
+    const holder = await hold(callerAt(), SHARED);
+    const writer = here();
+    let timeouts = 0;
+    const written = (async () => {
+      for (; ; timeouts++) {
+        const fence = await writer.lock(name, { waitMs: 50 });
+        if (fence !== undefined) return fence;
+      }
+    })();
+    await untilWaiters(1);
+    const reader = callerAt().lock(name, SHARED);
+    await cluster.until('the writer has repeated its wait', () => timeouts >= 5);
+    await holder.caller.unlock();
+    expect(await Promise.race([written, reader.then(() => 'overtaken')])).toBe(holder.fence + 1n);
+    await writer.unlock();
+    expect(await reader).toBe(holder.fence + 2n);
+  });
+
   it('an unlock ends the wait and the rank of its token', async () => {
     const holder = await hold();
     const first = await enqueue(here());
     const second = await enqueue();
     expect(await redis(`ATOMIC.UNLOCK ${first.caller.token}`)).toBe(':0');
-    // An unlock between two calls of a wait only ends the rank.
-    await cluster.until('the wait has ended', async () => {
-      const unlocked = redis(`ATOMIC.UNLOCK ${first.caller.token}`);
-      return (await Promise.race([first.result, unlocked]).finally(() => unlocked)) === undefined;
-    });
+    expect(await first.result).toBeUndefined();
     const back = await enqueue(first.caller);
     await holder.caller.unlock();
     expect(await Promise.race([second.result, back.result.then(() => 'overtaken')])).toEqual(
@@ -317,19 +333,21 @@ it.each(['', '9 WAIT', '9 WAIT soon', '9 WAIT 1 WAIT 1', '9 NX', '1.5'])(
   },
 );
 
-it("runs the commands behind a wait afterwards, even if it exceeds a command's timeout", async () => {
-  const { caller } = await hold();
-  const replies = ROLES.map((role) =>
-    redis(
-      `INCR ${role}; ATOMIC.LOCK ${name} ${role} 9000 SHARED WAIT ${HOUR_MS}; INCR ${role}`,
-      members[role],
-    ),
-  );
+it("lets a wait exceed a command's timeout, and ends it for the next command", async () => {
+  await hold();
+  const clients: RawClient[] = [];
+  for (const role of ROLES) {
+    const client = resources.use(await RawClient.connect(members[role].respPort));
+    client.write(`INCR ${role}\r\nATOMIC.LOCK ${name} ${role} 9000 WAIT ${HOUR_MS}\r\n`);
+    clients.push(client);
+  }
   await untilWaiters(2);
   expect(await callerAt('gRPC').lock(name, { waitMs: 3_000 })).toBeUndefined();
-  expect(await redis('MGET leader follower')).toBe('*2 $1 1 $1 1');
-  await caller.unlock();
-  expect(await Promise.all(replies)).toEqual([':2', ':2']);
+  await untilWaiters(2);
+  for (const client of clients) {
+    client.write('PING\r\n');
+    expect(await client.replies(3)).toEqual([':1\r\n', '$-1\r\n', '+PONG\r\n']);
+  }
 });
 
 it('delays only the grants while the rule of the fencing numbers is closed', async () => {
@@ -342,6 +360,7 @@ it('delays only the grants while the rule of the fencing numbers is closed', asy
     await expect(callerAt(port).lock(name, AT_ONCE)).rejects.toThrow('no numbers left');
     expect(await callerAt(port).lock(name, { waitMs: 50 })).toBeUndefined();
   }
+  await untilWaiters(0);
   const waiters = [await enqueue(callerNumber(0), SHARED), await enqueue(callerNumber(1), SHARED)];
   await grantRange();
   for (const { result } of waiters) expect(await result).toBeGreaterThan(STEP);

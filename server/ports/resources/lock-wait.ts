@@ -23,7 +23,7 @@ export class LockWait {
     terms: Terms,
   ): Promise<Acquisition> {
     const { waitMs, ...rest } = terms;
-    const call = { ...rest, waitsUntil: clock.now() + waitMs, wait: {}, isPinned: true };
+    const call = { ...rest, waitsUntil: clock.now() + waitMs, arrival: {}, isPinned: true };
     let result = await acquireLock(service, { ...call, signal: this.#attempt.signal });
     if (isFailure(result) && this.isCutShort && !this.#isCancelled) {
       // A grant may have been in flight, and only another call can tell.

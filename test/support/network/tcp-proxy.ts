@@ -52,6 +52,11 @@ export class TcpProxy implements AsyncDisposable {
     return this.#pairs.size;
   }
 
+  /** Number of chunks that `hold` has kept back. */
+  get heldChunks(): number {
+    return this.#held.size;
+  }
+
   /** Closes all connections and rejects new ones until `restore`. */
   cut(): void {
     this.#rejecting = true;
