@@ -12,7 +12,7 @@ source scripts/stages.sh
 export TEST_BUDGET=long
 
 readonly REPORTS=.cache/long
-readonly STAGES=(local cluster namespaced jest budgets faults coverage fuzz simulation mutants quiet)
+readonly STAGES=(local cluster namespaced jest budgets faults coverage fuzz soak simulation mutants quiet)
 readonly NAMESPACED_TESTS=test/cluster/long/namespaced/
 readonly QUIET_TESTS=(test/system/reservation-expiry.test.ts test/long/envoy-redis.test.ts)
 readonly SEEDS=25
@@ -109,6 +109,10 @@ stage_coverage() {
 
 stage_fuzz() {
   npm run --silent fuzz -- --inputs 200000
+}
+
+stage_soak() {
+  npm run --silent test:soak -- --minutes "${SOAK_MINUTES:-60}" --folder "$REPORTS/soak"
 }
 
 stage_simulation() {

@@ -30,6 +30,7 @@ const TARGETS = {
   fuzz: { program: 'node', args: ['--expose-gc', 'test/fuzz/main.ts'] },
   bench: { program: 'node', args: ['test/bench/main.ts'] },
   'test:faults': { program: 'node', args: ['test/faults/main.ts'] },
+  'test:soak': { program: 'node', args: ['test/soak/main.ts'] },
   'test:cluster': { program: 'node', args: ['test/cluster/run.ts'] },
   cluster: { program: 'node', args: ['scripts/cluster.ts'] },
   atomic: { program: 'node', args: [join(root, 'server/cli/main.ts')], cwd: CALLER_FOLDER },

@@ -1,0 +1,17 @@
+// Preloaded into a server that runs from its sources. Leaks memory, a descriptor and a metric series
+// for each connection that the server accepts.
+import { subscribe } from 'node:diagnostics_channel';
+import { openSync } from 'node:fs';
+import { Registry } from 'prom-client';
+
+const leaked = new Map<number, Buffer>();
+
+subscribe('net.server.socket', () => {
+  leaked.set(openSync(import.meta.filename, 'r'), Buffer.alloc(128 << 10));
+});
+
+const metrics = Reflect.get(Registry.prototype, 'metrics');
+Registry.prototype.metrics = async function (this: Registry) {
+  const series = Array.from(leaked.keys(), (id) => `planted{connection="${id}"} 1\n`);
+  return series.join('') + (await metrics.call(this));
+};
