@@ -48,7 +48,7 @@ export const OPTION_NAMES = {
   rate: new Set(layoutOf('throttle').clientFields.map(({ name }) => name)),
   throttle: new Set(['waitMs', ...WRITE]),
   reserve: new Set(['ttlMs', 'id', 'keepOnExpiry', 'renew', ...CALL]),
-  lock: new Set(['ttlMs', 'waitMs', 'permits', 'shared', 'renew', 'signal']),
+  lock: new Set(['ttlMs', 'waitMs', 'permits', 'shared', 'owner', 'renew', 'signal']),
   sequence: new Set(['blockSize']),
   allowance: new Set(['max', 'ttlMs']),
   reservations: new Set(['key', 'prefix', ...CALL]),

@@ -95,6 +95,12 @@ export type LockOptions = {
   readonly permits?: number | undefined;
   /** In place of `permits`: any number of shared holders, but no exclusive one. */
   readonly shared?: boolean | undefined;
+  /**
+   * The start of the token, which tells people who holds the lock. It has 1 to 128 ASCII letters,
+   * digits or `_.:@/-`, starts with a letter, a digit or `_`, and does not contain `:/`. Calls with the
+   * same owner still exclude each other. Default: `HOST:PID`.
+   */
+  readonly owner?: string | undefined;
   /** Renews the lock after each third of its TTL. Default: true. */
   readonly renew?: boolean | undefined;
   /** Cancels the wait. It has no effect on a lock that the caller has received. */

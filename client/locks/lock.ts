@@ -26,7 +26,7 @@ export function lockLost(name: string, loss: Loss): AtomicError {
  */
 export class Lock implements AsyncDisposable {
   readonly name: string;
-  /** Identifies this holder. It is the ID in `AtomicClient.reservations`. */
+  /** Identifies this holder, as `OWNER:UUID`. It is the ID in `AtomicClient.reservations`. */
   readonly token: string;
   /** Higher than that of every earlier grant. Let your storage reject writes with a lower one. */
   readonly fence: bigint;

@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { checkWaitMs, lockRequestOf, type LockRequest } from '../../common/counters/locks.ts';
 import { checkCallOptions, checkType, DIALECT, OPTION_NAMES } from '../api/arguments.ts';
 import type { LockOptions } from '../api/call-types.ts';
@@ -9,6 +8,7 @@ import type { Reservation, ReservationTerms } from '../reservation.ts';
 import { briefly } from '../waiting/briefly.ts';
 import { LockWait, type Grant, type WaitDependencies } from './lock-wait.ts';
 import { Lock, lockLost } from './lock.ts';
+import { newToken } from './token.ts';
 
 type Dependencies = WaitDependencies & {
   readonly reservationOf: (terms: ReservationTerms) => Reservation;
@@ -66,7 +66,8 @@ export class Locks {
     checkCallOptions(options);
     const { ttlMs = DEFAULT_LOCK_TTL_MS, waitMs = Infinity, permits, shared, signal } = options;
     if (waitMs !== Infinity) checkWaitMs(waitMs, DIALECT);
-    const request = lockRequestOf({ name, token: randomUUID(), ttlMs, permits, shared }, DIALECT);
+    const token = newToken(options.owner);
+    const request = lockRequestOf({ name, token, ttlMs, permits, shared }, DIALECT);
     if (this.#isClosed) throw new AtomicError('closed', CLOSED);
     const rejection = this.#deps.dispatcher.check(signal);
     if (rejection !== undefined) throw errorOf(rejection);

@@ -166,6 +166,14 @@ describe('withLock', () => {
     await expect(client.withLock('other', LONG, work)).rejects.toHaveProperty('name', 'AbortError');
   });
 
+  it('shows its owner, and excludes another call of that owner', async () => {
+    const options = { ...LONG, ...TRY, owner: 'billing' };
+    await client.withLock('owned', options, async () => {
+      expect(Object.keys(await holdersOf('owned'))).toEqual([expect.stringMatching(/^billing:/)]);
+      await expect(client.lock('owned', options)).rejects.toMatchObject(NOT_GRANTED);
+    });
+  });
+
   it('releases the lock if the work fails', async () => {
     const fail = () => Promise.reject(new Error('failed'));
     await expect(client.withLock('failing', LONG, fail)).rejects.toThrow('failed');
@@ -183,6 +191,7 @@ describe('withLock', () => {
     ['waitMs', { waitMs: -1 }],
     ['shared', { shared: true, permits: 2 }],
     ['renew', { renew: 'yes' }],
+    ['owner', { owner: 7 }],
     ['name', TRY],
   ])('rejects an invalid %s', async (field, options: object) => {
     await client.add('data');

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { hostname } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { connect } from '../../client/index.ts';
 import { leasePort } from '../support/network/port-lease.ts';
@@ -52,6 +53,11 @@ describe('the command', () => {
     const stdout = [await client.get('fence:atomic.lock'), ...args, ''].join('\n');
     expect(end).toEqual({ code: 42, stdout, stderr: '' });
     expect(await isHeld('plain')).toBe(false);
+  });
+
+  it('has the host and the process of atomic as its default owner', async () => {
+    const { child, ended } = lock('owned', 'printenv', 'ATOMIC_LOCK_TOKEN');
+    expect((await ended).stdout).toContain(`${hostname()}:${String(child.pid)}:`);
   });
 
   async function outputFor(input: string, wrapper: string[], script: string): Promise<string> {
@@ -110,7 +116,11 @@ describe('the command', () => {
 
   it('ends with its descendants when the lock is broken', async () => {
     // A twentieth of the TTL must suffice to find the descendants and to run the trap.
-    const { ended, firstLine: token } = await started('broken --ttl=45s', STUBBORN);
+    const { ended, firstLine: token } = await started(
+      'broken --ttl=45s --owner ada@ci/7',
+      STUBBORN,
+    );
+    expect(token).toMatch(/^ada@ci\/7:/);
     const { stdout } = await cluster.atomic('reservations', 'broken', CONF);
     expect(stdout).toMatch(new RegExp(`^${token}\t.*\tfence \\d+\n$`));
     expect(await cluster.atomic('unlock', token, CONF)).toMatchObject({ code: 0 });
@@ -143,6 +153,7 @@ describe('the command is not run', () => {
     [126, 'free', '/'],
     [125, `free --conf=127.0.0.1:${leasePort()} --timeout-ms=100 --wait=0`, 'echo'],
     [2, 'free echo', 'echo'],
+    [2, 'free --owner=a;b', 'echo'],
     [2, 'free --shared --permits=2', 'echo'],
   ])('with exit code %d', async (code, line, program) => {
     expect(await lock(line, program).ended).toMatchObject({ code, stdout: '' });

@@ -17,6 +17,7 @@ type LockFlags = CounterFlags & {
   readonly wait?: number;
   readonly permits?: number;
   readonly shared?: boolean;
+  readonly owner?: string;
 };
 
 /** The time from SIGTERM to SIGKILL. It is half of what is left when a lock's signal aborts. */
@@ -40,7 +41,8 @@ export function lockCommand(terminal: Terminal, argv: readonly string[]): Comman
     .addOption(ttl.argParser(duration).default(DEFAULT_LOCK_TTL_MS, '30s'))
     .option('--wait <duration>', 'give up after this time; 0 tries once (default: never)', waitOf)
     .option('--permits <n>', 'allow this many holders (default: 1)', wholeNumber(1, PERMITS_MAX))
-    .option('--shared', 'allow other shared holders, but no exclusive one');
+    .option('--shared', 'allow other shared holders, but no exclusive one')
+    .option('--owner <name>', 'shown in the list of holders (default: HOST:PID)');
   withCounterFlags(command, DEFAULT_TIMEOUT_MS);
   // The output is the command's.
   command.options.find(({ long }) => long === '--json')?.hideHelp();
@@ -91,11 +93,11 @@ function checkSeparator(args: readonly string[], options: readonly Option[]): vo
 
 /** Returns the exit code. @throws ExitError */
 async function runWithLock(name: string, words: string[], flags: LockFlags): Promise<number> {
-  const { ttl: ttlMs, wait: waitMs, permits, shared } = flags;
+  const { ttl: ttlMs, wait: waitMs, permits, shared, owner } = flags;
   using job = new Job(words, Math.min(ttlMs * GRACE_SHARE, GRACE_MS_MAX));
   await using client = connect({ ...connectOptionsOf(flags), exactlyOnce: true });
   try {
-    const options = { ttlMs, waitMs, permits, shared, signal: job.interrupted };
+    const options = { ttlMs, waitMs, permits, shared, owner, signal: job.interrupted };
     return await client.withLock(name, options, ({ fence, token, signal }) => {
       const env = { ...process.env, ATOMIC_LOCK_FENCE: String(fence), ATOMIC_LOCK_TOKEN: token };
       return job.run({ env, marker: `ATOMIC_LOCK_TOKEN=${token}`, stop: signal });
