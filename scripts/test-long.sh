@@ -43,6 +43,15 @@ install_envoy() {
   }
 }
 
+# Puts Kvrocks on the PATH, from conda-forge. It takes 900 MB.
+install_kvrocks() {
+  local version=2.14.0
+  local prefix=$PWD/.cache/kvrocks-$version
+  PATH=$PATH:$prefix/bin
+  [ -x "$prefix/bin/kvrocks" ] ||
+    micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge "kvrocks=$version"
+}
+
 install_suite_tools() {
   install_test_tools && install_language_tools && install_strict_python
 }
@@ -88,6 +97,7 @@ stage_namespaced() {
 
 stage_jest() {
   install_suite_tools && scripts/install-packages.sh "${LIBRARY_PACKAGES[@]}" &&
+    install_envoy && install_kvrocks &&
     run_tests long npm test --silent -- test/long/ --testPathIgnorePatterns "${QUIET_TESTS[@]}"
 }
 

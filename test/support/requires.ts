@@ -17,6 +17,7 @@ export type Facility =
   | 'haproxy'
   | 'ipv6'
   | 'java'
+  | 'kvrocks'
   | 'linux'
   | 'loopDevice'
   | 'memoryCgroup'
@@ -78,6 +79,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => isOnPath('javac') && isOnPath('mvn'),
     remedy: 'apt-get install default-jdk-headless maven; Java 17 or newer',
   },
+  kvrocks: { isMet: () => isOnPath('kvrocks'), remedy: 'install kvrocks 2.14.0 from conda-forge' },
   linux: { isMet: () => process.platform === 'linux', remedy: 'run it on Linux' },
   loopDevice: {
     isMet: () => existsSync('/dev/loop-control') && existsSync('/usr/sbin/mkfs.ext4'),

@@ -24,8 +24,10 @@ ATOMIC_FROM_PASSWORD and ATOMIC_TO_PASSWORD supply a password that the URL lacks
 /** Creates `atomic copy`. */
 export function copyCommand(terminal: Terminal): Command {
   const command = new Command('copy')
-    .summary('Copy keys from or to Redis or Valkey.')
-    .description('Copy keys from or to Redis or Valkey, and verify them. Stop their writers first.')
+    .summary('Copy keys from or to Redis, Valkey or Kvrocks.')
+    .description(
+      'Copy keys from or to Redis, Valkey or Kvrocks, and verify them. Stop their writers first.',
+    )
     .addHelpText('after', HELP);
   addSideFlags(command, 'from', 'source');
   addSideFlags(command, 'to', 'target');

@@ -114,11 +114,17 @@ export class Connection implements Disposable {
     const login = (user === '' ? [password] : [user, password]).map(bytesOf);
     if (user + password !== '') await this.#exchange(client, [['AUTH', ...login]]);
     const [info] = await this.#exchange(client, [['INFO', 'server']]);
-    const runId = infoOf(info).get('run_id') ?? '';
-    if ((this.#runId ??= runId) === runId) return client;
-    throw new Rejection(
-      `${this.name} has restarted or failed over; check that it has all its keys`,
-    );
+    this.#checkSameProcess(infoOf(info));
+    return client;
+  }
+
+  #checkSameProcess(info: Info): void {
+    const event = 'restarted or failed over; check that it has all its keys';
+    // Kvrocks has no run ID, and in a container its process ID is always the same.
+    if (this.#runId !== undefined && isKvrocks(info))
+      throw new Rejection(`${this.name} was disconnected, and may have ${event}`);
+    const runId = info.get('run_id') ?? '';
+    if ((this.#runId ??= runId) !== runId) throw new Rejection(`${this.name} has ${event}`);
   }
 
   async #exchange(client: Redis, requests: readonly Request[]): Promise<unknown[]> {
@@ -191,6 +197,10 @@ export function listOf(reply: unknown): readonly unknown[] {
 export function infoOf(reply: unknown): Info {
   const lines = textOf(reply).matchAll(/^(\w+):(.*)$/gm);
   return new Map(Array.from(lines, ([, name = '', value = '']) => [name, value]));
+}
+
+export function isKvrocks(info: Info): boolean {
+  return info.has('kvrocks_version');
 }
 
 function unexpected(type: string): never {

@@ -10,8 +10,9 @@ import { limitYoungGeneration } from '../../tune-engine.ts';
 import { EXIT, ExitError } from '../exit-code.ts';
 import { pauseFor, type Terminal } from '../terminal.ts';
 import { AtomicraftStore } from './atomicraft-store.ts';
-import { bytesOf, Connection, infoOf } from './connection.ts';
+import { bytesOf, Connection, infoOf, isKvrocks } from './connection.ts';
 import type { Address, Endpoint } from './endpoint.ts';
+import { KvrocksStore } from './kvrocks-store.ts';
 import { clusterViewOf } from './redis-cluster.ts';
 import { RedisStore } from './redis-store.ts';
 import type { RetryLimits } from './retry.ts';
@@ -84,10 +85,13 @@ async function openSide(
     connections.use(new Connection(endpoint, limits, address));
   const seed = connect(endpoint);
   const info = infoOf(await seed.call('INFO'));
-  const cluster = info.get('cluster_enabled') === '1' ? await clusterViewOf(seed) : undefined;
+  // Envoy claims to be a cluster, but has no role. The survey rejects it as a proxy.
+  const isCluster = info.get('cluster_enabled') === '1' && info.has('role');
+  const cluster = isCluster ? await clusterViewOf(seed) : undefined;
+  const OtherStore = isKvrocks(info) ? KvrocksStore : RedisStore;
   const store = info.has('atomicraft_version')
     ? new AtomicraftStore(seed)
-    : new RedisStore(endpoint, cluster, connect);
+    : new OtherStore(endpoint, cluster, connect);
   return { store, survey: await store.survey(), database: endpoint.database };
 }
 

@@ -12,6 +12,8 @@ import type { Address } from './endpoint.ts';
 const SLOTS = 16_384;
 /** The states in which Valkey still lists a migration that has ended. */
 const ENDED_STATES: ReadonlySet<string> = new Set(['success', 'failed', 'cancelled']);
+/** The second form is that of Kvrocks. */
+const UNKNOWN_SUBCOMMAND = /unknown (sub)?command|ERR CLUSTER command,/i;
 
 /** A cluster as one of its nodes sees it. */
 export type ClusterView = {
@@ -28,7 +30,7 @@ export async function clusterViewOf(node: Connection): Promise<ClusterView> {
   if (state.get('cluster_state') !== 'ok' || state.get('cluster_slots_ok') !== String(SLOTS))
     throw new Error(`${node.name} reports slots without a working primary; repair the cluster`);
   const lines = textOf(await node.call('CLUSTER', 'NODES'));
-  if (/\[\d+-[<>]-/.test(lines) || (await migratesAtomically(node, state)))
+  if (/\[\d+(-\d+)?-[<>]-/.test(lines) || (await migratesAtomically(node, state)))
     throw new Error(`the slots of ${node.name} are moving; finish the resharding`);
   const primaries = new Map<string, Address>();
   // A primary without slots can have keys from an unfinished move.
@@ -51,7 +53,7 @@ async function migratesAtomically(node: Connection, state: Info): Promise<boolea
   const redisTasks = state.get('cluster_slot_migration_active_tasks');
   if (redisTasks !== undefined) return redisTasks !== '0';
   const listing = node.call('CLUSTER', 'GETSLOTMIGRATIONS');
-  const migrations = listOf((await unlessRejected(/unknown (sub)?command/i, listing)) ?? []);
+  const migrations = listOf((await unlessRejected(UNKNOWN_SUBCOMMAND, listing)) ?? []);
   return migrations.map(listOf).some((fields) => {
     const at = fields.findIndex((field, index) => index % 2 === 0 && textOf(field) === 'state');
     return !ENDED_STATES.has(textOf(fields[at + 1]));

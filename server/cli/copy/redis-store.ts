@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { infoOf, numberOf, slotOf, type Connection, type Info } from './connection.ts';
+import { infoOf, isKvrocks, numberOf, slotOf, type Connection, type Info } from './connection.ts';
 import type { Address, Endpoint } from './endpoint.ts';
 import { keyPages } from './key-pages.ts';
 import { clusterViewOf, type ClusterView } from './redis-cluster.ts';
@@ -15,11 +15,10 @@ const KEY_OVERHEAD_BYTES = 32;
  */
 export class RedisStore implements Store {
   readonly nodes: readonly Connection[];
-  readonly scan = keyPages;
-  readonly #role: Endpoint['role'];
+  protected readonly endpoint: Endpoint;
+  protected readonly cluster: ClusterView | undefined;
   /** By node ID, which is empty for a standalone server. */
   readonly #primaries: ReadonlyMap<string, Connection>;
-  readonly #cluster: ClusterView | undefined;
 
   constructor(
     endpoint: Endpoint,
@@ -34,14 +33,14 @@ export class RedisStore implements Store {
       ]),
     );
     this.nodes = [...this.#primaries.values()];
-    this.#role = endpoint.role;
-    this.#cluster = cluster;
+    this.endpoint = endpoint;
+    this.cluster = cluster;
   }
 
   nodeOf(key: string): Connection {
-    const node = this.#primaries.get(this.#cluster?.owners[slotOf(key)] ?? '');
+    const node = this.#primaries.get(this.cluster?.owners[slotOf(key)] ?? '');
     if (node !== undefined) return node;
-    throw new Error(`a slot of the ${this.#role} has no primary; repair the cluster`);
+    throw new Error(`a slot of the ${this.endpoint.role} has no primary; repair the cluster`);
   }
 
   async survey(): Promise<Survey> {
@@ -58,11 +57,11 @@ export class RedisStore implements Store {
       const usedBytes = number('used_memory') - number('mem_not_counted_for_evict');
       freeBytes += Math.max(0, (number('maxmemory') || Infinity) - usedBytes);
       topology += `${info.get('run_id') ?? ''} `;
-      if (this.#role === 'source' && number('evicted_keys') > 0) {
+      if (this.endpoint.role === 'source' && number('evicted_keys') > 0) {
         topology += `${number('evicted_keys')} `;
         warnings.push(`${node.name} has evicted keys before; check that no counter is missing`);
       }
-      if (this.#role === 'target' && info.get('maxmemory_policy') !== 'noeviction')
+      if (this.endpoint.role === 'target' && info.get('maxmemory_policy') !== 'noeviction')
         warnings.push(`${node.name} may evict keys; set its maxmemory-policy to noeviction`);
     }
     return { topology, times, freeBytes, warnings };
@@ -80,6 +79,10 @@ export class RedisStore implements Store {
     throw new Error(`${node.name} does not list its databases; name one in --from, such as /0`);
   }
 
+  scan(node: Connection, database: number, pattern: string): AsyncIterable<readonly string[]> {
+    return keyPages(node, database, pattern);
+  }
+
   read(node: Connection, database: number, keys: readonly string[]): Promise<Map<string, Entry>> {
     return readValues((requests) => node.send(database, requests), keys);
   }
@@ -93,10 +96,10 @@ export class RedisStore implements Store {
   }
 
   async #clusterProblemOf(id: string, node: Connection): Promise<string | undefined> {
-    if (this.#cluster === undefined) return undefined;
+    if (this.cluster === undefined) return undefined;
     const { ownId, owners } = await clusterViewOf(node);
     if (ownId !== id) return 'is not the node that the cluster has announced; avoid proxies';
-    if (isDeepStrictEqual(owners, this.#cluster.owners)) return undefined;
+    if (isDeepStrictEqual(owners, this.cluster.owners)) return undefined;
     return 'reports that slots have moved; wait until the cluster is stable';
   }
 }
@@ -105,7 +108,7 @@ function problemOf(info: Info): string | undefined {
   if (info.has('sentinel_masters')) return "is a Sentinel; give the primary's address";
   if (info.get('role') === 'slave')
     return "is a replica, which may be stale; give the primary's address";
-  if (info.get('role') !== 'master' || !info.has('run_id'))
+  if (info.get('role') !== 'master' || !(info.has('run_id') || isKvrocks(info)))
     return "may be a proxy, which can hide keys; give the primary's address";
   if (info.get('loading') === '1') return 'is loading its data; wait until it has finished';
   if ((info.get('master_failover_state') ?? 'no-failover') !== 'no-failover')

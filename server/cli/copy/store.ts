@@ -52,7 +52,7 @@ export type Store = {
   nodeOf(key: string): Connection;
   /** @throws Error if the servers may show incomplete or stale data. */
   survey(): Promise<Survey>;
-  /** Returns the databases that have keys. */
+  /** Returns the databases that may have keys. */
   databases(node: Connection): Promise<number[]>;
   scan(node: Connection, database: number, pattern: string): AsyncIterable<readonly string[]>;
   /** Omits absent keys, and loads no large value. */
