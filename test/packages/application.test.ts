@@ -1,8 +1,9 @@
 // Uses the packed packages with an application's other tools: test runners, a tracer and a bundler.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { mkdtempSync, readdirSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { Project, run } from './project.ts';
 
 const TOOLS = [
@@ -110,6 +111,36 @@ describe('startServer', () => {
     );
     await until(() => readdirSync(folder).length === 0, 'the data is deleted', OTHER_PROCESSES);
   });
+});
+
+describe("an ES module bundle from the command in the client's README", () => {
+  it.each(['atomicraft/client', 'atomicraft-client'])(
+    'runs %s without node_modules',
+    async (entry) => {
+      const readme = readFileSync('client/README.md', 'utf8');
+      const [, command = ''] = /^npx (esbuild [^`]*)/m.exec(readme) ?? [];
+      // The application's own createRequire and require must not collide with those of the banner.
+      project.write(
+        'app.js',
+        `import { createRequire } from 'node:module';
+        import { connect } from '${entry}';
+        const require = createRequire(import.meta.url);
+        const client = connect({ servers: require('node:process').argv[2], timeoutMs: 60_000 });
+        console.log(String((await client.withLock('lock', () => client.add('key', 7))).value));
+        await client.close();`,
+      );
+      await project.run('sh', '-c', command);
+
+      await using resources = new AsyncDisposableStack();
+      const cluster = resources.adopt(new ClusterProcess({ size: 1 }), (one) => one.stop());
+      await cluster.start();
+      const empty = resources.adopt(new Project(), (one) => {
+        one.remove();
+      });
+      empty.write('app.mjs', readFileSync(join(project.folder, 'app.mjs'), 'utf8'));
+      expect((await empty.run(process.execPath, 'app.mjs', cluster.conf)).stdout).toBe('7\n');
+    },
+  );
 });
 
 describe('under OpenTelemetry with the instrumentation of gRPC', () => {
