@@ -359,8 +359,8 @@ it('delays only the grants while the rule of the fencing numbers is closed', asy
   for (const port of LOCK_PORTS) {
     await expect(callerAt(port).lock(name, AT_ONCE)).rejects.toThrow('no numbers left');
     expect(await callerAt(port).lock(name, { waitMs: 50 })).toBeUndefined();
+    await untilWaiters(0);
   }
-  await untilWaiters(0);
   const waiters = [await enqueue(callerNumber(0), SHARED), await enqueue(callerNumber(1), SHARED)];
   await grantRange();
   for (const { result } of waiters) expect(await result).toBeGreaterThan(STEP);
