@@ -72,6 +72,11 @@ export const pythonLockExample = cached(async (): Promise<Command> => [
   'examples/python-lock/main.py',
 ]);
 
+/** Builds the program that sends our commands with go-redis, and returns its path. */
+export const goRedisCommands = cached(() =>
+  buildGoModule('test/languages/redis/go-redis/commands', 'go-commands'),
+);
+
 /** Builds the program that runs kstatus and Argo CD's Lua engine, and returns its path. */
 export const gitopsHealth = cached(() => buildGoModule('test/long/gitops', 'gitops-health'));
 
@@ -97,13 +102,20 @@ export const redisExporter = cached(() =>
 );
 
 /** Downloads the Java libraries and returns the command that runs a source file with them. */
-export const javaWithLibraries = cached(async (): Promise<Command> => {
-  const file = join(FOLDER, 'java-class-path');
-  const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${file}`];
-  await run('mvn', ['--batch-mode', '--quiet', '--file', `${LIMITERS}/java/pom.xml`, ...goal]);
-  // These programs run for seconds, so optimizing them would cost more than it saves.
-  const flags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
-  return ['java', ...flags, '--class-path', readFileSync(file, 'utf8')];
+export const javaWithLibraries = cached(async () =>
+  java(await mavenClassPath(`${LIMITERS}/java`, 'java')),
+);
+
+/** Downloads Java's Redis clients and returns the command that runs a source file with them. */
+export const javaWithClients = cached(async () =>
+  java(await mavenClassPath('test/languages/commands/java', 'clients')),
+);
+
+/** Builds examples/spring-lock. */
+export const springLockExample = cached(async (): Promise<Command> => {
+  const project = copyExample('spring-lock');
+  const libraries = await mavenClassPath(project, 'spring-lock', 'compile');
+  return [...java(join(project, 'target/classes'), libraries), 'example.Main'];
 });
 
 /** Returns the command that serves `script` with PHP's web server and Debian's libraries. */
@@ -139,6 +151,20 @@ async function installGoProgram(path: string, version: string): Promise<string> 
   const env = { ...process.env, ...GO, GOBIN: FOLDER };
   await run('go', ['install', `${path}@${version}`], { env });
   return join(FOLDER, basename(path));
+}
+
+/** Runs the goals of a Maven project, and returns the class path of its dependencies. */
+async function mavenClassPath(project: string, name: string, ...goals: string[]): Promise<string> {
+  const file = join(FOLDER, `${name}-class-path`);
+  const listing = ['dependency:build-classpath', `-Dmdep.outputFile=${file}`];
+  await run('mvn', ['--batch-mode', '--quiet', ...goals, ...listing], { cwd: project });
+  return readFileSync(file, 'utf8');
+}
+
+function java(...classPath: string[]): Command {
+  // These programs run for seconds, so optimizing them would cost more than it saves.
+  const flags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
+  return ['java', ...flags, '--class-path', classPath.join(delimiter)];
 }
 
 /** Installs Python packages in the virtual environment `name` and returns its interpreter. */
