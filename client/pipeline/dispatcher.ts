@@ -80,8 +80,8 @@ export class Dispatcher implements Route {
     if (signal?.aborted === true) return CANCELLED;
     if (this.#isClosed) return CLOSED;
     const { operationsWaitingMax } = this.#options;
-    const { forming, held } = this.sender.operations;
-    if (mayExceedLimit || forming + held < operationsWaitingMax) return undefined;
+    const { forming, held, postponed } = this.sender.operations;
+    if (mayExceedLimit || forming + held + postponed < operationsWaitingMax) return undefined;
     const cause = `more than ${operationsWaitingMax} operations are waiting`;
     const remedy = 'make fewer concurrent calls or raise operationsWaitingMax';
     return clientFailure('busy', `${cause}; ${remedy}`);

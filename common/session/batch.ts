@@ -38,9 +38,11 @@ export type Caller = Omit<WriteCall, 'succeeded' | 'batch'> & {
 /** A call from its arrival at the sender until its caller has a result. */
 export type PendingCall = {
   readonly caller: Caller;
-  readonly batch: Batch;
+  batch: Batch;
   /** The number of operations, and at least 1. */
   readonly size: number;
+  /** Its part of `Batch.bytes`. */
+  readonly bytes: number;
   /** Undefined at a client, and for a call that cannot ask for a lock. */
   arrival: EntryId | undefined;
   isSettled: boolean;
@@ -49,10 +51,11 @@ export type PendingCall = {
 /**
  * - `forming`: waits in a lane, where more calls can join it.
  * - `held`: waits for a link, for sequence numbers or for the end of a backoff.
+ * - `postponed`: uses a sequence, and waits for the leader's verdict without delaying other batches.
  * - `sent`: an attempt is in flight.
  * - `done`: no caller waits for it.
  */
-export type BatchState = 'forming' | 'held' | 'sent' | 'done';
+export type BatchState = 'forming' | 'held' | 'postponed' | 'sent' | 'done';
 
 /** A barrier must go through the log, but changes nothing. */
 const BARRIER_ROWS = encodeRows([{ type: 'get', key: 0n }]);
@@ -69,7 +72,7 @@ export class Batch {
   state: BatchState = 'forming';
   /** The batch's place among the sender's incomplete batches. */
   entry: Link<Batch> | undefined;
-  /** Runs once, when the batch is done. */
+  /** Runs once, when the batch is done, or is postponed and leaves its lane. */
   onDone: (() => void) | undefined;
   /** The memory that counts towards `Sender.bytes`. */
   bytes = 0;
@@ -118,12 +121,24 @@ export class Batch {
     return this.#rows?.count ?? this.size;
   }
 
-  add(caller: Caller, size: number): PendingCall {
-    const call = { caller, batch: this, size, arrival: undefined, isSettled: false };
-    this.calls.push(call);
-    this.size += size;
-    this.awaited += size;
+  add(caller: Caller, size: number, bytes: number): PendingCall {
+    const call = { caller, batch: this, size, bytes, arrival: undefined, isSettled: false };
+    this.#include(call);
     return call;
+  }
+
+  /** Moves each waiting call to a batch of its own. Only for a batch that cannot have been applied. */
+  split(): Batch[] {
+    const waiting = this.calls.filter(({ isSettled }) => !isSettled);
+    this.calls = [];
+    this.size = this.awaited = 0;
+    return waiting.map((call) => {
+      const part = new Batch(this.request);
+      part.state = this.state;
+      part.#include(call);
+      this.bytes -= call.bytes;
+      return part;
+    });
   }
 
   /**
@@ -225,6 +240,14 @@ export class Batch {
       case 'closeSession':
         link.closeSession({ ...request, deadline, seen, isAwaited, succeeded, failed });
     }
+  }
+
+  #include(call: PendingCall): void {
+    call.batch = this;
+    this.calls.push(call);
+    this.size += call.size;
+    this.awaited += call.size;
+    this.bytes += call.bytes;
   }
 
   #arrivals(): Arrival[] {

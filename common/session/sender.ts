@@ -29,6 +29,7 @@ import {
 } from './batch.ts';
 import { Lane, type LaneRules } from './lane.ts';
 import { Numbering } from './numbering.ts';
+import { PostponedBatches } from './postponed-batches.ts';
 import { backoffMs, decide } from './retry.ts';
 import type { Route, RoutedBatch, SenderClock } from './route.ts';
 
@@ -114,7 +115,14 @@ export class Sender implements CounterService {
   /** Includes batches that have ended since the last tick. */
   #held: Batch[] = [];
   #isHeldSorted = true;
-  readonly #operations: Record<BatchState, number> = { forming: 0, held: 0, sent: 0, done: 0 };
+  readonly #postponed = new PostponedBatches();
+  readonly #operations: Record<BatchState, number> = {
+    forming: 0,
+    held: 0,
+    postponed: 0,
+    sent: 0,
+    done: 0,
+  };
   #bytes = 0;
   #numbering: Numbering | undefined;
   #registration: PendingCall | undefined;
@@ -337,13 +345,12 @@ export class Sender implements CounterService {
   }
 
   #join(batch: Batch, caller: Caller, size: number, bytes = 0): PendingCall {
-    batch.bytes += bytes;
     this.#bytes += bytes;
     batch.entry ??= this.#batches.add(batch);
     this.#operations[batch.state] += size;
     this.#earliestDeadline = Math.min(this.#earliestDeadline, caller.deadline);
     this.#cancelTick ??= this.#scheduleTick();
-    const call = batch.add(caller, size);
+    const call = batch.add(caller, size, bytes);
     // A request for a lock has two rows.
     if (size > 1 && !batch.isRead) call.arrival = this.#options.route.newestEntry?.();
     return call;
@@ -361,14 +368,17 @@ export class Sender implements CounterService {
     call.isSettled = true;
     batch.awaited -= size;
     this.#operations[batch.state] -= size;
-    if (batch.awaited > 0) return call.caller;
+    if (batch.awaited === 0) this.#end(batch);
+    return call.caller;
+  }
+
+  #end(batch: Batch): void {
     batch.state = 'done';
     batch.releaseNumbers();
     if (batch.entry !== undefined) this.#batches.remove(batch.entry);
     this.#bytes -= batch.bytes;
     batch.onDone?.();
     this.wake();
-    return call.caller;
   }
 
   #fail(batch: Batch, cause: Failure): void {
@@ -416,11 +426,18 @@ export class Sender implements CounterService {
       if (batch.numbers?.numbering !== this.#numbering) batch.releaseNumbers();
     }
     const needsNumbers = batch.isUnnumbered && this.#options.window !== undefined;
-    if (needsNumbers && !this.#canNumber(batch)) return 'noNumbers';
+    if (needsNumbers && !this.#canNumber(batch)) return this.#awaitNumbers(batch);
     const link = this.#options.route.linkFor(batch);
     if (link === undefined) return 'noLink';
     if (needsNumbers) batch.numbers = this.#numbering?.take(batch.operations);
     this.#attempt(batch, link);
+    return 'ok';
+  }
+
+  /** A barrier that waits for a postponed batch must not hold the later writes. */
+  #awaitNumbers(batch: Batch): 'ok' | 'noNumbers' {
+    if (!batch.isBarrier || !this.#postponed.hasNumbers) return 'noNumbers';
+    this.#postpone(batch);
     return 'ok';
   }
 
@@ -518,8 +535,39 @@ export class Sender implements CounterService {
     // A caller with a short deadline must not cause a backoff for all others.
     else this.#expire(batch, clock.now());
     if (batch.state === 'done') return;
+    if (failure.reason === 'SEQUENCES_UNDECIDED') {
+      this.#letOthersPass(batch, failure);
+      return;
+    }
     const isPrompt = decision === 'renumber' || route.redirect(link, failure, batch);
     this.#retry(batch, isPrompt && batch.failures <= PROMPT_REDIRECTS_MAX);
+  }
+
+  /** Makes only those calls of a rejected batch wait that use a sequence. */
+  #letOthersPass(batch: Batch, failure: Failure): void {
+    if (batch.mayBeApplied) {
+      this.#postpone(batch);
+    } else if (batch.calls.length > 1) {
+      for (const part of batch.split()) {
+        part.entry = this.#batches.add(part);
+        this.#held.push(part);
+      }
+      this.#end(batch);
+    } else if (batch.calls[0]?.caller.isFromStream === true) {
+      this.#fail(batch, failure);
+    } else {
+      batch.releaseNumbers();
+      this.#postpone(batch);
+    }
+  }
+
+  #postpone(batch: Batch): void {
+    this.#move(batch, 'postponed');
+    this.#postponed.add(batch);
+    if (batch.request.type === 'lock') return;
+    // Its lane may send the next batch.
+    batch.onDone?.();
+    batch.onDone = undefined;
   }
 
   #retry(batch: Batch, isPrompt: boolean): void {
@@ -544,6 +592,7 @@ export class Sender implements CounterService {
     this.#dropLoneRegistration();
     route.tick();
     this.#held = this.#held.filter(({ state }) => state === 'held');
+    for (const batch of this.#postponed.takeDue(now)) this.#hold(batch);
     this.#sendHeld();
     this.#cancelTick = this.isIdle ? undefined : this.#scheduleTick();
   };

@@ -6,7 +6,7 @@ const KEYSPACE_BATCHES_MAX = 64;
 /** Beyond this, the keyspace that has the most loses its oldest outputs. */
 const BYTES_MAX = 8 << 20;
 
-type Entry = Pick<EvaluatedWrites, 'writeId' | 'outputs'>;
+type Entry = Pick<EvaluatedWrites, 'writeId' | 'outputs'> & { readonly hasNumbers: boolean };
 
 /** The entries of one keyspace, oldest first, and the size of their outputs. */
 type Partition = { readonly entries: Entry[]; bytes: number };
@@ -21,7 +21,7 @@ export class RecentOutputs {
   #bytes = 0;
 
   /** Stores a copy of a batch's packed outputs, and drops those that its sender has received. */
-  add({ keyspace, writeId, outputs }: Omit<EvaluatedWrites, 'rows'>): void {
+  add({ keyspace, writeId, outputs }: Omit<EvaluatedWrites, 'rows'>, hasNumbers = false): void {
     let partition = this.#partitions.get(keyspace);
     if (partition === undefined)
       this.#partitions.set(keyspace, (partition = { entries: [], bytes: 0 }));
@@ -33,25 +33,34 @@ export class RecentOutputs {
         entries[kept++] = entry;
       else this.#count(partition, -entry.outputs.length);
     }
-    entries[kept] = { writeId, outputs: new Uint8Array(outputs) };
+    entries[kept] = { writeId, outputs: new Uint8Array(outputs), hasNumbers };
     entries.length = kept + 1;
     this.#count(partition, outputs.length);
     if (entries.length > KEYSPACE_BATCHES_MAX) this.#dropOldest(partition);
     while (this.#bytes > BYTES_MAX) this.#dropOldest(this.#largest());
   }
 
-  get(keyspace: string, { sessionId, sequence }: WriteId): Uint8Array | undefined {
-    return this.#partitions
-      .get(keyspace)
-      ?.entries.find(
-        ({ writeId }) => writeId.sessionId === sessionId && writeId.sequence === sequence,
-      )?.outputs;
+  get(keyspace: string, writeId: WriteId): Uint8Array | undefined {
+    return this.#find(keyspace, writeId)?.outputs;
+  }
+
+  /** Whether a stored batch has drawn numbers from a sequence. */
+  hasNumbers(keyspace: string, writeId: WriteId): boolean {
+    return this.#find(keyspace, writeId)?.hasNumbers === true;
   }
 
   /** Drops the outputs of a keyspace. */
   delete(keyspace: string): void {
     this.#bytes -= this.#partitions.get(keyspace)?.bytes ?? 0;
     this.#partitions.delete(keyspace);
+  }
+
+  #find(keyspace: string, { sessionId, sequence }: WriteId): Entry | undefined {
+    return this.#partitions
+      .get(keyspace)
+      ?.entries.find(
+        ({ writeId }) => writeId.sessionId === sessionId && writeId.sequence === sequence,
+      );
   }
 
   #count(partition: Partition, bytes: number): void {

@@ -313,7 +313,7 @@ export class ForwardingRouter {
     }
     const rejection = availability?.rejection();
     if (rejection === undefined || availability?.leaderCandidates().length !== 0) return;
-    sender.cancelWhere(rejection, ({ state }) => state === 'held');
+    sender.cancelWhere(rejection, ({ state }) => state === 'held' || state === 'postponed');
   }
 
   /** A removed member can reach the leader for a while, which lets pinned callers finish. */
@@ -419,7 +419,7 @@ export class ForwardingRouter {
 }
 
 function startedOperations({ operations }: Sender): number {
-  return operations.held + operations.sent;
+  return operations.held + operations.postponed + operations.sent;
 }
 
 function callBytes({ bytes }: Sender): number {
@@ -431,7 +431,7 @@ function formingBytes({ operations }: Sender): number {
 }
 
 function timeoutOf({ state, lastFailure }: RoutedBatch): Failure {
-  if (state !== 'held') return DEADLINE_PASSED;
+  if (state !== 'held' && state !== 'postponed') return DEADLINE_PASSED;
   const cause = lastFailure?.message ?? 'the group has no leader that is ready';
   return { ...DEADLINE_PASSED, message: `${DEADLINE_PASSED.message} (${cause})` };
 }

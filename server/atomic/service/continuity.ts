@@ -1,4 +1,5 @@
 import { FORMAT_OF, supports } from '../../../common/counters/format.ts';
+import type { SequenceRule } from '../../../common/counters/sequences.ts';
 import { LogLimiter } from '../../../common/logging/log-limiter.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import {
@@ -32,15 +33,24 @@ type Dependencies = {
   readonly stateMachine: AtomicStateMachine;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** The rules of this member's flag. */
+  readonly rules: readonly SequenceRule[];
   /** Rejects if the member does not respond within a timeout. */
   readonly fetchContinuity: (peer: PeerId) => Promise<ContinuityReport>;
 };
 
-type Leadership = { readonly term: Term; verdict: Verdict; cannotClose: boolean };
+type Leadership = {
+  readonly term: Term;
+  readonly askedAt: number;
+  verdict: Verdict;
+  cannotClose: boolean;
+};
 
 /** How long a leader repeats its request to a member whose response can still change the verdict. */
 const CONFIRMATION_WAIT_MS = 5_000;
 const RETRY_MS = 25;
+/** Members that are running respond well within this time. */
+const PROMPT_VERDICT_MS = 250;
 
 const NODE_IS_DOWN = {
   term: 0,
@@ -75,10 +85,20 @@ export class Continuity {
     const term = this.#deps.stateMachine.leaderTerm;
     if (term === undefined) return 'unknown';
     if (this.#leadership?.term !== term) {
-      this.#leadership = { term, verdict: 'unknown', cannotClose: false };
+      this.#leadership = {
+        term,
+        askedAt: this.#deps.clock.now(),
+        verdict: 'unknown',
+        cannotClose: false,
+      };
       this.#deciding = this.#decide(this.#leadership);
     }
     return this.#leadership.verdict;
+  }
+
+  /** Whether this leader has waited for its verdict longer than an ordinary failover takes. */
+  isOverdue(): boolean {
+    return this.#deps.clock.now() - (this.#leadership?.askedAt ?? Infinity) >= PROMPT_VERDICT_MS;
   }
 
   /** Resolves once the current term has a verdict, or has ended. */
@@ -172,9 +192,12 @@ export class Continuity {
   async #decide(leadership: Leadership): Promise<void> {
     const { node, stateMachine } = this.#deps;
     const { rules, lineage } = stateMachine.state.sequences;
+    const hasLineage = lineage === node.origin().lineage;
+    // The log may have lost a whole rule. In another lineage, the opening closes those of the flag.
+    const hasRules = rules.length > 0 || (hasLineage && this.#deps.rules.length > 0);
     const isIntact =
-      rules.length === 0 ||
-      (lineage === node.origin().lineage &&
+      !hasRules ||
+      (hasLineage &&
         (this.#olderMembers().length > 0 || (await this.#isConfirmed(leadership.term))));
     if (isIntact) this.#accept(leadership);
     else leadership.verdict = 'doubtful';

@@ -19,11 +19,18 @@ export function notLeader(leader: string | undefined): Failure {
   return notProposed({ code: 'precondition', reason: 'EPERM', message, leader });
 }
 
+/** A sender lets its other writes pass a batch with this reason. */
 export const SEQUENCES_UNDECIDED: Failure = notProposed({
   code: 'unavailable',
-  reason: 'EAGAIN',
+  reason: 'SEQUENCES_UNDECIDED',
   message: 'the new leader is confirming that the sequences have lost no numbers; try again',
 });
+
+/** A sender keeps its batches and their order, as for any other short failure. */
+export const VERDICT_IMMINENT: Failure = { ...SEQUENCES_UNDECIDED, reason: 'EAGAIN' };
+
+/** An earlier copy of the batch was applied, and its stored results have numbers of a sequence. */
+export const RESULT_WITHHELD: Failure = { ...SEQUENCES_UNDECIDED, outcome: 'unknown' };
 
 export const SESSION_EXPIRED: Failure = notProposed({
   code: 'precondition',

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Failure } from '../../../common/counters/failure.ts';
 import { FORMAT_OF, NEWEST_FORMAT, supports } from '../../../common/counters/format.ts';
 import {
   covers,
@@ -9,6 +10,7 @@ import {
   type SequenceValue,
   type SetResult,
 } from '../../../common/counters/sequences.ts';
+import type { WriteBatch } from '../../../common/counters/write-batch.ts';
 import { RaftError, messageOf, throwAsNotProposed } from '../../../common/model/error.ts';
 import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
@@ -17,7 +19,9 @@ import { encodeSequenceChange } from '../state/command.ts';
 import type { Preparation, SequenceChange } from '../state/sequences/sequence-encoding.ts';
 import { isOrphaned } from '../state/sequences/sequences.ts';
 import { Continuity, type ContinuityReport } from './continuity.ts';
+import { RESULT_WITHHELD, SEQUENCES_UNDECIDED, VERDICT_IMMINENT } from './failures.ts';
 import type { ServiceNode } from './service-node.ts';
+import { UndecidedRules } from './undecided-rules.ts';
 
 /** What a member knows about sequences besides the replicated state. */
 export type SequenceOptions = {
@@ -70,10 +74,26 @@ export class SequenceSync {
     this.continuity = new Continuity(deps);
   }
 
-  /** Whether the keyspace has rules, and this leader does not know yet whether they stay open. */
-  isUndecided(keyspace: string): boolean {
-    const { keyspaces } = this.#deps.stateMachine.state;
-    return this.continuity.verdict() === 'unknown' && keyspaces.sequencesOf(keyspace).length > 0;
+  /** Returns the keyspace's rules in the state and the flag, if it has some and there is no verdict yet. */
+  undecidedRules(keyspace: string): UndecidedRules | undefined {
+    if (this.continuity.verdict() !== 'unknown') return undefined;
+    const stored = this.#deps.stateMachine.state.keyspaces.sequencesOf(keyspace);
+    const prefixes = [
+      ...stored.map(({ image }) => image.prefix),
+      ...this.rules.filter((rule) => rule.keyspace === keyspace).map(({ prefix }) => prefix),
+    ];
+    return prefixes.length === 0 ? undefined : new UndecidedRules(prefixes);
+  }
+
+  /** Returns a failure if a batch must wait for the verdict. */
+  checkDecided(keyspace: string, { rows, writeId }: WriteBatch): Failure | undefined {
+    if (this.undecidedRules(keyspace)?.areUsedBy(rows.bytes) !== true) return undefined;
+    if (!this.continuity.isOverdue()) return VERDICT_IMMINENT;
+    // Its sender may not know that a proxy has replayed the batch, and would give it new numbers.
+    const { sessions } = this.#deps.stateMachine.state.keyspaces.view(keyspace);
+    return writeId !== undefined && sessions.hasResult(writeId)
+      ? RESULT_WITHHELD
+      : SEQUENCES_UNDECIDED;
   }
 
   /** Returns why a member that has just started or returned should not become ready yet. */
@@ -213,16 +233,37 @@ export class SequenceSync {
   }
 
   async #closeAfterLoss(term: Term): Promise<void> {
-    const { node, logger, drawToken } = this.#deps;
+    const { stateMachine, logger } = this.#deps;
     if (!this.#hasLineage()) return this.#open(term);
     if (!this.#isOpen()) await this.#open(term);
     await this.#endRemovedRules(term);
-    const data = encodeSequenceChange({ type: 'close', token: drawToken() });
-    await node.apply({ data, expectedTerm: term });
+    await this.#commitClosing(term);
+    await this.#addMissingRules(term);
+    if (stateMachine.state.sequences.rules.length === 0) return;
     logger.warn(
       'closed the sequences until their next ranges: too few members have kept running to confirm ' +
         'that no disk is an older copy; without the operator, run `atomic admin take_ranges`',
     );
+  }
+
+  async #commitClosing(term: Term): Promise<void> {
+    const data = encodeSequenceChange({ type: 'close', token: this.#deps.drawToken() });
+    await this.#deps.node.apply({ data, expectedTerm: term });
+  }
+
+  /**
+   * Adds the flag's rules as closed ones, because the disks may be older than they are. The state's rules
+   * must be closed already, so that they outlast this change.
+   */
+  async #addMissingRules(term: Term): Promise<void> {
+    const { node, stateMachine, rules, drawToken } = this.#deps;
+    const stored = stateMachine.state.sequences.rules;
+    if (rules.every((rule) => stored.some((old) => covers(old, rule)))) return;
+    // Other flags show that a rolling update is still adding the rule. A member that is down shows nothing.
+    if ((await this.#membersWithOtherRules(rules)).length > 0) return;
+    const data = encodeSequenceChange({ type: 'setRules', token: drawToken(), rules: [...rules] });
+    await node.apply({ data, expectedTerm: term });
+    await this.#commitClosing(term);
   }
 
   /** A closed rule outlasts its flag, and a group of one member restarts for each change of that. */
@@ -274,11 +315,16 @@ export class SequenceSync {
       });
   }
 
-  async #isAgreed(): Promise<boolean> {
+  /** @param assumed - the rules of a member that does not respond. */
+  async #membersWithOtherRules(assumed?: readonly SequenceRule[]): Promise<PeerId[]> {
     const { node, rules, fetchRules } = this.#deps;
     const { others } = node.formatStatus();
-    const theirs = await Promise.all(others.map((peer) => fetchRules(peer).catch(() => undefined)));
-    const members = others.filter((_, at) => !isDeepStrictEqual(theirs[at], rules));
+    const theirs = await Promise.all(others.map((peer) => fetchRules(peer).catch(() => assumed)));
+    return others.filter((_, at) => !isDeepStrictEqual(theirs[at], rules));
+  }
+
+  async #isAgreed(): Promise<boolean> {
+    const members = await this.#membersWithOtherRules();
     this.#warn('a change of --sequences waits until these members run with it', members);
     return members.length === 0;
   }

@@ -56,7 +56,6 @@ import {
 import {
   REGISTRATION_FAILURES,
   RESULT_LOST,
-  SEQUENCES_UNDECIDED,
   WRITE_TIMED_OUT,
   failureOfWrite,
   notLeader,
@@ -177,6 +176,7 @@ export class AtomicServiceCore implements GroupService {
     this.#locks = new LockQueues({
       ...shared,
       waitersMax: limits.lockWaitersMax,
+      isFenceUndecided: (keyspace) => this.sequences.undecidedRules(keyspace)?.coversFence === true,
       submit: this.#write.bind(this),
     });
     this.#writes = new WriteBatcher({
@@ -291,7 +291,7 @@ export class AtomicServiceCore implements GroupService {
     const load = { requests, operations, cost, bytes: batchBytes(keyspace, batch) };
     const rejection =
       this.#checkLeader(call.deadline) ??
-      (this.sequences.isUndecided(keyspace) ? SEQUENCES_UNDECIDED : undefined) ??
+      this.sequences.checkDecided(keyspace, batch) ??
       this.#formats.check(batch.rows, this.#options.stateMachine.leaderTerm) ??
       checkBatch(batch) ??
       this.#admission.admit(keyspace, load.cost, load.bytes);

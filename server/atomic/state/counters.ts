@@ -67,7 +67,7 @@ export type KeyDescription = {
 };
 
 /** The rows whose key is not that of a counter. */
-const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
+export const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
   'count',
   'reserve',
   'lock',
@@ -296,6 +296,12 @@ export class Counters<Table extends RecordTable = KeyTable> {
   generationOf(key: Key, database: number): number | undefined {
     const { holds, generation } = this.#find(key, database);
     return holds > 0 ? generation : undefined;
+  }
+
+  /** Returns what the holders of a lock have claimed together, or 0 if the key is no lock. */
+  lockedAmountOf(key: Key, database: number): number {
+    const { isLock, value } = this.#find(key, database);
+    return isLock ? Number(value) : 0;
   }
 
   /** Returns undefined if the key is absent. */

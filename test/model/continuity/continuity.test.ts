@@ -1,7 +1,8 @@
 // See "Continuity" in docs/design/sequences.md.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { RecentOutputs } from '../../../server/atomic/recent-outputs.ts';
 import { Continuity } from '../../../server/atomic/service/continuity.ts';
-import { SequenceSync } from '../../../server/atomic/service/sequence-sync.ts';
+import { UndecidedRules } from '../../../server/atomic/service/undecided-rules.ts';
 import { Sequence } from '../../../server/atomic/state/sequences/sequence.ts';
 import { configurationOf } from '../../../server/raft/core/configuration.ts';
 import { Node, Term, type LogContinuity } from '../../../server/raft/index.ts';
@@ -46,6 +47,10 @@ function trustDisks(): void {
   jest.spyOn(Continuity.prototype, 'verdict').mockReturnValue('intact');
 }
 
+function admitAllWrites(): void {
+  jest.spyOn(UndecidedRules.prototype, 'areUsedBy').mockReturnValue(false);
+}
+
 /** Waits for the verdict, takes a range if one is due, and draws. */
 async function next(group: Group, leader: Member, draw?: Draw): Promise<bigint | undefined> {
   await group.takeRange(leader);
@@ -59,6 +64,18 @@ async function loseNumber(group: Group, lagging: string, restored: string): Prom
   expect(await group.draw(group.member('a'))).toBe(1n);
   await group.putBack(restored, copies);
   group.isolate('');
+}
+
+/** Restarts each member as soon as the one before is ready, and returns the last leader. */
+async function restartInTurn(group: Group, letters: string): Promise<Member> {
+  group.favour(undefined);
+  for (const letter of letters) {
+    group.kill(letter);
+    await group.start(letter);
+    const { sequences } = group.member(letter).core;
+    await group.until(`${letter} is ready`, () => sequences.notReadyReason() === undefined);
+  }
+  return group.member(group.leaders()[0]?.letter ?? '');
 }
 
 /** Two snapshots, because the log keeps the entries since the one before the last. */
@@ -102,7 +119,7 @@ const TRAPS: Readonly<Record<string, Trap>> = {
       group.areReportsLost = true;
       return group.elect('c');
     },
-    mutate: () => jest.spyOn(SequenceSync.prototype, 'isUndecided').mockReturnValue(false),
+    mutate: admitAllWrites,
   },
   'older disks elect the only continuous member': {
     letters: 'abc',
@@ -270,6 +287,102 @@ describe.each<[string, (sessionId: number, sequence: number) => Draw, () => void
   });
 });
 
+describe.each<[string, (sessionId: number, sequence: number) => Draw, () => void]>([
+  ['a request ID', (_, sequence) => ({ requestId: String(sequence) }), admitAllWrites],
+  [
+    'a session',
+    (sessionId, sequence) => ({ writeId: { sessionId, sequence, lowestPending: 1 } }),
+    admitAllWrites,
+  ],
+  [
+    'a script',
+    (sessionId, sequence) => ({
+      isScript: true,
+      writeId: { sessionId, sequence, lowestPending: 1 },
+    }),
+    () => jest.spyOn(RecentOutputs.prototype, 'hasNumbers').mockReturnValue(false),
+  ],
+])('before the verdict, a write with %s', (_, identityOf, mutate) => {
+  async function repeatedNumbers(): Promise<bigint[]> {
+    const group = new Group('abc');
+    await group.run(async () => {
+      const first = group.member('a');
+      const sessionId = await group.call<number>(first, (call) => {
+        first.core.registerSession(RULE.keyspace, call);
+      });
+      const drawOf = (sequence: number) => identityOf(sessionId ?? 0, sequence);
+      await group.scheduler.sleep(100);
+      group.isolate('a');
+      await Promise.all([
+        group.draw(first, drawOf(1)),
+        group.draw(first, { ...drawOf(2), key: 'views' }),
+      ]);
+      const copies = group.copyDisks();
+      expect(await next(group, await group.elect('b'))).toBe(1n);
+      expect(await group.draw(group.member('b'))).toBe(2n);
+      await group.putBack('abc', copies);
+      group.isolate('');
+      group.areReportsLost = true;
+      const leader = await group.elect('a');
+      await group.draw(leader, drawOf(1));
+      expect(await group.draw(leader, { ...drawOf(2), key: 'views' })).toBe(1n);
+      await group.draw(leader, drawOf(3));
+      expect(await group.draw(leader, { ...drawOf(4), key: 'views' })).toBe(2n);
+      expect(leader.core.sequences.continuity.verdict()).toBe('unknown');
+    });
+    return group.repeated;
+  }
+
+  it('gets neither a stored number nor a new one, while other keys are served', async () => {
+    expect(await repeatedNumbers()).toEqual([]);
+  });
+
+  it('gets a stored number from a mutant', async () => {
+    mutate();
+    expect(await repeatedNumbers()).toContain(1n);
+  });
+});
+
+describe.each([
+  ['all members run', 'abc'],
+  ['a member stays down', 'ab'],
+])('if the disks are older than the rule, and %s,', (_, restored) => {
+  async function repeatedNumbers(): Promise<bigint[]> {
+    const group = new Group('abc');
+    group.rules = [];
+    await group.run(async () => {
+      const copies = group.copyDisks();
+      group.rules = [RULE];
+      const first = await restartInTurn(group, 'abc');
+      await group.scheduler.sleep(2_000);
+      expect(await first.core.sequences.list()).toMatchObject([{ state: 'pending' }]);
+      expect(await next(group, first)).toBe(1n);
+      group.kill('abc');
+      await group.putBack(restored, copies);
+      const leader = await group.elect('a');
+      await group.draw(leader);
+      await group.scheduler.sleep(2_000);
+      await group.draw(leader);
+      expect(await next(group, leader)).toBeDefined();
+    });
+    return group.repeated;
+  }
+
+  it('no number repeats', async () => {
+    expect(await repeatedNumbers()).toEqual([]);
+  });
+
+  it('a mutant repeats one', async () => {
+    const real = Reflect.get(Continuity.prototype, 'verdict');
+    jest.spyOn(Continuity.prototype, 'verdict').mockImplementation(function (this: Continuity) {
+      const verdict = real.call(this);
+      if (verdict === 'doubtful') void this.awaitClosing(Promise.resolve());
+      return verdict === 'doubtful' ? 'intact' : verdict;
+    });
+    expect(await repeatedNumbers()).toContain(1n);
+  });
+});
+
 describe('no number is skipped after', () => {
   it.each<[string, (group: Group) => Promise<Member>]>([
     [
@@ -321,16 +434,7 @@ describe('no number is skipped after', () => {
     ],
     [
       'restarts of one member as soon as the one before is ready',
-      async (group) => {
-        group.favour(undefined);
-        for (const letter of 'bacabcacb') {
-          group.kill(letter);
-          await group.start(letter);
-          const { sequences } = group.member(letter).core;
-          await group.until(`${letter} is ready`, () => sequences.notReadyReason() === undefined);
-        }
-        return group.member(group.leaders()[0]?.letter ?? '');
-      },
+      (group) => restartInTurn(group, 'bacabcacb'),
     ],
   ])('%s', async (_, fault) => {
     const group = new Group('abc');

@@ -1,4 +1,5 @@
 import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../common/counters/format.ts';
+import { DEFERRED, encodingOf } from '../../../common/counters/procedures.ts';
 import { DONE, resultAt, type ResultColumns } from '../../../common/counters/results.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import { needsRange } from '../../../common/counters/sequences.ts';
@@ -6,6 +7,8 @@ import type { Call } from '../../../common/counters/service.ts';
 import type { WriteBatch } from '../../../common/counters/write-batch.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { ContinuityReport } from '../../../server/atomic/service/continuity.ts';
+import { OperationBlocked } from '../../../server/atomic/service/draft.ts';
+import type { Evaluator } from '../../../server/atomic/service/evaluations.ts';
 import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
@@ -41,7 +44,27 @@ export type Member = {
 export type Copies = ReadonlyMap<string, SimulatedDisk>;
 
 /** Equal objects are attempts of one request. */
-export type Draw = Omit<WriteBatch, 'rows'> & { readonly keyspace?: string; readonly key?: string };
+export type Draw = Omit<WriteBatch, 'rows'> & {
+  readonly keyspace?: string;
+  readonly key?: string;
+  /** Adds by a procedure, which needs a write ID. */
+  readonly isScript?: boolean;
+};
+
+/** A procedure is the row of an add, and its output is the new value in decimal form. */
+const evaluator: Evaluator = (procedures, draft) =>
+  procedures.map((procedure) => {
+    try {
+      const { status, value } = resultAt(
+        draft.execute({ bytes: encodingOf(procedure), count: 1 }),
+        0,
+      );
+      return { output: status === DONE ? Buffer.from(String(value)) : DEFERRED, mark: draft.mark };
+    } catch (thrown) {
+      if (!(thrown instanceof OperationBlocked)) throw thrown;
+      return { output: DEFERRED, mark: draft.mark };
+    }
+  });
 
 /** Real nodes and services with one rule, in simulated time. A string of letters selects members. */
 export class Group {
@@ -55,6 +78,8 @@ export class Group {
   /** Selects Raft messages to lose. */
   drops: (message: Message) => boolean = () => false;
   areReportsLost = false;
+  /** The flag of the members that start from now on. */
+  rules = [RULE];
   readonly #network: SimulatedNetwork;
   readonly #disks = new Map<string, SimulatedDisk>();
   readonly #gates = new Map<string, ProcessGate>();
@@ -168,14 +193,12 @@ export class Group {
 
   /** Adds 1, by default to the sequence. Resolves to undefined if the call fails. */
   async draw(member: Member, draw: Draw = {}): Promise<bigint | undefined> {
-    const { keyspace = RULE.keyspace, key = RULE.prefix, ...identity } = draw;
+    const { keyspace = RULE.keyspace, key = RULE.prefix, isScript = false, ...identity } = draw;
     const batch = { ...identity, rows: encodeRows([{ type: 'add', key, delta: 1n }]) };
-    const columns = await this.call<ResultColumns>(member, (call) => {
-      member.core.write(keyspace, { ...call, batch });
-    });
-    if (columns?.statuses[0] !== DONE) return undefined;
-    const { value } = resultAt(columns, 0);
-    if (keyspace !== RULE.keyspace || key !== RULE.prefix) return value;
+    const value = await (isScript
+      ? this.#evaluate(member, keyspace, batch)
+      : this.#write(member, keyspace, batch));
+    if (value === undefined || keyspace !== RULE.keyspace || key !== RULE.prefix) return value;
     if ((this.issued.get(value) ?? draw) !== draw) this.repeated.push(value);
     this.issued.set(value, draw);
     return value;
@@ -188,6 +211,26 @@ export class Group {
     };
     start({ deadline: core.deadlineAfter(0), succeeded: resolve, failed });
     return promise;
+  }
+
+  async #write(member: Member, keyspace: string, batch: WriteBatch): Promise<bigint | undefined> {
+    const columns = await this.call<ResultColumns>(member, (call) => {
+      member.core.write(keyspace, { ...call, batch });
+    });
+    return columns?.statuses[0] === DONE ? resultAt(columns, 0).value : undefined;
+  }
+
+  async #evaluate(
+    member: Member,
+    keyspace: string,
+    { rows, writeId }: WriteBatch,
+  ): Promise<bigint | undefined> {
+    if (writeId === undefined) throw new Error('a script needs a write ID');
+    const outputs = await this.call<readonly Uint8Array[]>(member, (call) => {
+      member.core.evaluate(keyspace, { ...call, procedures: [rows.bytes], writeId });
+    });
+    const text = Buffer.from(outputs?.[0] ?? DEFERRED).toString();
+    return text === '' ? undefined : BigInt(text);
   }
 
   async #start(letter: string): Promise<void> {
@@ -222,9 +265,23 @@ export class Group {
       formatVersionMax: NEWEST_FORMAT,
     });
     const fetchContinuity = (to: PeerId) => this.#fetchReport(node.peer, to, clock);
-    const sequences = { rules: [RULE], drawToken: drawText, fetchContinuity };
-    const core = new AtomicServiceCore({ node, stateMachine: machine, clock, sequences });
+    const fetchRules = (to: PeerId) => {
+      const rules = this.#memberAt(to)?.core.sequences.rules;
+      return rules === undefined ? Promise.reject(new Error('down')) : Promise.resolve(rules);
+    };
+    const sequences = { rules: this.rules, drawToken: drawText, fetchContinuity, fetchRules };
+    const core = new AtomicServiceCore({
+      node,
+      stateMachine: machine,
+      clock,
+      sequences,
+      evaluator,
+    });
     this.members.set(letter, { letter, node, machine, core });
+  }
+
+  #memberAt(id: PeerId): Member | undefined {
+    return [...this.members.values()].find(({ node }) => node.peer === id);
   }
 
   #transportOf(from: PeerId, gate: ProcessGate): Transport {
@@ -245,7 +302,7 @@ export class Group {
       reject(new Error('no response'));
     });
     this.#network.carry(from, to, () => {
-      const member = [...this.members.values()].find(({ node }) => node.peer === to);
+      const member = this.#memberAt(to);
       if (member === undefined || this.areReportsLost) return;
       const report = member.core.sequences.continuity.report();
       this.#network.carry(to, from, () => {

@@ -26,6 +26,8 @@ export async function runRandomFaults(seed: number): Promise<Group> {
 
 function keepDrawing(group: Group): void {
   for (const leader of group.leaders()) {
+    // This one also enters the log of a leader without a verdict.
+    void group.draw(leader, { key: 'views' });
     void group.draw(leader).then(async (number) => {
       if (number === undefined) await group.takeRange(leader).catch(() => undefined);
     });

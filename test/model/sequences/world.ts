@@ -115,7 +115,8 @@ export class World {
     for (const slot of this.#slots) {
       await slot.group.refresh();
       const { lineage, log } = slot.group;
-      this.#replace(slot, await SequenceGroup.start({ lineage, log, rules: this.#rules }));
+      const options = { lineage, log, rules: this.#rules, isContinuous: isAdded };
+      this.#replace(slot, await SequenceGroup.start(options));
       slot.isNewLineage &&= !isAdded;
       await slot.group.refresh();
     }
@@ -166,7 +167,8 @@ export class World {
     this.#replace(slot, await SequenceGroup.start({ lineage, rules: [], sequences }));
     await slot.group.refresh();
     const { log } = slot.group;
-    this.#replace(slot, await SequenceGroup.start({ lineage, log, rules: this.#rules }));
+    const options = { lineage, log, rules: this.#rules, isContinuous: true };
+    this.#replace(slot, await SequenceGroup.start(options));
     await slot.group.refresh();
     slot.isNewLineage = true;
   }

@@ -13,6 +13,8 @@ export type SequenceGroupOptions = Partial<AtomicServiceOptions> & {
   readonly rules: readonly SequenceRule[];
   /** The entries with which the group starts. */
   readonly log?: readonly Uint8Array[];
+  /** The leader knows that `log` is intact, as after a rolling update. Default: all have restarted. */
+  readonly isContinuous?: boolean;
 };
 
 /** A leader's real service and state machine in the newest format, with the rules of its flag. */
@@ -30,6 +32,8 @@ export class SequenceGroup extends ServiceRig {
 
   static async start(options: SequenceGroupOptions): Promise<SequenceGroup> {
     const group = new SequenceGroup(options);
+    // The verdict on an empty log lasts for the term.
+    if (options.isContinuous === true) group.core.sequences.continuity.verdict();
     for (const data of options.log ?? []) await group.node.apply({ data });
     return group;
   }

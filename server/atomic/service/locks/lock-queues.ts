@@ -33,6 +33,8 @@ type Dependencies = Pick<
   'node' | 'stateMachine' | 'clock' | 'groupClock' | 'expiry' | 'counts' | 'leader'
 > & {
   readonly waitersMax: number;
+  /** Whether grants wait for this leader's verdict on the sequence of fencing numbers. */
+  readonly isFenceUndecided: (keyspace: string) => boolean;
   /** Proposes rows as they are, after all earlier writes. */
   readonly submit: (keyspace: string, call: WriteCall) => void;
 };
@@ -128,6 +130,7 @@ export class LockQueues {
     return new WriteReview({
       waiters: () => this.#keyspaces.get(keyspace),
       counters: this.#countersOf(keyspace),
+      isFenceUndecided: this.#deps.isFenceUndecided(keyspace),
       serve: this.#serve,
       remove: this.#remove,
       keepPlace: (place, arrival) => this.#keepPlace(keyspace, place, arrival),
@@ -405,7 +408,8 @@ export class LockQueues {
 
   /** Tries the waiters on a draft. It lacks the writes in flight, so its results are only a prediction. */
   #grantable(queue: LockQueue, release: Rows | undefined): HeldCall[] {
-    const { stateMachine, groupClock, expiry } = this.#deps;
+    const { stateMachine, groupClock, expiry, isFenceUndecided } = this.#deps;
+    if (isFenceUndecided(queue.keyspace)) return [];
     const { state } = stateMachine;
     const { reservationTable } = this.#countersOf(queue.keyspace);
     const nowMs = groupClock.now();

@@ -1,5 +1,5 @@
 import { arrivalAt, type EntryId } from '../../../../common/counters/arrivals.ts';
-import { permitsOf } from '../../../../common/counters/locks.ts';
+import { claimOf, permitsOf } from '../../../../common/counters/locks.ts';
 import type { Key } from '../../../../common/counters/operation.ts';
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import { NOT_APPLIED, STILL_WAITING } from '../../../../common/counters/results.ts';
@@ -21,7 +21,9 @@ const LOOKUPS_MAX = 128;
 type Dependencies = {
   /** Returns undefined while the keyspace has none. */
   readonly waiters: () => KeyspaceWaiters | undefined;
-  readonly counters: Pick<Counters, 'describeReservation'>;
+  readonly counters: Pick<Counters, 'describeReservation' | 'lockedAmountOf'>;
+  /** Whether rows that could grant a lock have to wait; see `UndecidedRules`. */
+  readonly isFenceUndecided: boolean;
   /** Submits the grants that will succeed, after the rows of a release that is not applied yet. */
   readonly serve: (queue: LockQueue, release?: Rows) => void;
   /** Ends a waiter's rank, and its calls with a status. */
@@ -130,7 +132,23 @@ export class WriteReview {
     if (own !== undefined) this.#placed.add(own);
     const waiter = waiters()?.tokens.get(idOf(database, token));
     if (waiter !== undefined) this.#trying.add(waiter);
+    if (this.#mustNotAwaitFence(place, hold)) return 0;
     return waiters()?.queues.get(idOf(database, place.name))?.maxBehindWaiters(max, own);
+  }
+
+  /**
+   * Whether a request has a valid result without a grant: its caller will repeat it, or holds the lock,
+   * or the lock is taken. If it waited, so would the renewals behind it on its connection.
+   */
+  #mustNotAwaitFence({ name, token, permits, database }: Place, hold: RowReader): boolean {
+    const { counters, isFenceUndecided } = this.#deps;
+    if (!isFenceUndecided) return false;
+    if (hold.ttlMs !== undefined) return true;
+    // The applied state lacks the unlocks among the earlier rows.
+    if (this.#unlocks.length > 0) return false;
+    if (counters.describeReservation(token, database) !== undefined) return true;
+    const { amount, max } = claimOf(permits);
+    return counters.lockedAmountOf(name, database) + amount > max;
   }
 
   #reviewRelease(row: RowReader): void {

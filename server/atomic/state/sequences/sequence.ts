@@ -43,6 +43,8 @@ export class Sequence {
    * a rejected add need not reach the log. A draft's copy shares it.
    */
   readonly waiting: { value: bigint };
+  /** Counts the calls of `reach` in this process, which include one for each draw. */
+  uses = 0;
   #image: SequenceImage;
   readonly #test: PrefixTest;
   readonly #deltaMax: bigint;
@@ -100,6 +102,7 @@ export class Sequence {
 
   /** Records that a key has this value. */
   reach(value: bigint): void {
+    this.uses++;
     if (value > this.highest) this.highest = value;
   }
 
@@ -144,6 +147,11 @@ export class Sequence {
   close(token = this.#image.token): void {
     this.#image = { ...this.#image, state: 'closed', token };
   }
+}
+
+/** Returns a count that rises whenever one of the sequences issues a number. */
+export function usesOf(sequences: readonly Sequence[]): number {
+  return sequences.reduce((sum, { uses }) => sum + uses, 0);
 }
 
 /** Returns the sequence among those of a keyspace that has the key of a record. */

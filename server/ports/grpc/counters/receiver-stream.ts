@@ -238,6 +238,7 @@ export class ReceiverStream {
       const arrivals = this.#arrivalsOf(batch);
       this.#service.write({
         batch: parsed,
+        isFromStream: true,
         isOnlyCopy,
         arrivals,
         deadline,

@@ -8,7 +8,7 @@ import { encodingOf } from '../../../../common/counters/procedures.ts';
 import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import type { EvaluateCall } from '../../../../common/counters/service.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
-import { ReleasePending } from '../../../../server/atomic/service/draft.ts';
+import { OperationBlocked } from '../../../../server/atomic/service/draft.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
 import type { AtomicServiceOptions } from '../../../../server/atomic/service/service-core.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
@@ -310,7 +310,7 @@ describe('expired reservations', () => {
   it('that block a step get a stamp only after the entry of its round', async () => {
     const rig = await Rig.create((procedures, draft, ...rest) => {
       expect(() => draft.execute(encodeRows([{ type: 'get', key: 'held' }]))).toThrow(
-        ReleasePending,
+        OperationBlocked,
       );
       return countUpTo(procedures, draft, ...rest);
     });

@@ -305,7 +305,7 @@ describe('a rule that is added to a running group', () => {
   }
 
   it('keeps its keys working, without their TTLs and holds', async () => {
-    const group = await start({ log: (await running()).log });
+    const group = await start({ isContinuous: true, log: (await running()).log });
     await group.refresh();
     expect(await group.listSequences()).toMatchObject([{ state: 'pending', highest: 5_003n }]);
     expect(await add(group, 'orders')).toBe(5_004n);
@@ -318,7 +318,7 @@ describe('a rule that is added to a running group', () => {
     const without = await start({ log: (await opened()).log, rules: [] });
     await without.refresh();
     expect(await without.listSequences()).toEqual([]);
-    const group = await start({ log: without.log });
+    const group = await start({ isContinuous: true, log: without.log });
     await group.refresh();
     expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
   });
@@ -328,7 +328,7 @@ describe('a rule that is added to a running group', () => {
     const before = await running();
     await set(before, 'orders:last-export', 1_798_750_000_000n);
     await set(before, 'orders:large', 5_000_000_000n);
-    const group = await start({ log: before.log });
+    const group = await start({ isContinuous: true, log: before.log });
     await group.refresh();
     await takeRanges(group, bucket.folder());
     const restored = await opened({ lineage: 'second', log: group.log }, bucket);
@@ -357,7 +357,11 @@ describe('a rule that is added to a running group', () => {
     it.each([FORMAT_OF.sequences, NEWEST_FORMAT])(
       'starts closed if a restore in format %i has found its range',
       async (version) => {
-        const group = await start({ log: (await restored([END], version)).log, rules });
+        const group = await start({
+          isContinuous: true,
+          log: (await restored([END], version)).log,
+          rules,
+        });
         await group.refresh();
         expect(await group.listSequences()).toMatchObject([
           { state: 'pending' },
@@ -382,17 +386,30 @@ describe('a rule that is added to a running group', () => {
         prefix: `x${n}`,
         to: '900',
       }));
-      const group = await start({ log: (await restored([END, ...others])).log });
+      const group = await start({
+        isContinuous: true,
+        log: (await restored([END, ...others])).log,
+      });
       await group.refresh();
       expect(group.machine.state.sequences.image()?.former?.ends).toHaveLength(256);
       expect(await group.listSequences()).toMatchObject([{ state: 'closed', ceiling: 900n }]);
     });
   });
 
+  it.each<[string, SequenceOptions['fetchRules'], string[]]>([
+    ['have it', () => Promise.resolve([ORDERS]), ['closed']],
+    ['are down', () => Promise.reject(new Error('down')), ['closed']],
+    ['lack it', () => Promise.resolve([]), []],
+  ])('is never pending after a full restart, if the others %s', async (_, fetchRules, states) => {
+    const group = await start({ log: (await running()).log, sequences: { fetchRules } });
+    await group.refresh();
+    expect((await group.listSequences()).map(({ state }) => state)).toEqual(states);
+  });
+
   it('waits until every member has it', async () => {
     let theirs: readonly SequenceRule[] = [];
     const sequences = { fetchRules: () => Promise.resolve(theirs) };
-    const group = await start({ log: (await running()).log, sequences });
+    const group = await start({ isContinuous: true, log: (await running()).log, sequences });
     await group.refresh();
     expect(await group.listSequences()).toEqual([]);
     theirs = [ORDERS];

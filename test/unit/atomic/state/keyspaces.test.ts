@@ -13,7 +13,7 @@ import {
 import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { KEYSPACES_MAX } from '../../../../common/model/keyspace.ts';
 import type { Proposal } from '../../../../server/atomic/proposal.ts';
-import { Draft, ReleasePending } from '../../../../server/atomic/service/draft.ts';
+import { Draft, OperationBlocked } from '../../../../server/atomic/service/draft.ts';
 import { validateSnapshotStreams } from '../../../../server/atomic/snapshot/files.ts';
 import {
   encodeCloseSession,
@@ -329,7 +329,7 @@ describe('a backlog of expired reservations', () => {
     group.nowMs = 100;
     const draftOf = (name: string) => new Draft(group.state, name, { timeMs: 100, wallTimeMs: 0 });
     const rows = encodeRows([increment('k')]);
-    expect(() => draftOf('backlog').execute(rows)).toThrow(ReleasePending);
+    expect(() => draftOf('backlog').execute(rows)).toThrow(OperationBlocked);
     expect(resultAt(draftOf('calm').execute(rows), 0).value).toBe(1n);
     expect(group.status('calm', reserve('next', 'k'))).toBe(DONE);
     expect(group.value('calm', 'k')).toBe(1n);
