@@ -81,6 +81,8 @@ export class Batch {
   size = 0;
   awaited = 0;
   numbers: Numbers | undefined;
+  /** The link of the latest attempt. */
+  link: LinkService | undefined;
   failures = 0;
   lastFailure: Failure | undefined;
   #hadUnknownOutcome = false;

@@ -275,6 +275,14 @@ export class Sender implements CounterService {
     for (const { item } of this.#batches.links(matches)) this.#fail(item, cause);
   }
 
+  /** Repeats the attempts in flight on a link as after a broken stream, and ignores their results. */
+  abandon(link: LinkService, message: string): void {
+    const failure: Failure = { outcome: 'unknown', code: 'unavailable', reason: 'EAGAIN', message };
+    for (const batch of this.#batches.items()) {
+      if (batch.state === 'sent' && batch.link === link) this.#retryOrFail(batch, link, failure);
+    }
+  }
+
   /** Tries the held batches soon. A route calls it when it may have a link again. */
   wake(): void {
     if (this.#isWakeScheduled || this.#held.length === 0) return;
@@ -473,16 +481,19 @@ export class Sender implements CounterService {
 
   #attempt(batch: Batch, link: LinkService): void {
     const { route } = this.#options;
+    const { failures } = batch;
+    const isInFlight = (): boolean => batch.state === 'sent' && batch.failures === failures;
     this.#move(batch, 'sent');
+    batch.link = link;
     batch.deliver(
       link,
       (value, position) => {
         route.beforeResult?.(position);
-        if (batch.state === 'sent') this.#succeed(batch, value, position);
+        if (isInFlight()) this.#succeed(batch, value, position);
       },
       (failure) => {
         route.beforeResult?.();
-        if (batch.state === 'sent') this.#retryOrFail(batch, link, failure);
+        if (isInFlight()) this.#retryOrFail(batch, link, failure);
       },
     );
   }

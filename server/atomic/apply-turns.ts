@@ -4,6 +4,8 @@ import type { Pausable } from './state/pausable.ts';
 /** The time for which a server applies entries before it handles other events. */
 export const APPLY_TURN_MS = 20;
 const BLOCKED_POLL_MS = 1;
+/** A healthy reader ends a pause sooner. Unlike a time, this count also holds on a busy machine. */
+const LONG_PAUSE_POLLS = 50;
 
 /**
  * Spreads the applying of entries over event loop turns, so that neither a costly entry nor a backlog
@@ -20,12 +22,18 @@ export class ApplyTurns {
   readonly #isBlocked: () => boolean;
   /** Since the last pause. It adds up across calls, because one turn can have many. */
   #spentMs = 0;
+  #blockedPolls = 0;
 
   /** @param isBlocked - while it returns true, a pause does not end. */
   constructor(clock: Clock, turnMs: number, isBlocked: () => boolean) {
     this.#isBlocked = isBlocked;
     this.#clock = clock;
     this.#turnMs = turnMs;
+  }
+
+  /** Whether `isBlocked` has kept the current pause from ending for many event loop turns. */
+  get isInLongPause(): boolean {
+    return this.#blockedPolls >= LONG_PAUSE_POLLS;
   }
 
   /**
@@ -79,7 +87,9 @@ export class ApplyTurns {
       await new Promise<void>((resolve) => {
         this.#clock.after(BLOCKED_POLL_MS, resolve);
       });
+      this.#blockedPolls++;
     }
+    this.#blockedPolls = 0;
     this.#spentMs = 0;
   }
 }

@@ -159,9 +159,15 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return { hash: this.#state.hash(), index: this.#appliedIndex };
   }
 
-  /** Returns `stateHash` once no entry is partly applied. It does not wait for a snapshot's load. */
-  async settledStateHash(): Promise<ReturnType<AtomicStateMachine['stateHash']>> {
-    while (this.#turns.interruption !== undefined) await this.#turns.interruption;
+  /**
+   * Returns `stateHash` once no entry is partly applied, or undefined if that entry is already waiting
+   * for a slow save. It does not wait for a snapshot's load.
+   */
+  async settledStateHash(): Promise<ReturnType<AtomicStateMachine['stateHash']> | undefined> {
+    while (this.#turns.interruption !== undefined) {
+      if (this.isApplyBlocked()) return undefined;
+      await this.#turns.interruption;
+    }
     return this.stateHash();
   }
 
@@ -225,6 +231,10 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
       if (!(error instanceof CorruptStateError)) throw error;
     }
     return !this.#isCorrupt;
+  }
+
+  isApplyBlocked(): boolean {
+    return this.#turns.isInLongPause;
   }
 
   snapshotBytes(): number {

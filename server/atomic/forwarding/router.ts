@@ -84,6 +84,8 @@ type KeyspaceRoute = {
   readonly keyspace: string;
   readonly sender: Sender;
   readonly local: LinkService;
+  /** False if no attempt is in flight at `local`. */
+  hasUsedLocal: boolean;
   stream: LeaderStream | undefined;
   /** The lineage in which the sender has registered its session. */
   lineage: string;
@@ -200,11 +202,16 @@ export class ForwardingRouter {
     const route: KeyspaceRoute = {
       keyspace,
       local: this.#options.local(keyspace),
+      hasUsedLocal: false,
       stream: undefined,
       lineage: this.#origin.lineage,
       sender: this.#createSender({
         admit: (caller, operations, bytes) => this.#admit(route, caller, operations, bytes),
-        linkFor: (batch) => this.#linkFor(route, batch),
+        linkFor: (batch) => {
+          const link = this.#linkFor(route, batch);
+          route.hasUsedLocal ||= link === route.local;
+          return link;
+        },
         redirect: (link, _failure, batch) => this.#redirect(route, link, batch),
         timeout: timeoutOf,
         tick: () => {
@@ -306,6 +313,7 @@ export class ForwardingRouter {
     const { availability } = this.#options;
     const { sender } = route;
     this.#observe();
+    this.#leaveLocalIfBehind(route);
     if (sender.isIdle) {
       this.#active.delete(route);
       route.stream = undefined;
@@ -314,6 +322,15 @@ export class ForwardingRouter {
     const rejection = availability?.rejection();
     if (rejection === undefined || availability?.leaderCandidates().length !== 0) return;
     sender.cancelWhere(rejection, ({ state }) => state === 'held' || state === 'postponed');
+  }
+
+  /** A follower's reads, and the calls that it accepted as the leader, would wait for its apply. */
+  #leaveLocalIfBehind(route: KeyspaceRoute): void {
+    const { node, availability } = this.#options;
+    const isFollower = this.#leader !== undefined && this.#leader !== node.peer;
+    if (!route.hasUsedLocal || !isFollower || availability?.isBehind() !== true) return;
+    route.hasUsedLocal = false;
+    route.sender.abandon(route.local, 'this member is behind the leader');
   }
 
   /** A removed member can reach the leader for a while, which lets pinned callers finish. */

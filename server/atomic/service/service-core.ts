@@ -499,7 +499,10 @@ export class AtomicServiceCore implements GroupService {
   }
 
   #checkLeader(deadline: number): Failure | undefined {
-    const isLeader = this.#options.stateMachine.leaderTerm !== undefined;
+    const { stateMachine } = this.#options;
+    // A blocked state machine has not learned yet that its term has ended.
+    const isReplaced = stateMachine.isApplyBlocked() && this.leader() !== undefined;
+    const isLeader = stateMachine.leaderTerm !== undefined && !isReplaced;
     return this.#checkAvailable(deadline) ?? (isLeader ? undefined : notLeader(this.leader()));
   }
 

@@ -151,7 +151,26 @@ export function followersCanTakeOver(state: RaftState): boolean {
   if (leader.type !== 'leader') return false;
   return hasQuorum(configurationOfState(state), (peer) => {
     const progress = leader.progress.get(peer);
-    if (progress === undefined || progress.impaired || isRegressed(progress)) return false;
-    return progress.keepsUp && isReachable(state, progress);
+    return progress !== undefined && !progress.impaired && isReplicating(state, progress);
   });
+}
+
+/**
+ * Returns the voters that could take over from a leader that still votes and stores entries, starting
+ * with the most up-to-date.
+ */
+export function healthySuccessors(state: RaftState): PeerId[] {
+  const { role: leader } = state;
+  if (leader.type !== 'leader' || state.commitIndex < leader.startIndex) return [];
+  const configuration = configurationOfState(state);
+  // Only the response to a heartbeat says whether a follower is impaired.
+  const healthy = [...leader.progress.values()].filter(
+    (progress) => progress.ackedRound > 0 && !progress.impaired && isReplicating(state, progress),
+  );
+  healthy.sort((first, second) => second.matchIndex - first.matchIndex);
+  return healthy.map(({ peer }) => peer).filter((peer) => isVoter(configuration, peer));
+}
+
+function isReplicating(state: RaftState, progress: Progress): boolean {
+  return progress.keepsUp && !isRegressed(progress) && isReachable(state, progress);
 }

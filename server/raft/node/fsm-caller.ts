@@ -46,6 +46,8 @@ export class FsmCaller<Context> {
   /** The commit at the tail of the queue, if any. A later commit is merged into it. */
   #lastCommit: { to: LogIndex } | undefined;
   #busy = false;
+  /** A save holds the queue while the storage creates the snapshot's directory. */
+  #isStartingSave = false;
   #applied: LogIndex;
   /** The index of the newest snapshot queued for loading. Entries up to it may be deleted. */
   #loadingTo = LogIndex(0);
@@ -68,6 +70,11 @@ export class FsmCaller<Context> {
 
   activity(): 'idle' | 'applying' | 'saving' | 'loading' {
     return this.#activity;
+  }
+
+  /** Whether entries would wait for a snapshot or other background work of this member. */
+  isBlocked(): boolean {
+    return this.#isStartingSave || this.#deps.stateMachine.isApplyBlocked?.() === true;
   }
 
   /** Queues the entries up to `index` for applying. Consecutive commits are merged. */
@@ -145,8 +152,11 @@ export class FsmCaller<Context> {
           reject(this.#error.error);
           return;
         }
+        this.#isStartingSave = true;
         return new Promise<void>((captured) => {
           run(this.#applied, captured).then(resolve, reject).finally(captured);
+        }).then(() => {
+          this.#isStartingSave = false;
         });
       });
       this.#run();

@@ -103,7 +103,7 @@ export class NodeEngine<Context> {
       onTick: (lateByMs) => {
         this.fsm.resume();
         this.#commits.tick();
-        this.#health.check(lateByMs);
+        this.#health.check(lateByMs, this.fsm.isBlocked());
         this.#probes.tick();
       },
       onFault: (error) => {

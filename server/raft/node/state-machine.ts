@@ -39,6 +39,12 @@ export type StateMachine<Context = unknown> = {
    */
   snapshotBytes?(): number;
   /**
+   * Whether `onApply` is waiting for background work of this member, such as a slow snapshot. A
+   * leader that stays blocked transfers leadership. Called often, also during other callbacks; must
+   * not throw. Not in braft.
+   */
+  isApplyBlocked?(): boolean;
+  /**
    * Rejects if `onSnapshotLoad` could not load these files. The node calls it before a downloaded
    * snapshot replaces its own, and when it verifies its disk. It runs concurrently with other
    * callbacks and must not change the state. An error does not fail the node. Not in braft.

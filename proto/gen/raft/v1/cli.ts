@@ -370,7 +370,7 @@ export interface GetReplicaResponse {
   verified: boolean;
   /** The server's version. */
   version: string;
-  /** Hash of the counters at known_applied_index; empty while the disk is only inspected. */
+  /** Hash of the counters at known_applied_index; empty during an inspection or a blocked apply. */
   stateHash: string;
   problems: MemberProblem[];
 }

@@ -4,6 +4,7 @@ import { isRegressed } from '../../core/progress.ts';
 import { stallTimeoutMs } from '../../core/state.ts';
 import { followersCanTakeOver } from '../../core/transfer.ts';
 import type { NodeContext } from '../node-context.ts';
+import { BlockedApply } from './blocked-apply.ts';
 
 /** One observation of a queue of work. */
 type Sample = {
@@ -36,12 +37,13 @@ class StallTimer {
 
 /**
  * Watches whether this member can acknowledge and apply entries, and reports SyncStalled and
- * LogRegressed. A leader whose sync is stalled transfers leadership.
+ * LogRegressed. A leader whose sync is stalled, or whose apply is blocked, transfers leadership.
  */
 export class HealthMonitor {
   readonly #deps: NodeContext;
   readonly #sync = new StallTimer();
   readonly #apply = new StallTimer();
+  readonly #blocked: BlockedApply;
   /** The members, possibly including this one, whose regressed logs are being repaired. */
   readonly #regressed = new Set<PeerId>();
   #isSyncStalled = false;
@@ -50,11 +52,12 @@ export class HealthMonitor {
 
   constructor(deps: NodeContext) {
     this.#deps = deps;
+    this.#blocked = new BlockedApply(deps);
     this.#checkedAt = deps.state.now;
   }
 
   /** Call it after every tick. The time for which the process was paused does not count. */
-  check(lateByMs: number): void {
+  check(lateByMs: number, isApplyBlocked: boolean): void {
     const { state, persist, submit } = this.#deps;
     const elapsedMs = Math.max(0, state.now - this.#checkedAt - lateByMs);
     this.#checkedAt = state.now;
@@ -64,10 +67,11 @@ export class HealthMonitor {
     this.#setSyncStalled(this.#sync.observe(syncing, timeoutMs));
     const { commitIndex, appliedIndex } = state;
     const applying = { isWaiting: commitIndex > appliedIndex, progress: appliedIndex, elapsedMs };
-    const isApplyStalled = this.#apply.observe(applying, timeoutMs);
+    this.#blocked.observe(applying.isWaiting && isApplyBlocked, elapsedMs);
+    const isApplyStalled = this.#apply.observe(applying, timeoutMs) || this.#blocked.isImpaired;
     const impaired = this.#isSyncStalled || isApplyStalled || !state.hasSpace;
     if (impaired !== state.impaired) submit({ type: 'setImpaired', impaired });
-    if (this.#isSyncStalled) this.#handOver();
+    if (impaired) this.#handOver();
     for (const peer of this.#regressed) if (!this.#isRegressed(peer)) this.#repaired(peer);
   }
 
@@ -117,9 +121,14 @@ export class HealthMonitor {
 
   #handOver(): void {
     const { state, transferLeadership } = this.#deps;
-    if (state.now < this.#nextTransferAt || !followersCanTakeOver(state)) return;
+    if (state.now < this.#nextTransferAt) return;
+    const successor = this.#blocked.successor();
+    const shouldTransfer = this.#isSyncStalled
+      ? followersCanTakeOver(state)
+      : successor !== undefined;
+    if (!shouldTransfer) return;
     // A transfer blocks writes for up to an election timeout, so pause after one that fails.
     this.#nextTransferAt = state.now + 2 * stallTimeoutMs(state);
-    transferLeadership();
+    transferLeadership(successor);
   }
 }

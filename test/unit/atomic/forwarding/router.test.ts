@@ -575,6 +575,31 @@ describe('reads', () => {
   });
 });
 
+describe('calls in flight at the local service', () => {
+  it('move to the new leader once the member is behind, with the same write ID', async () => {
+    const member = await Member.registered();
+    member.leader = SELF;
+    const outcomes = [member.read(), member.write()];
+    const [read, write] = [member.next('read'), member.next('write')];
+    member.isBehind = true;
+    await member.clock.advance(RETRY_MS);
+    member.isBehind = false;
+    member.leader = B;
+    await member.clock.advance(RETRY_MS);
+    expect(member.received).toEqual([]);
+
+    member.isBehind = true;
+    await member.clock.advance(RETRY_MS);
+    read.succeed();
+    write.failed(READONLY);
+    expect(outcomes).toEqual([{}, {}]);
+    expect(member.received).toMatchObject([{ at: B }, { at: B, batch: write.batch }]);
+    member.next('read').succeed();
+    member.next('write').succeed();
+    expect(outcomes).toEqual([{ result: 'succeeded' }, { result: 'succeeded' }]);
+  });
+});
+
 describe('a ping', () => {
   const ping = (member: Member): Outcome =>
     member.call((call) => {

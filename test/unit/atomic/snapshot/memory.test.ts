@@ -2,9 +2,9 @@
 import { expect, it } from '@jest/globals';
 import { truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import { DEFAULT_KEYSPACE } from '../../../../common/model/keyspace.ts';
+import { OTHER_PROCESSES, until } from '../../../../scripts/until.ts';
 import { createOnDisk } from '../../../../server/atomic/snapshot/files.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { encodeDeleteKeyspace, encodeWrites } from '../../../../server/atomic/state/command.ts';
@@ -42,10 +42,12 @@ it.each([
   expect(log.write([increment('small')])).toMatchObject([{ value: 1n }]);
 
   const waiting = createKeys(log);
-  await pause(20);
+  expect(log.machine.isApplyBlocked()).toBe(false);
+  await until(() => log.machine.isApplyBlocked(), 'apply reports its wait', OTHER_PROCESSES);
   expect(log.machine.appliedIndex).toBe(log.index - 1);
   disk.resolve(undefined);
   await Promise.all([waiting, saving]);
+  expect(log.machine.isApplyBlocked()).toBe(false);
   expect(log.machine.appliedIndex).toBe(log.index);
   expect(createKeys(log)).toBeUndefined();
   await log.machine.onSnapshotLoad(await folder.reader());
