@@ -105,7 +105,8 @@ stage_budgets() {
   local list files
   list=$(list_budget_tests) || return
   mapfile -t files <<<"$list"
-  install_suite_tools && run_by_suite "${files[@]}"
+  install_suite_tools && run_by_suite "${files[@]}" &&
+    TEST_RELEASE=0.3.0 stage=budgets-0.3.0 run_by_suite test/system/mixed-versions.test.ts
 }
 
 stage_faults() {

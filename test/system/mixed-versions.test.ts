@@ -58,6 +58,7 @@ import {
   FIRST_RELEASE,
   LATEST_RELEASE,
   releaseHas,
+  RELEASES,
   type VersionNumber,
 } from '../support/releases/releases.ts';
 import { elementsOf, type RawClient } from '../support/resp/raw-client.ts';
@@ -68,7 +69,9 @@ const DAY_MS = 86_400_000;
 /** No token returns during the test. */
 const RATE = { count: 20, periodMs: 100 * DAY_MS };
 
-const release = budget({ short: LATEST_RELEASE, long: FIRST_RELEASE });
+const release =
+  RELEASES.find(({ version }) => version === process.env['TEST_RELEASE']) ??
+  budget({ short: LATEST_RELEASE, long: FIRST_RELEASE });
 /** Whether each build has what the version `since` has added. */
 const has: Record<Version, (since: VersionNumber) => boolean> = {
   old: (since) => releaseHas(release, since),
