@@ -68,6 +68,8 @@ export type Round = {
   readonly load: Load;
   /** Whether the round has proposed writes. */
   readonly isWriting: boolean;
+  /** The parts of its entry that unlock tokens. */
+  readonly unlocking: readonly Pick<Part, 'keyspace' | 'review'>[];
   /** Resolves when every batch has a response or waits again. It never rejects. */
   readonly done: Promise<unknown>;
 };
@@ -87,6 +89,7 @@ type EvaluatedBatch = {
 
 /** One keyspace's part of a round. `bytes` is at least what it adds to the entry. */
 type Part = {
+  readonly keyspace: string;
   readonly draft: Draft;
   readonly review: WriteReview;
   readonly batches: readonly EvaluatedBatch[];
@@ -157,7 +160,8 @@ export class Evaluations {
     if (parts.some(({ draft }) => draft.wasBlocked || (draft.hasEndedReservations && !isWriting))) {
       expiry.endReservations();
     }
-    return { load: loadOf(batchesOf(parts).map(({ pending }) => pending)), isWriting, done };
+    const load = loadOf(batchesOf(parts).map(({ pending }) => pending));
+    return { load, isWriting, unlocking: writing.filter(({ review }) => review.hasUnlocks), done };
   }
 
   /** Evaluates one keyspace after another. Those beyond the round's limits wait for the next one. */
@@ -173,7 +177,7 @@ export class Evaluations {
       const startedAt = clock.now();
       const review = this.#deps.locks.review(keyspace);
       const draft = new Draft(stateMachine.state, keyspace, time, (rows, procedure) =>
-        review.adjust(rows, () => arrivalOf(candidates, procedure)),
+        review.adjust(rows, () => arrivalOf(candidates, procedure), procedure),
       );
       draft.undecidedRules = this.#deps.sequences.undecidedRules(keyspace);
       const part = { ...this.#evaluate(candidates, draft, keyspace, { endsAt, bytes }), review };
@@ -232,6 +236,7 @@ export class Evaluations {
     this.#waiting.putBack(candidates.slice(batches.length));
     const bytes = from + packedBytes(evaluated.map(({ output }) => output));
     return {
+      keyspace,
       draft,
       batches,
       bytes: bytes + batches.length * (BATCH_HEADER_BYTES + keyspace.length),

@@ -53,6 +53,10 @@ export class WriteWindows<Write extends Sized> {
     return hasPassed;
   }
 
+  heldIn(keyspace: string): readonly Write[] {
+    return this.#windows.get(keyspace)?.held.items() ?? [];
+  }
+
   /** Passes all held writes of a keyspace, and returns whether there were any. */
   passAll(keyspace: string): boolean {
     const window = this.#windows.get(keyspace);

@@ -18,6 +18,8 @@ const HOLD = OPERATIONS.hold.layout.field;
 /** Bounds the work for one batch. The periodic check of the queues notices further releases. */
 const LOOKUPS_MAX = 128;
 
+type Unlock = { readonly database: number; readonly token: Key; readonly procedure: number };
+
 type Dependencies = {
   /** Returns undefined while the keyspace has none. */
   readonly waiters: () => KeyspaceWaiters | undefined;
@@ -54,7 +56,8 @@ export class WriteReview {
   readonly #trying = new Set<Waiter>();
   /** Those of them whose rows keep their place. */
   readonly #placed = new Set<Waiter>();
-  #unlocks: { readonly database: number; readonly token: Key }[] = [];
+  /** The first unlock of each token; see `idOf`. */
+  readonly #unlocks = new Map<string, Unlock>();
   #lookups = 0;
 
   constructor(deps: Dependencies) {
@@ -64,20 +67,35 @@ export class WriteReview {
   /**
    * Returns the rows, or a copy in which no lock overtakes a waiter or goes to an outdated request. An
    * unlock ends its token's wait.
+   *
+   * @param procedure - its position in the round. A request that follows the unlock of another
+   * procedure may still be older than it.
    */
-  adjust(rows: Rows, arrivalOf: (position: number) => EntryId | undefined): Rows {
-    let bytes: Uint8Array | undefined;
-    for (let row = new RowReader(rows.bytes), position = 0; row.next(); position++) {
-      if (row.layout.type === 'settle') this.#reviewRelease(row);
-      if (row.layout.type !== 'lock') continue;
-      const token = String(row.key());
-      row.next();
-      const max = this.#reviewLock(token, row, arrivalOf(position++));
-      if (max === undefined) continue;
-      bytes ??= new Uint8Array(rows.bytes);
-      writeSigned(bytes, row.offsetOf(HOLD.max), max);
-    }
-    return bytes === undefined ? rows : { ...rows, bytes };
+  adjust(rows: Rows, arrivalOf: (position: number) => EntryId | undefined, procedure = 0): Rows {
+    return withMaxima(
+      rows,
+      (token, hold, position) => {
+        const unlock = this.#unlocks.get(idOf(hold.database, token));
+        if (unlock !== undefined && unlock.procedure !== procedure) return 0;
+        return this.#reviewLock(token, hold, arrivalOf(position));
+      },
+      (settle) => {
+        if (isUnlock(settle))
+          this.#addUnlock({ database: settle.database, token: settle.key(), procedure });
+        this.#reviewRelease(settle);
+      },
+    );
+  }
+
+  get hasUnlocks(): boolean {
+    return this.#unlocks.size > 0;
+  }
+
+  /** Denies the unlocked tokens in rows that were reviewed earlier, but enter the log later. */
+  adjustOvertaken(rows: Rows): Rows {
+    return withMaxima(rows, (token, { database }) =>
+      this.#unlocks.has(idOf(database, token)) ? 0 : undefined,
+    );
   }
 
   /** Returns the call with adjusted rows. Its success calls `applied`. */
@@ -95,7 +113,7 @@ export class WriteReview {
       },
       failed: (failure) => {
         // A rejected batch is resent, and its own unlocks must not make its locks outdated.
-        this.#unlocks = [];
+        this.#unlocks.clear();
         call.failed(failure);
       },
     };
@@ -103,7 +121,8 @@ export class WriteReview {
 
   /** Call it once later writes follow the rows. A grant can then share the commit of a release. */
   submitted(): void {
-    for (const { database, token } of this.#unlocks) this.#deps.recordUnlock(database, token);
+    for (const { database, token } of this.#unlocks.values())
+      this.#deps.recordUnlock(database, token);
     for (const [queue, release] of this.#releases) this.#deps.serve(queue, release);
   }
 
@@ -145,17 +164,21 @@ export class WriteReview {
     if (!isFenceUndecided) return false;
     if (hold.ttlMs !== undefined) return true;
     // The applied state lacks the unlocks among the earlier rows.
-    if (this.#unlocks.length > 0) return false;
+    if (this.hasUnlocks) return false;
     if (counters.describeReservation(token, database) !== undefined) return true;
     const { amount, max } = claimOf(permits);
     return counters.lockedAmountOf(name, database) + amount > max;
+  }
+
+  #addUnlock(unlock: Unlock): void {
+    const id = idOf(unlock.database, unlock.token);
+    if (!this.#unlocks.has(id)) this.#unlocks.set(id, unlock);
   }
 
   #reviewRelease(row: RowReader): void {
     const { counters, remove } = this.#deps;
     const { database, startAt, endAt, parts } = row;
     const token = row.key();
-    if (isUnlock(row)) this.#unlocks.push({ database, token });
     const waiters = this.#deps.waiters();
     if (waiters === undefined) return;
     const waiter = waiters.tokens.get(idOf(database, token));
@@ -168,4 +191,24 @@ export class WriteReview {
     const bytes = new Uint8Array(row.bytes.subarray(startAt, endAt + part.endAt));
     this.#releases.set(queue, { bytes, count: 2, hasAbsoluteTimes: false });
   }
+}
+
+/** Visits locks and settlements in order. Returns the rows, or a copy with the maxima from `maxOf`. */
+function withMaxima(
+  rows: Rows,
+  maxOf: (token: string, hold: RowReader, position: number) => number | undefined,
+  onSettle?: (settle: RowReader) => void,
+): Rows {
+  let bytes: Uint8Array | undefined;
+  for (let row = new RowReader(rows.bytes), position = 0; row.next(); position++) {
+    if (row.layout.type === 'settle') onSettle?.(row);
+    if (row.layout.type !== 'lock') continue;
+    const token = String(row.key());
+    row.next();
+    const max = maxOf(token, row, position++);
+    if (max === undefined) continue;
+    bytes ??= new Uint8Array(rows.bytes);
+    writeSigned(bytes, row.offsetOf(HOLD.max), max);
+  }
+  return bytes === undefined ? rows : { ...rows, bytes };
 }
