@@ -1,6 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
 import { PARTS, WORKLOAD_NAMES, type Part, type Workload } from './comparison/workloads.ts';
+import { LOCK_PARTS, type LockPart } from './modes/locks.ts';
 import { DIMENSIONS, type Dimension } from './modes/scale.ts';
 
 export type Flags = {
@@ -19,7 +20,7 @@ export type Flags = {
   readonly scale?: readonly number[];
   readonly of: Dimension;
   readonly overload?: number;
-  readonly locks?: true;
+  readonly locks?: true | LockPart;
   readonly users?: true;
   readonly turns?: RegExp;
   readonly operator?: number;
@@ -141,9 +142,9 @@ function modeOptions(): readonly Option[] {
       'measure throughput at each size of the --of dimension, such as 1000,1000000',
     ).argParser(numbers(COUNTERS_MAX)),
     new Option(
-      '--locks',
-      "compare a contended lock with polled SET NX and with etcd's Mutex; the first build requires Go",
-    ),
+      '--locks [part]',
+      "compare a contended lock with polled SET NX and etcd's Mutex (peers; the first build requires Go), and one shared connection with one for each caller (sharing); default: both",
+    ).choices(LOCK_PARTS),
     new Option(
       '--users',
       "compare authenticated with anonymous INCR, a sequence with a plain key, and scripts in 32 keyspaces with one, and measure one caller beside another user's flood; the first build requires Go",

@@ -32,7 +32,7 @@ function measureServers(flags: Flags, options: ModeOptions): Promise<Outcome> {
   if (requestIds !== undefined) return measureRequestIds({ ...options, windowSeconds: requestIds });
   if (snapshot !== undefined) return measureLoopDelay({ ...options, counters: snapshot });
   if (scale !== undefined) return measureScale({ ...options, sizes: scale, of: flags.of });
-  if (flags.locks === true) return measureLocks(options);
+  if (flags.locks !== undefined) return measureLocks(options, flags.locks);
   if (flags.users === true) return measureUsers(options);
   if (turns !== undefined) return measureTurns({ ...options, filter: turns });
   if (overload !== undefined) return measureOverload({ ...options, times: overload });

@@ -95,7 +95,13 @@ it.each([
       ],
     },
   ],
-  ['--locks', { loads: Array(5).fill({ slots: [{ grantsPerSecond: atLeast(1) }] }) }],
+  [
+    '--locks',
+    {
+      loads: Array(5).fill({ slots: [{ grantsPerSecond: atLeast(1) }] }),
+      sharing: [{ holdMs: 50 }, { holdMs: 1, shared: [atLeast(1)] }],
+    },
+  ],
   ['--memory=1000', { memory: [{ when: 'empty' }, { when: 'written' }, { when: 'restarted' }] }],
   ['--names=1000', { samples: [{ keys: 0 }, { keys: 1_000 }, { keys: 1_000 }] }],
   [

@@ -5,7 +5,11 @@ import { EtcdServers } from '../systems/etcd-servers.ts';
 import { GoClient, type ContentionOutcome, type ContentionPlan } from '../systems/go-client.ts';
 import { buildPeers } from '../systems/targets.ts';
 import { orderIn } from './alternation.ts';
+import { measureSharing } from './lock-sharing.ts';
 import type { ModeOptions, Outcome } from './mode.ts';
+
+export const LOCK_PARTS = ['peers', 'sharing'] as const;
+export type LockPart = (typeof LOCK_PARTS)[number];
 
 const CONTENTION = { inFlight: 16, holdMs: 1 };
 /** One lock makes few calls a second, so the servers take several slots to optimize their code. */
@@ -30,8 +34,21 @@ const FIGURES: readonly (readonly [title: string, figure: (slot: Slot) => number
   ['p99 wait in ms', (slot) => slot.p99WaitMs],
 ];
 
+/** Runs one part, or both for `true`. */
+export async function measureLocks(options: ModeOptions, part: LockPart | true): Promise<Outcome> {
+  if (part === 'peers') return measurePeers(options);
+  if (part === 'sharing') return measureSharing(options);
+  const peers = await measurePeers(options);
+  const sharing = await measureSharing(options);
+  return {
+    table: `${peers.table}\n\n${sharing.table}`,
+    data: { ...peers.data, ...sharing.data },
+    failures: peers.failures + sharing.failures,
+  };
+}
+
 /** Measures how often a contended lock changes hands, and how long its callers wait. */
-export async function measureLocks(options: ModeOptions): Promise<Outcome> {
+async function measurePeers(options: ModeOptions): Promise<Outcome> {
   const { servers: size, rounds, length, stop, print } = options;
   const program = await buildPeers(print);
   await using own = await AtomicraftServers.start({ size, resp: true });
