@@ -23,9 +23,14 @@ export class RecentUnlocks {
   /** For each keyspace, the latest entry whose unlocks may have been evicted. */
   readonly #evicted = new Map<string, EntryId>();
   #snapshot: EntryId | undefined;
+  readonly #generationBytesMax: number;
+
+  constructor(generationBytesMax = GENERATION_BYTES_MAX) {
+    this.#generationBytesMax = generationBytesMax;
+  }
 
   record(keyspace: string, database: number, token: Key, entry: EntryId): void {
-    if (this.#newerBytes >= GENERATION_BYTES_MAX) this.#evictOlder();
+    if (this.#newerBytes >= this.#generationBytesMax) this.#evictOlder();
     const id = `${database} ${token}`;
     const records = this.#newer.get(keyspace) ?? {
       tokens: new Map<string, EntryId>(),

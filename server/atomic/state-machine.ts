@@ -69,6 +69,8 @@ export type AtomicStateMachineOptions = {
   readonly clock?: Clock;
   /** The time after which `onApply` yields to the event loop. By default, only `FrozenReaders` makes it wait. */
   readonly applyTurnMs?: number;
+  /** The size of each generation of `RecentUnlocks`. */
+  readonly unlockBytesMax?: number;
   /** Creates snapshot files. Defaults to the real file system. */
   readonly createFile?: CreateFile;
   /** Runs a full garbage collection, so that a loaded snapshot reuses the old state's memory. */
@@ -80,7 +82,7 @@ export type AtomicStateMachineOptions = {
 /** The replicated counters of one group on one member. */
 export class AtomicStateMachine implements StateMachine<Proposal> {
   readonly outputs = new RecentOutputs();
-  readonly unlocks = new RecentUnlocks();
+  readonly unlocks: RecentUnlocks;
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #turns: ApplyTurns;
@@ -104,6 +106,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
 
   constructor(options: AtomicStateMachineOptions = {}) {
     this.#state = new AtomicState(options.mapCapacity ?? 0);
+    this.unlocks = new RecentUnlocks(options.unlockBytesMax);
     this.#logger = options.logger ?? silentLogger;
     this.#clock = options.clock ?? systemClock;
     this.#turns = new ApplyTurns(

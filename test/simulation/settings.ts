@@ -86,6 +86,12 @@ export type Settings = {
   readonly lockCallers: number;
   /** The share of the clients' calls and procedures that use the same locks without waiting, or their keys. */
   readonly lockShare: number;
+  /** The number of callers that give up on a request for a lock, and unlock its token. */
+  readonly lockQuitters: number;
+  /** With such callers, the chance that a request for a lock is delayed between two members. */
+  readonly lockDelayChance: number;
+  /** The size of each generation of a member's records of unlocks. One record has about 130 bytes. */
+  readonly unlockBytesMax: number;
   /** The share of the run after which servers begin to be upgraded. */
   readonly upgradeAfter: number | undefined;
   /** The share of the calls in `namedShare` that use the rows that only members may send. */
@@ -211,6 +217,7 @@ export function drawSteadySettings(seed: number): Settings {
     ...drawTextSettings(new SimulationRandom(seed, 'texts')),
     ...drawProcedureSettings(new SimulationRandom(seed, 'procedures')),
     ...drawLockSettings(new SimulationRandom(seed, 'locks')),
+    ...drawUnlockSettings(new SimulationRandom(seed, 'unlocks')),
   };
 }
 
@@ -247,6 +254,14 @@ function drawProcedureSettings(random: SimulationRandom) {
 function drawLockSettings(random: SimulationRandom) {
   if (random.chance(0.15)) return { lockCallers: 0, lockShare: 0 };
   return { lockCallers: random.integer(3, 6), lockShare: random.pick([0.05, 0.15]) ?? 0 };
+}
+
+function drawUnlockSettings(random: SimulationRandom) {
+  return {
+    lockQuitters: random.pick([0, 1, 2, 3]) ?? 0,
+    lockDelayChance: random.pick([0.05, 0.2]) ?? 0,
+    unlockBytesMax: random.pick([100, 1_000, AMPLE_BYTES]) ?? AMPLE_BYTES,
+  };
 }
 
 function drawRedisSettings(random: SimulationRandom) {

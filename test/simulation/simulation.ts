@@ -42,6 +42,8 @@ import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
 import type { LockEvent } from './locks/events.ts';
 import { LockCaller } from './locks/lock-caller.ts';
 import { observeProposals } from './locks/lock-order.ts';
+import { LockQuitter } from './locks/lock-quitter.ts';
+import { RequestDelays } from './locks/request-delays.ts';
 
 /** The result of one run. */
 export type SimulationResult = {
@@ -110,6 +112,7 @@ const BLACK_BOX_LIMITS: Partial<Settings> = {
   procedureShare: 0,
   lockShare: 0,
   lockCallers: 0,
+  lockQuitters: 0,
   overlapShare: 0,
   barriers: false,
   deleteChance: 0,
@@ -150,7 +153,8 @@ class Simulation {
   readonly #servers: readonly SimulatedServer[];
   readonly #serversByPeer: ReadonlyMap<PeerId, SimulatedServer>;
   readonly #clients: readonly SimulatedClient[];
-  readonly #lockCallers: readonly LockCaller[];
+  readonly #lockCallers: readonly (LockCaller | LockQuitter)[];
+  readonly #delays: RequestDelays;
   /** A client that runs only while the fault tolerance is checked. */
   readonly #probe: SimulatedClient;
   readonly #newClient: NewClient;
@@ -185,6 +189,7 @@ class Simulation {
     this.#settings = this.#blackBoxes.size === 0 ? settings : { ...settings, ...BLACK_BOX_LIMITS };
     this.#random = new SimulationRandom(seed, 'processes');
     this.#scheduler = new Scheduler(new SimulationRandom(seed, 'order'));
+    this.#delays = new RequestDelays(this.#settings, this.#scheduler);
     this.#timers = new FaultTimers(this.#scheduler);
     this.#toleranceOf = options.bug?.faultTolerance ?? faultTolerance;
     this.#trace = new Trace(() => this.#scheduler.now(), options.readable ?? false);
@@ -239,6 +244,7 @@ class Simulation {
       this.#recovery?.start();
       await this.#scheduler.run(endMs);
       for (const caller of this.#lockCallers) caller.stop();
+      this.#delays.stop();
       await this.#checkTolerance();
       await this.#heal();
       await this.#serveLockCallers();
@@ -331,7 +337,7 @@ class Simulation {
     });
   }
 
-  #newLockCallers({ call }: ClientNetwork): readonly LockCaller[] {
+  #newLockCallers({ call }: ClientNetwork): readonly (LockCaller | LockQuitter)[] {
     const deps = {
       settings: this.#settings,
       scheduler: this.#scheduler,
@@ -340,7 +346,11 @@ class Simulation {
       servers: this.#servers,
       call,
     };
-    return Array.from({ length: this.#settings.lockCallers }, (_, at) => new LockCaller(deps, at));
+    const { lockCallers, lockQuitters } = this.#settings;
+    return [
+      ...Array.from({ length: lockCallers }, (_, at) => new LockCaller(deps, at)),
+      ...Array.from({ length: lockQuitters }, (_, at) => new LockQuitter(deps, at)),
+    ];
   }
 
   #clientFactory(network: ClientNetwork): NewClient {
@@ -399,6 +409,7 @@ class Simulation {
       clock,
       network: this.#network,
       random: this.#random,
+      delays: this.#delays,
       targetAt: (peer) => this.#serverOf(peer)?.node()?.forwardingTarget,
     });
     return startCounterNode({
@@ -610,7 +621,7 @@ class Simulation {
   /** Checks that every waiter gets its lock in a healed group. */
   async #serveLockCallers(): Promise<void> {
     if (this.#verifier.failure() !== undefined) return;
-    for (const caller of this.#lockCallers) caller.waitForGrant();
+    for (const caller of this.#lockCallers) if (caller instanceof LockCaller) caller.waitForGrant();
     await this.#runUntilResolved(() => this.#disagreement());
   }
 

@@ -14,6 +14,7 @@ import { RecentStates, type Span } from './recent-states.ts';
 import { isSameResult, isUnloggedWrite, SEARCHED_MS } from './unlogged-writes.ts';
 import { check } from './violation.ts';
 import { LockHolders } from '../locks/lock-holders.ts';
+import { UnlockedTokens } from '../locks/unlocked-tokens.ts';
 
 type CompletedWrite = Write & { readonly requestId?: string | undefined };
 
@@ -36,6 +37,7 @@ export class KeyspaceHistory {
   readonly #states = new RecentStates();
   readonly procedures = new ProcedureHistory(this.#states);
   readonly locks = new LockHolders(this.#states);
+  readonly unlocks = new UnlockedTokens(this.#states);
   /** For each database, the number of keys from each log index on at which it changed. */
   readonly #sizes = new Map<number, { readonly from: number; readonly size: number }[]>(
     USED_DATABASES.map((database) => [database, [{ from: 0, size: 0 }]]),
@@ -48,6 +50,7 @@ export class KeyspaceHistory {
   committed(index: number, keys: KeysModel): void {
     const { timeMs, reservations } = keys;
     this.#reservations.committed(index, reservations);
+    this.unlocks.committed(reservations);
     this.#states.add(index, keys);
     for (const [database, sizes] of this.#sizes) {
       const size = keys.sizeOf(database);

@@ -25,6 +25,8 @@ export type CounterRequest =
       readonly waitMs: number;
       readonly signal: AbortSignal;
     }
+  /** A whole wait, whose calls the member makes, as for a Redis command. */
+  | { readonly type: 'lockWait'; readonly request: LockRequest; readonly waitMs: number }
   | { readonly type: 'procedure'; readonly procedure: Procedure }
   | { readonly type: 'registerSession' }
   | { readonly type: 'deleteKeyspace' }
@@ -78,6 +80,8 @@ export type RequestEnvelope = {
   readonly isOnlyCopy?: boolean;
   /** The highest commit position that the client has seen, as text. */
   readonly position: string | undefined;
+  /** Called when a member begins to serve the request. */
+  readonly onServed?: (() => void) | undefined;
 };
 
 export type Reply<Body = CounterResponse> = {

@@ -1,132 +1,103 @@
 import { STOPPING } from '../../../common/counters/failure.ts';
-import type { LockRequest, LockResult } from '../../../common/counters/locks.ts';
+import {
+  lockOperations,
+  type LockRequest,
+  type LockResult,
+} from '../../../common/counters/locks.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import { DONE, MEMORY_FULL, NOT_APPLIED, STILL_WAITING } from '../../../common/counters/results.ts';
 import type { LockCall } from '../../../common/counters/service.ts';
-import { callMetadata } from '../../../common/grpc/call-metadata.ts';
-import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { acquireLock } from '../../../common/session/acquire-lock.ts';
-import { fail } from '../../../server/raft/index.ts';
 import { check } from '../checkers/violation.ts';
 import { spanOf, type OperationStart } from '../clients/client-recorder.ts';
-import type { Call, CounterRequest } from '../clients/counter-service.ts';
+import type { Call } from '../clients/counter-service.ts';
 import { describe } from '../clients/write-identity.ts';
-import { inDatabase } from '../model/place.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
-import type { Lineages } from '../observers/lineages.ts';
-import { SimulationRandom } from '../random.ts';
-import type { Scheduler } from '../runtime/scheduler.ts';
-import type { Trace } from '../runtime/trace.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
-import type { Settings } from '../settings.ts';
-import type { LockEvent } from './events.ts';
+import { Contender, THINK_MS, writeOf, type Claim, type Dependencies } from './contender.ts';
 import type { Grant } from './lock-holders.ts';
-import { drawLockRequest, unlockRows } from './workload.ts';
-
-type Dependencies = {
-  readonly settings: Settings;
-  readonly scheduler: Scheduler;
-  readonly lineages: Lineages;
-  readonly trace: Trace;
-  readonly servers: readonly SimulatedServer[];
-  readonly call: Call;
-};
+import { unlockRows } from './workload.ts';
 
 /** The use of one token, from its first call until it is released or abandoned. */
-type Turn = Pick<Grant, 'request' | 'requestedAtMs'> & {
-  readonly keyspace: string;
+type Turn = Claim & {
+  readonly requestedAtMs: number;
   readonly grants: { readonly grant: Grant; readonly observer: GroupObserver }[];
 };
 
 const WAITS_MS = [0, 100, 700, 4_000, 4_000] as const;
 /** Longer than a run, so only the queue can end such a wait. */
 const ENDLESS_MS = 10_000_000;
-const THINK_MS = 400;
-const CALL_TIMEOUT_MS = 3_000;
+const SHORT_WAITS_MS = [0, 21, 100] as const;
+const REPEATS_MAX = 12;
+/** A few pauses between two short waits outlast the token's presence. */
+const REPEAT_PAUSES_MS = [1, 30, 200] as const;
 /** Stamps are whole milliseconds. */
 const ROUNDING_MS = 2;
 
 /** A caller that waits for one lock at a time, at any member. It then renews, releases or abandons it. */
-export class LockCaller {
-  readonly events: LockEvent[] = [];
-  readonly #deps: Dependencies;
-  readonly #name: string;
-  readonly #random: SimulationRandom;
-  #turns = 0;
-  #isStopped = false;
-  #isBusy = false;
-
+export class LockCaller extends Contender {
   constructor(deps: Dependencies, number: number) {
-    this.#deps = deps;
-    this.#name = `locker ${number}`;
-    this.#random = new SimulationRandom(deps.settings.seed, this.#name);
-  }
-
-  isBusy(): boolean {
-    return this.#isBusy;
-  }
-
-  /** Takes turns until `stop` is called. */
-  start(): void {
-    this.#run(async () => {
-      while (!this.#isStopped) {
-        await this.#takeTurn(this.#newTurn());
-        await this.#pause(THINK_MS);
-      }
-    });
-  }
-
-  stop(): void {
-    this.#isStopped = true;
+    super(deps, `locker ${number}`);
   }
 
   /** Stays busy until it has had a lock, or has found the memory full. */
   waitForGrant(): void {
-    this.#run(async () => {
+    this.run(async () => {
       const turn = this.#newTurn();
-      while ((await this.#acquire(turn, ENDLESS_MS)) === undefined) await this.#pause(THINK_MS);
+      while ((await this.#acquire(turn, ENDLESS_MS)) === undefined) await this.pause(THINK_MS);
       await this.#end(turn);
     });
   }
 
-  #run(work: () => Promise<void>): void {
-    this.#isBusy = true;
-    work().then(
-      () => (this.#isBusy = false),
-      (error: unknown) => this.#deps.lineages.verifier.fail(error),
-    );
-  }
-
   #newTurn(): Turn {
-    const { settings, scheduler } = this.#deps;
-    const random = this.#random;
-    const request = drawLockRequest(random, `${this.#name}/${++this.#turns}`);
-    // The deletion of a keyspace ends its locks, and restarts its fencing numbers.
-    const isInAny = settings.deleteChance === 0 && random.chance(0.3);
-    return {
-      keyspace: (isInAny ? random.pick(settings.keyspaces) : undefined) ?? DEFAULT_KEYSPACE,
-      request: { ...request, database: settings.textShare > 0 && random.chance(0.2) ? 1 : 0 },
-      requestedAtMs: scheduler.now(),
-      grants: [],
-    };
+    return { ...this.drawClaim(), requestedAtMs: this.deps.scheduler.now(), grants: [] };
   }
 
-  async #takeTurn(turn: Turn): Promise<void> {
-    const random = this.#random;
+  protected override async takeTurn(): Promise<void> {
+    const turn = this.#newTurn();
+    const { random } = this;
     do {
       const isHolder = turn.grants.length > 0;
       const cancelAfterMs = random.chance(0.25) ? random.exponential(200) : undefined;
       if (isHolder && random.chance(0.4)) await this.#extend(turn);
+      else if (turn.request.keepsPlace === true && random.chance(0.7))
+        await this.#repeatShortWaits(turn);
       else await this.#acquire(turn, random.pick(WAITS_MS) ?? 0, cancelAfterMs);
-      await this.#pause(turn.request.ttlMs / 4);
-    } while (!this.#isStopped && random.chance(0.5));
+      await this.pause(turn.request.ttlMs / 4);
+    } while (!this.isStopped && random.chance(0.5));
     await this.#end(turn);
+  }
+
+  /** Waits as a caller on a shared connection does, whose commands the Redis port ends early. */
+  async #repeatShortWaits(turn: Turn): Promise<void> {
+    const { random } = this;
+    for (let repeats = 0; repeats <= REPEATS_MAX && !this.isStopped; repeats++) {
+      if (repeats > 0) this.events.push('a short wait is repeated');
+      const status = random.chance(0.5)
+        ? await this.#acquire(turn, random.pick(SHORT_WAITS_MS) ?? 0)
+        : await this.#acquireWithRows(turn);
+      if (repeats > 0 && status === DONE) this.events.push('a repeated wait gets its lock');
+      if (status !== NOT_APPLIED) return;
+      await this.pause(random.pick(REPEAT_PAUSES_MS) ?? 0);
+    }
+  }
+
+  async #acquireWithRows(turn: Turn): Promise<number | undefined> {
+    const { scheduler, lineages } = this.deps;
+    const start = { calledAtMs: scheduler.now(), committed: lineages.committedIndexes() };
+    const { body, observer } = await this.#write(turn, lockOperations(turn.request));
+    const result = body.type === 'results' ? body.results[0] : undefined;
+    if (result === undefined || observer === undefined) return undefined;
+    lineages.verifier.tryVerify(() => {
+      this.#record(turn, result, start, observer);
+    });
+    return result.status;
   }
 
   /** Returns the status, or undefined after a failure. */
   async #acquire(turn: Turn, waitMs: number, cancelAfterMs?: number): Promise<number | undefined> {
-    const { scheduler } = this.#deps;
-    const server = this.#anyServer();
+    const { scheduler } = this.deps;
+    const server = this.anyServer();
     const cancellation = new AbortController();
     if (cancelAfterMs !== undefined) {
       const gate = server.gate();
@@ -146,11 +117,11 @@ export class LockCaller {
   }
 
   async #lock(turn: Turn, server: SimulatedServer, call: LockCall): Promise<void> {
-    const { scheduler, lineages } = this.#deps;
+    const { scheduler, lineages } = this.deps;
     const { request, signal, waitsUntil } = call;
     const start = { calledAtMs: scheduler.now(), committed: lineages.committedIndexes() };
     const waitMs = Math.max(0, waitsUntil - start.calledAtMs);
-    const { body, observer } = await this.#send(turn, server, {
+    const { body, observer } = await this.send(turn, server, {
       type: 'lock',
       request,
       waitMs,
@@ -174,7 +145,7 @@ export class LockCaller {
     { calledAtMs, waitMs }: OperationStart & { readonly waitMs: number },
   ): void {
     if (status === DONE || status === MEMORY_FULL) return;
-    const elapsedMs = this.#deps.scheduler.now() - calledAtMs;
+    const elapsedMs = this.deps.scheduler.now() - calledAtMs;
     const hasTimedOut = status === NOT_APPLIED && elapsedMs >= this.#shortest(waitMs);
     check(
       hasTimedOut || (status === STILL_WAITING && waitMs > 0),
@@ -188,7 +159,7 @@ export class LockCaller {
   #record(turn: Turn, result: LockResult, start: OperationStart, observer: GroupObserver): void {
     const { keyspace, request, requestedAtMs, grants } = turn;
     const { locks } = observer.counters.of(keyspace);
-    const returnedAtMs = this.#deps.scheduler.now();
+    const returnedAtMs = this.deps.scheduler.now();
     if (result.status !== DONE) {
       locks.denied(request, returnedAtMs);
       return;
@@ -202,7 +173,7 @@ export class LockCaller {
   }
 
   async #extend(turn: Turn): Promise<void> {
-    const { scheduler, lineages } = this.#deps;
+    const { scheduler, lineages } = this.deps;
     const { keyspace, request, grants } = turn;
     const { token, ttlMs } = request;
     const heldUntilMs = scheduler.now() + this.#shortest(ttlMs);
@@ -222,7 +193,7 @@ export class LockCaller {
   }
 
   async #end(turn: Turn): Promise<void> {
-    if (this.#random.chance(0.25)) {
+    if (this.random.chance(0.25)) {
       if (turn.grants.length > 0) this.events.push('a holder abandons its lock');
       return;
     }
@@ -231,33 +202,11 @@ export class LockCaller {
   }
 
   #write(turn: Turn, rows: readonly RowOperation[]): ReturnType<Call> {
-    const operations = rows.map((row) => inDatabase(turn.request.database, row));
-    return this.#send(turn, this.#anyServer(), { type: 'write', operations, transaction: false });
-  }
-
-  async #send(
-    { keyspace }: Turn,
-    { peer }: SimulatedServer,
-    request: CounterRequest,
-  ): ReturnType<Call> {
-    const { call, trace } = this.#deps;
-    const caller = callMetadata('simulated', { clusterId: '', lineage: '' });
-    const envelope = { request, keyspace, caller, position: undefined };
-    const reply = await call(peer, envelope, CALL_TIMEOUT_MS);
-    trace.event(this.#name, () => `${describe(request)} at ${peer}: ${describe(reply.body)}`);
-    return reply;
+    return this.send(turn, this.anyServer(), writeOf(turn, rows));
   }
 
   /** Returns the real time that a duration takes on the fastest clock. */
   #shortest(durationMs: number): number {
-    return durationMs / (1 + this.#deps.settings.clockRateError) - ROUNDING_MS;
-  }
-
-  #anyServer(): SimulatedServer {
-    return this.#random.pick(this.#deps.servers) ?? fail('the group has no servers');
-  }
-
-  #pause(meanMs: number): Promise<void> {
-    return this.#deps.scheduler.sleep(this.#random.exponential(meanMs));
+    return durationMs / (1 + this.deps.settings.clockRateError) - ROUNDING_MS;
   }
 }

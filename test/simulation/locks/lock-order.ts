@@ -1,20 +1,33 @@
-import { claimOf, type LockRequest } from '../../../common/counters/locks.ts';
-import { STILL_WAITING } from '../../../common/counters/results.ts';
+import { arrivalAt, type EntryId } from '../../../common/counters/arrivals.ts';
+import { claimOf, permitsOf, type LockRequest } from '../../../common/counters/locks.ts';
+import type { RowOperation } from '../../../common/counters/operation.ts';
+import { NOT_APPLIED, STILL_WAITING } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import type { Rows } from '../../../common/counters/rows.ts';
-import type { LinkService, LockCall } from '../../../common/counters/service.ts';
+import type { LinkService, LockCall, WriteCall } from '../../../common/counters/service.ts';
 import type { BatchPacer } from '../../../server/atomic/service/batch-pacer.ts';
 import { WriteBatcher } from '../../../server/atomic/service/writes.ts';
+import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { Clock } from '../../../server/raft/index.ts';
 import type { Verifier } from '../checkers/verifier.ts';
 import { check } from '../checkers/violation.ts';
 import { describe } from '../clients/write-identity.ts';
-import { placeIn, placeOf, type Place } from '../model/place.ts';
+import { databaseAt, placeIn, placeOf, type Place } from '../model/place.ts';
 import { patch, replaced } from '../mutants/bug.ts';
 
 /** The documented times for which a waiter without a call blocks others, and keeps its rank. */
 const PRESENT_MS = 500;
 const RANK_MS = 30_000;
+/** A tick can fall on the very end of a presence. */
+const ROUNDING_MS = 0.001;
+
+type Dependencies = {
+  readonly clock: Clock;
+  readonly verifier: Verifier;
+  readonly machine: AtomicStateMachine;
+  /** Called for each copy of an unlock that the server receives. */
+  readonly onUnlock: (keyspace: string, token: string) => void;
+};
 
 /** A token that has called this server. Calls are numbered in order of arrival. */
 type Token = {
@@ -27,8 +40,10 @@ type Token = {
   /** When a call has last confirmed `rank`. */
   rankedAt: number;
   presentUntil: number;
-  /** Whether the leader has proposed an unlock or a possible grant, after which its rank is unknown. */
+  /** Whether it may have been unlocked or granted, after which its rank is unknown. */
   hasHadTurn: boolean;
+  /** The number of its proposals that may succeed, and have no result yet. */
+  undecided: number;
   readonly open: Set<LockCall>;
   /** The open calls that are known to be in the queue. */
   readonly queued: Set<LockCall>;
@@ -48,8 +63,8 @@ export function observeProposals(): () => void {
   const real = Object.getOwnPropertyDescriptors(WriteBatcher.prototype);
   return patch(WriteBatcher.prototype, {
     add(keyspace, call, load) {
-      ORDERS.get(this.pacer)?.proposed(keyspace, call.batch.rows);
-      real.add.value?.call(this, keyspace, call, load);
+      const observed = ORDERS.get(this.pacer)?.proposed(keyspace, call) ?? call;
+      real.add.value?.call(this, keyspace, observed, load);
     },
   });
 }
@@ -59,15 +74,13 @@ export function observeProposals(): () => void {
  * It follows the calls and the proposals, and does not read the server's queues.
  */
 export class LockOrder {
-  readonly #clock: Clock;
-  readonly #verifier: Verifier;
+  readonly #deps: Dependencies;
   /** The tokens of waiting callers are unique in the whole run. */
   readonly #tokens = new Map<string, Token>();
   #calls = 0;
 
-  constructor(clock: Clock, verifier: Verifier) {
-    this.#clock = clock;
-    this.#verifier = verifier;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   watch({ pacer }: { readonly pacer: BatchPacer }): void {
@@ -75,7 +88,13 @@ export class LockOrder {
   }
 
   audited(local: LinkService, keyspace: string): LinkService {
-    return replaced(local, { lock: (call) => this.#lock(local, keyspace, call) });
+    return replaced(local, {
+      lock: (call) => this.#lock(local, keyspace, call),
+      write: (call) => {
+        this.received(keyspace, call.batch.rows);
+        local.write(call);
+      },
+    });
   }
 
   leaderStopped(): void {
@@ -86,19 +105,54 @@ export class LockOrder {
     }
   }
 
-  proposed(keyspace: string, encoded: Rows): void {
-    if (this.#tokens.size === 0) return;
+  /** Call it before the server handles the rows of a write or of a procedure. */
+  received(keyspace: string, encoded: Rows): void {
+    if (encoded.count < 2) return;
     const rows = decodeRows(encoded);
-    for (const [at, { type, key }] of rows.entries()) {
-      const token = this.#tokens.get(`${key}`);
-      const hold = rows[at + 1];
-      if (type === 'settle' && token !== undefined) token.hasHadTurn = true;
-      if (type !== 'lock' || hold?.type !== 'hold') continue;
-      const maySucceed = hold.amount <= hold.max;
-      if (token !== undefined) this.#proposedFor(token, maySucceed);
-      if (maySucceed)
-        this.attempted(keyspace, { token: `${key}`, lock: placeOf(hold), max: Number(hold.max) });
+    for (const { request } of locksIn(rows)) {
+      if (request.keepsPlace) this.#arrive(keyspace, request);
     }
+    for (const { key } of rows.filter(({ type }) => type === 'settle')) {
+      const token = this.#tokens.get(`${key}`);
+      if (token !== undefined) token.hasHadTurn = true;
+      this.#deps.onUnlock(keyspace, `${key}`);
+    }
+  }
+
+  /** Checks a write, and returns a call that also observes its results. */
+  proposed(keyspace: string, call: WriteCall): WriteCall {
+    if (this.#tokens.size === 0) return call;
+    const listeners: ((statuses?: Uint8Array) => void)[] = [];
+    for (const { at, request, hold } of locksIn(decodeRows(call.batch.rows))) {
+      const maySucceed = hold.amount <= hold.max;
+      if (maySucceed)
+        this.attempted(keyspace, {
+          token: request.token,
+          lock: placeOf(hold),
+          max: Number(hold.max),
+        });
+      const token = this.#tokens.get(request.token);
+      if (token === undefined) continue;
+      // Members number their callers' writes, so the leader has made this one for a call.
+      if (call.batch.writeId === undefined) this.#checkHasCall(token);
+      this.#proposedFor(token, arrivalAt(call.arrivals, at));
+      if (maySucceed) token.undecided++;
+      listeners.push((statuses) => {
+        if (maySucceed) token.undecided--;
+        token.hasHadTurn ||= statuses?.[at] !== NOT_APPLIED;
+      });
+    }
+    return {
+      ...call,
+      succeeded: (columns, position) => {
+        for (const listener of listeners) listener(columns.statuses);
+        call.succeeded(columns, position);
+      },
+      failed: (failure) => {
+        for (const listener of listeners) listener();
+        call.failed(failure);
+      },
+    };
   }
 
   /** Checks that an attempt leaves room for all waiters that have arrived before it. */
@@ -110,7 +164,7 @@ export class LockOrder {
       .filter(({ database, name }) => placeIn(database, name) === attempt.lock);
     const claims = ahead.map(({ permits }) => claimOf(permits));
     const total = claims.reduce((sum, { amount }) => sum + amount, attempt.max);
-    this.#verifier.tryVerify(() => {
+    this.#deps.verifier.tryVerify(() => {
       check(
         claims.every(({ max }) => total <= max),
         'lock order',
@@ -120,33 +174,37 @@ export class LockOrder {
   }
 
   #lock(local: LinkService, keyspace: string, call: LockCall): void {
-    const number = ++this.#calls;
-    const token = this.#tokenOf(keyspace, call.request);
-    const end = (continues: boolean): void => {
-      token.open.delete(call);
-      const wasQueued = token.queued.delete(call);
-      token.presentUntil = wasQueued && continues ? this.#clock.now() + PRESENT_MS : 0;
-    };
-    if (this.#clock.now() - token.rankedAt >= RANK_MS) token.rank = Infinity;
+    const token = this.#arrive(keyspace, call.request);
     token.open.add(call);
     token.queued.add(call);
     local.lock({
       ...call,
       succeeded: (result, position) => {
-        end(result.status === STILL_WAITING);
+        token.open.delete(call);
+        if (token.queued.delete(call)) this.#setPresent(token, result.status === STILL_WAITING);
         call.succeeded(result, position);
       },
       failed: (failure) => {
-        end(false);
+        token.open.delete(call);
+        token.queued.delete(call);
+        this.#setPresent(token, false);
         call.failed(failure);
       },
     });
-    if (!token.queued.has(call)) return;
-    token.rank = Math.min(token.rank, number);
-    token.rankedAt = this.#clock.now();
+    if (token.queued.has(call)) this.#confirmRank(token);
   }
 
-  #tokenOf(keyspace: string, request: LockRequest): Token {
+  #setPresent(token: Token, isPresent: boolean): void {
+    token.presentUntil = isPresent ? this.#deps.clock.now() + PRESENT_MS - ROUNDING_MS : 0;
+  }
+
+  #confirmRank(token: Token): void {
+    token.rank = Math.min(token.rank, this.#calls);
+    token.rankedAt = this.#deps.clock.now();
+  }
+
+  #arrive(keyspace: string, request: LockRequest): Token {
+    this.#calls++;
     const token: Token = this.#tokens.get(request.token) ?? {
       keyspace,
       request,
@@ -155,18 +213,33 @@ export class LockOrder {
       rankedAt: 0,
       presentUntil: 0,
       hasHadTurn: false,
+      undecided: 0,
       open: new Set(),
       queued: new Set(),
     };
     this.#tokens.set(request.token, token);
+    if (this.#deps.clock.now() - token.rankedAt >= RANK_MS) token.rank = Infinity;
+    // A token asks for another lock only after its unlock.
+    token.hasHadTurn ||= request.name !== token.request.name;
     return token;
   }
 
-  #proposedFor(token: Token, maySucceed: boolean): void {
-    token.hasHadTurn ||= maySucceed;
-    token.presentUntil = 0;
+  /** Neither a holder nor an outdated request gets a place, and both can stem from another leader. */
+  #proposedFor(token: Token, arrival: EntryId | undefined): void {
+    const { state, unlocks } = this.#deps.machine;
+    const { keyspace, request } = token;
+    const { counters } = state.keyspaces.view(keyspace);
+    const keepsPlace =
+      request.keepsPlace === true &&
+      counters.describeReservation(request.token, request.database) === undefined &&
+      unlocks.check(keyspace, request.database, request.token, arrival) === 'no';
     token.queued.clear();
-    this.#verifier.tryVerify(() => {
+    this.#setPresent(token, keepsPlace);
+    if (keepsPlace) this.#confirmRank(token);
+  }
+
+  #checkHasCall(token: Token): void {
+    this.#deps.verifier.tryVerify(() => {
       check(
         [...token.open].some(({ signal }) => !signal.aborted),
         'absent waiters',
@@ -175,8 +248,27 @@ export class LockOrder {
     });
   }
 
-  #waits({ hasHadTurn, presentUntil, queued }: Token): boolean {
-    if (hasHadTurn) return false;
-    return presentUntil > this.#clock.now() || [...queued].some(({ signal }) => !signal.aborted);
+  #waits({ hasHadTurn, undecided, presentUntil, queued }: Token): boolean {
+    if (hasHadTurn || undecided > 0) return false;
+    return (
+      presentUntil > this.#deps.clock.now() || [...queued].some(({ signal }) => !signal.aborted)
+    );
+  }
+}
+
+/** Generates the requests for locks, each with the position of its first row. */
+function* locksIn(rows: readonly RowOperation[]) {
+  for (const [at, row] of rows.entries()) {
+    const hold = rows[at + 1];
+    if (row.type !== 'lock' || hold?.type !== 'hold') continue;
+    const request = {
+      name: `${hold.key}`,
+      token: `${row.key}`,
+      ttlMs: row.ttlMs,
+      permits: permitsOf({ amount: Number(hold.amount), max: Number(hold.max) }),
+      database: databaseAt(placeOf(hold)),
+      keepsPlace: hold.ttlMs !== undefined,
+    };
+    yield { at, request, hold };
   }
 }

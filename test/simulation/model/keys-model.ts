@@ -34,6 +34,9 @@ import { hasModifier, rowTransition, type Stored } from './row-transition.ts';
 import { SettlementsModel } from './settlements-model.ts';
 import { FENCE_PLACE, fenceAccepts, lockAccepts, statusForLock } from './lock-rules.ts';
 
+/** With `isOneUnit`, all operations count as linked. */
+export type ModelWrite = Write & { readonly isOneUnit?: boolean };
+
 type Executed = { readonly results: Result[]; readonly hasChanged: boolean };
 
 type Row<Type> = Extract<RowOperation, { type: Type }>;
@@ -145,9 +148,9 @@ export class KeysModel {
   }
 
   /** Executes a write. `hasChanged` is true if it stored or removed a key or a reservation. */
-  execute({ operations: rows, transaction }: Write): Executed {
+  execute({ operations: rows, transaction, isOneUnit = transaction }: ModelWrite): Executed {
     const operations = withParts(rows);
-    const units = transaction ? [operations] : linkedUnits(operations);
+    const units = isOneUnit ? [operations] : linkedUnits(operations);
     const executed = units.map((unit) => this.#executeUnit(unit, transaction));
     return {
       results: executed.flatMap(({ results }) => results),

@@ -13,7 +13,7 @@ import { check } from '../checkers/violation.ts';
 import { identityOf, type Write } from '../clients/write-identity.ts';
 import { decodeOutputs } from '../procedures/encoding.ts';
 import type { Output } from '../procedures/procedure.ts';
-import type { KeysModel } from './keys-model.ts';
+import type { KeysModel, ModelWrite } from './keys-model.ts';
 import { KeyspaceModel } from './keyspace-model.ts';
 import { requestBytes } from './logical-size.ts';
 import {
@@ -168,8 +168,9 @@ export class ServiceModel {
     if (!sessions.admits(writeId, 'procedures')) return undefined;
     const before = keys.copy();
     const operations = decodeRows(rows);
-    // The log has only rows that have succeeded on the draft, so only the memory budget can undo this.
-    const executed = this.#execute(keyspace, { operations, transaction: true }, undefined);
+    // Only the memory budget can undo this. An unlock that finds no grant is logged too, and does not.
+    const write = { operations, transaction: false, isOneUnit: true };
+    const executed = this.#execute(keyspace, write, undefined);
     if (executed?.results.some(({ status }) => status === MEMORY_FULL) === true) {
       sessions.cancel(writeId);
       return undefined;
@@ -185,7 +186,7 @@ export class ServiceModel {
 
   #execute(
     keyspace: KeyspaceModel,
-    write: Write,
+    write: ModelWrite,
     requestId: string | undefined,
   ): Pick<Execution, 'results' | 'repeatableAtMs'> | undefined {
     const settings = this.#settings;

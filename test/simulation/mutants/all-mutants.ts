@@ -17,6 +17,7 @@ import { REJECTIONS } from './rejections.ts';
 import { READS } from './reads.ts';
 import { SNAPSHOTS } from './snapshots.ts';
 import { TEXTS } from './texts.ts';
+import { UNLOCKS } from './unlocks.ts';
 
 /** The injected bugs that the simulation must detect. */
 export const MUTANTS: readonly Mutant[] = [
@@ -36,6 +37,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REJECTIONS,
   ...PROCEDURES,
   ...LOCKS,
+  ...UNLOCKS,
   ...LINEAGES,
   ...HEALTH,
 ];

@@ -1,7 +1,7 @@
 import { DONE } from '../../../common/counters/results.ts';
+import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
-import type { LinkService, LockCall } from '../../../common/counters/service.ts';
-import { LockQueues } from '../../../server/atomic/service/locks/lock-queues.ts';
+import type { LinkService, LockCall, WriteCall } from '../../../common/counters/service.ts';
 import { LockQueue, type Waiter } from '../../../server/atomic/service/locks/waiters.ts';
 import { WriteReview } from '../../../server/atomic/service/locks/write-review.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
@@ -28,12 +28,19 @@ const BUGS: Readonly<Record<string, Bug>> = {
   'lets a waiter for a lock lose its turn between two calls': serving((present) =>
     present.find(({ calls }) => calls.size > 0),
   ),
+  'lets later waiters pass one that repeats a short wait': changingCalls((call) => ({
+    ...call,
+    request: { ...call.request, keepsPlace: false },
+  })),
+  'keeps no place for a wait that is sent as a write': {
+    local: (local) => replaced(local, { write: (call) => local.write(withoutPlaces(call)) }),
+  },
   'grants a lock only at the end of a wait': serving(() => undefined),
   'lets a write take a lock before its waiters': {
     install: () => patch(WriteReview.prototype, { adjustCall: (call) => call }),
   },
   'lets a procedure take a lock before its waiters': duringRounds(() =>
-    patch(LockQueues.prototype, { review: () => undefined }),
+    patch(WriteReview.prototype, { adjust: (rows) => rows }),
   ),
   'grants a lock to a waiter that has cancelled': changingCalls((call) => ({
     ...call,
@@ -88,6 +95,13 @@ function changingCalls(change: (call: LockCall, machine: AtomicStateMachine) => 
     local: (local, { machine }) =>
       replaced(local, { lock: (call) => local.lock(change(call, machine)) }),
   };
+}
+
+function withoutPlaces(call: WriteCall): WriteCall {
+  const operations = decodeRows(call.batch.rows).map((row, at, all) =>
+    row.type === 'hold' && all[at - 1]?.type === 'lock' ? { ...row, ttlMs: undefined } : row,
+  );
+  return { ...call, batch: { ...call.batch, rows: encodeRows(operations) } };
 }
 
 /** Replaces what the leader does if a token already holds its lock. */

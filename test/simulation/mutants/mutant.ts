@@ -25,6 +25,7 @@ export const MUTANT_SETTINGS: Partial<Settings> = {
   budgetShare: 0,
   lockCallers: 0,
   lockShare: 0,
+  lockQuitters: 0,
   keyspaces: [DEFAULT_KEYSPACE],
   keyspaceLimits: new Map(),
   deleteChance: 0,

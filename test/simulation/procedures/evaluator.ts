@@ -32,6 +32,7 @@ export class SimulatedEvaluator {
   readonly evaluate: Evaluator = (payloads, draft, keyspace) => {
     const evaluated: Evaluated[] = [];
     for (const payload of payloads) {
+      draft.procedure = evaluated.length;
       const procedure = decodeProcedure(encodingOf(payload));
       const output = { procedure, timeMs: draft.timeMs, ...this.#run(procedure, draft, keyspace) };
       const isLarge = procedure.trait === 'large';
@@ -63,6 +64,7 @@ export class SimulatedEvaluator {
     const values: bigint[] = [];
     const observations = runProcedure(procedure, (...operation) => {
       const rows = encodeRows(operation);
+      this.#lockOrder.received(keyspace, rows);
       const columns = draft.execute(rows);
       const result = resultAt(columns, 0);
       values.push(result.value);

@@ -17,6 +17,7 @@ import type {
 } from '../../../server/atomic/forwarding/router.ts';
 import { OriginMetadata } from '../../../server/ports/grpc/counters/origin.ts';
 import type { Clock, NodeApi, Origin } from '../../../server/raft/index.ts';
+import type { RequestDelays } from '../locks/request-delays.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { SimulatedNetwork } from './network.ts';
 import type { ProcessGate } from './process-gate.ts';
@@ -34,6 +35,7 @@ type Member = {
   readonly clock: Clock;
   readonly network: SimulatedNetwork;
   readonly random: SimulationRandom;
+  readonly delays: RequestDelays;
   readonly targetAt: (peer: PeerId) => ForwardingTarget | undefined;
 };
 
@@ -161,11 +163,11 @@ class SimulatedConnection implements LeaderConnection {
   }
 
   #send<Value>(
-    call: Call<Value> & Pick<WriteCall, 'isOnlyCopy'>,
+    call: Call<Value> & Pick<WriteCall, 'isOnlyCopy' | 'arrivals'>,
     invoke: Invoke<Value>,
     heldMs = 0,
   ): void {
-    const { peer, gate, clock, network, random, targetAt } = this.#member;
+    const { peer, gate, clock, network, random, delays, targetAt } = this.#member;
     const leader = this.#leader;
     const timeoutMs = call.deadline - clock.now();
     const copies = random.chance(network.quality.duplicateChance) ? 2 : 1;
@@ -201,6 +203,7 @@ class SimulatedConnection implements LeaderConnection {
       });
     };
     for (let copy = 0; copy < copies; copy++) {
+      if (delays.postpone(call, () => network.carry(peer, leader, deliver))) continue;
       // The sender notices a loss only some of the time.
       if (network.carry(peer, leader, deliver) || random.chance(0.5)) continue;
       clock.afterPendingInput(() => complete(() => call.failed(CONNECTION_LOST)));

@@ -20,6 +20,7 @@ import { AtomicServiceCore } from '../../../server/atomic/service/service-core.t
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { SelfCheck, type SelfCheckOptions } from '../../../server/atomic/self-check.ts';
 import { OriginMetadata } from '../../../server/ports/grpc/counters/origin.ts';
+import { LockWait } from '../../../server/ports/resources/lock-wait.ts';
 import { fail, silentLogger, type Clock, type Problems } from '../../../server/raft/index.ts';
 import type { Node } from '../../../server/raft/node/node.ts';
 import { OpenCalls } from '../checkers/open-calls.ts';
@@ -81,6 +82,7 @@ export class CounterFront {
   readonly #entrances: ReadonlyMap<string, Entrance>;
   readonly #calls: OpenCalls;
   readonly #selfCheck: SelfCheck;
+  readonly #lockOrder: LockOrder;
   #cancelWatch: (() => void) | undefined;
 
   constructor({
@@ -121,6 +123,7 @@ export class CounterFront {
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
       keyspaceLimits: () => keyspaceLimits,
     });
+    this.#lockOrder = lockOrder;
     lockOrder.watch(this.core);
     this.origin = new OriginMetadata(() => node.origin());
     this.localOf = (keyspace) => {
@@ -183,6 +186,7 @@ export class CounterFront {
   /** Stops in the order of the real server, around `stopNode`. */
   async shutDown(stopNode: () => Promise<void>): Promise<void> {
     this.#cancelWatch?.();
+    this.#lockOrder.leaderStopped();
     this.core.close();
     this.#selfCheck.close();
     await this.#drain(this.core);
@@ -276,6 +280,14 @@ export class CounterFront {
           waitsUntil: this.core.clock.now() + request.waitMs,
         });
         return;
+      case 'lockWait': {
+        const terms = { ...request, deadline: reply.deadline + request.waitMs };
+        void new LockWait().run(service, this.core.clock, terms).then((result) => {
+          if ('outcome' in result) reply.failed(result);
+          else reply.succeeded({ type: 'lock', status: result.status, value: result.value });
+        });
+        return;
+      }
       case 'list':
         service.list({
           ...request,

@@ -138,6 +138,7 @@ export class CounterNode {
     const { front, verifier, identity, tracker } = this.#parts;
     const forwarded = front.forwardedCalls();
     const wasPrepared = identity().prepared !== undefined;
+    envelope.onServed?.();
     front.handle(envelope, (body, committed) => {
       // A call that was accepted before a reset was prepared may still get the leader's result.
       const isPreparedSince = !wasPrepared && identity().prepared !== undefined;
@@ -172,6 +173,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const node = new Node<Proposal>(GROUP, peer);
   const machine = new AtomicStateMachine({
     clock,
+    unlockBytesMax: settings.unlockBytesMax,
     createFile: filesOn(disk),
     onCorruption: ({ message }) => {
       node.fail(message);
@@ -192,7 +194,12 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
       counters.of(name).stateReached(index, (keys) => readKeys(keyspace, keys), listed);
     }
   };
-  const lockOrder = new LockOrder(clock, verifier);
+  const lockOrder = new LockOrder({
+    clock,
+    verifier,
+    machine,
+    onUnlock: (keyspace, token) => tracker.observer.counters.of(keyspace).unlocks.received(token),
+  });
   const audit = { peer, tracker, verifier, lockOrder, checkState, onError: parts.onError };
   const checkTruncation = (): void => checkErasedTail(server.disk, server.suffered);
   const confirmations = new Confirmations();
