@@ -1,4 +1,4 @@
-import { precedes, type Arrival, type EntryId } from '../counters/arrivals.ts';
+import type { Arrival, EntryId } from '../counters/arrivals.ts';
 import type { Failure } from '../counters/failure.ts';
 import type { Payload } from '../counters/procedures.ts';
 import { encodeRows, joinRows, type RowWriter } from '../counters/row-writer.ts';
@@ -257,7 +257,9 @@ export class Batch {
     let first = 0;
     for (const { arrival, size } of this.calls) {
       const previous = arrivals.at(-1);
-      if (arrival !== undefined && (previous === undefined || precedes(previous, arrival))) {
+      // A deferred procedure keeps its arrival, which can be older than the previous one.
+      const isSame = arrival?.term === previous?.term && arrival?.index === previous?.index;
+      if (arrival !== undefined && !isSame) {
         arrivals.push({ first, term: arrival.term, index: arrival.index });
       }
       first += size;

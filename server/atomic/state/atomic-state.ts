@@ -40,9 +40,9 @@ export class AtomicState {
   #settingsCopy: Settings | undefined;
   /** Receives the results that no caller waits for on this member. */
   readonly #unusedResults = new ScratchResults();
+  onUnlock: KeyspaceGroup['onUnlock'];
 
-  /** @param capacity - number of counters to preallocate memory for. This is not a limit. */ onUnlock: KeyspaceGroup['onUnlock'];
-
+  /** @param capacity - number of counters to preallocate memory for. This is not a limit. */
   constructor(capacity = 0) {
     this.keyspaces = new Keyspaces(this, capacity);
     this.sequences = new Sequences(this.keyspaces);
