@@ -257,9 +257,8 @@ export class CounterFront {
       case 'write': {
         const { operations, transaction, writeId, requestId } = request;
         const batch = { rows: encodeRows(operations), transaction, writeId, requestId };
-        const call = callOf(resultsOf);
-        const watched = isSentOnce(request) ? barriers?.watch(request, call) : undefined;
-        service.write({ ...(watched ?? call), batch, isOnlyCopy: reply.isOnlyCopy });
+        const call = watched(request, callOf(resultsOf), barriers);
+        service.write({ ...call, batch, isOnlyCopy: reply.isOnlyCopy });
         return;
       }
       case 'read': {
@@ -358,6 +357,14 @@ function withMerging(sender: Sender, clock: Clock): CounterService {
       });
     },
   });
+}
+
+function watched(
+  request: Extract<CounterRequest, { type: 'write' }>,
+  call: Call<ResultColumns>,
+  barriers: Barriers | undefined,
+): Call<ResultColumns> {
+  return barriers !== undefined && isSentOnce(request) ? barriers.watch(request, call) : call;
 }
 
 function isSentOnce(request: Extract<CounterRequest, { type: 'write' }>): boolean {
