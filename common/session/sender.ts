@@ -567,7 +567,9 @@ export class Sender implements CounterService {
     } else if (batch.calls[0]?.caller.isFromStream === true) {
       this.#fail(batch, failure);
     } else {
-      batch.releaseNumbers();
+      // A proxy may still deliver a copy of a client's attempt. Under new numbers, a single add could
+      // then leave a gap in its sequence, but a transaction could also repeat its other writes.
+      if (this.#options.role === 'member' || batch.size === 1) batch.releaseNumbers();
       this.#postpone(batch);
     }
   }

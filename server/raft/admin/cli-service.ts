@@ -51,7 +51,10 @@ export type CliServiceOptions = {
  * A node without `apply`. The admin service proposes no commands, so the context type is
  * irrelevant.
  */
-export type AdministeredNode = Omit<NodeApi<unknown>, 'apply' | 'formatStatus' | 'logContinuity'>;
+export type AdministeredNode = Omit<
+  NodeApi<unknown>,
+  'apply' | 'formatStatus' | 'logContinuity' | 'lastLogId'
+>;
 
 /** Call it only after a read index; before that, the node may merely be behind. */
 function positionsOf(

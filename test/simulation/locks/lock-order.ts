@@ -6,6 +6,7 @@ import { decodeRows } from '../../../common/counters/row-reader.ts';
 import type { Rows } from '../../../common/counters/rows.ts';
 import type { LinkService, LockCall, WriteCall } from '../../../common/counters/service.ts';
 import type { BatchPacer } from '../../../server/atomic/service/batch-pacer.ts';
+import { LockQueue } from '../../../server/atomic/service/locks/waiters.ts';
 import { WriteBatcher } from '../../../server/atomic/service/writes.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { Clock } from '../../../server/raft/index.ts';
@@ -53,7 +54,7 @@ type Token = {
 type Attempt = { readonly token: string; readonly lock: Place; readonly max: number };
 
 /** The pacer is the only part of its batcher that a service exposes. */
-const ORDERS = new WeakMap<BatchPacer, LockOrder>();
+const ORDERS = new Map<BatchPacer, LockOrder>();
 
 /**
  * Shows each `LockOrder` the writes that its service accepts, until the returned function is called. The
@@ -61,12 +62,26 @@ const ORDERS = new WeakMap<BatchPacer, LockOrder>();
  */
 export function observeProposals(): () => void {
   const real = Object.getOwnPropertyDescriptors(WriteBatcher.prototype);
-  return patch(WriteBatcher.prototype, {
+  const realQueue = Object.getOwnPropertyDescriptors(LockQueue.prototype);
+  // The unit tests check when a queue may do this.
+  const restoreQueues = patch(LockQueue.prototype, {
+    skipIdleWaiters() {
+      const tokens = Array.from(this.waiters, ({ request }) => request.token);
+      for (const order of ORDERS.values()) order.skipped(tokens);
+      realQueue.skipIdleWaiters.value?.call(this);
+    },
+  });
+  const restoreBatchers = patch(WriteBatcher.prototype, {
     add(keyspace, call, load) {
       const observed = ORDERS.get(this.pacer)?.proposed(keyspace, call) ?? call;
       real.add.value?.call(this, keyspace, observed, load);
     },
   });
+  return () => {
+    restoreBatchers();
+    restoreQueues();
+    ORDERS.clear();
+  };
 }
 
 /**
@@ -102,6 +117,13 @@ export class LockOrder {
       token.rank = Infinity;
       token.presentUntil = 0;
       token.queued.clear();
+    }
+  }
+
+  /** A free lock has waited too long for these tokens' next calls. */
+  skipped(names: readonly string[]): void {
+    for (const token of names.flatMap((name) => this.#tokens.get(name) ?? [])) {
+      this.#setPresent(token, false);
     }
   }
 

@@ -1,6 +1,6 @@
 import { arrivalAt, precedes, type EntryId } from '../../../../common/counters/arrivals.ts';
 import { notProposed, type Failure } from '../../../../common/counters/failure.ts';
-import { lockOperations, NEXT_CALL_MS } from '../../../../common/counters/locks.ts';
+import { claimOf, lockOperations, NEXT_CALL_MS } from '../../../../common/counters/locks.ts';
 import {
   MISMATCH,
   NOT_APPLIED,
@@ -39,6 +39,8 @@ type Dependencies = Pick<
   readonly submit: (keyspace: string, call: WriteCall) => void;
 };
 
+/** How long waiters without a call may keep a free lock unused: one gives up, and the next calls again. */
+const IDLE_MS_MAX = NEXT_CALL_MS + 100;
 /** How long an absent token keeps its rank. It covers the backoff of stock Redis clients. */
 const RANK_MS = 30_000;
 /** While waiters are present, each tick ends their calls on time, and checks some of their locks. */
@@ -158,13 +160,11 @@ export class LockQueues {
         if (ended < ENDED_CALLS_PER_TICK) ended += this.#endDueCalls(waiter, now);
         isAwaited ||= waiter.isPresent;
       }
+      if (!isAwaited) queue.idleSince = undefined;
       endedCalls.set(queue.keyspace, ended);
       if (isAwaited && awaited.length < QUEUES_PER_TICK) awaited.push(queue);
     }
-    for (const queue of awaited) {
-      if (this.#rotation.delete(queue)) this.#rotation.add(queue);
-      this.#serve(queue);
-    }
+    for (const queue of awaited) this.#checkLock(queue, now);
     this.#cancelTick?.();
     this.#cancelTick = awaited.length > 0 ? this.#deps.clock.after(TICK_MS, this.poll) : undefined;
   };
@@ -176,6 +176,28 @@ export class LockQueues {
     }
     this.#cancelTick?.();
     this.#cancelTick = undefined;
+  }
+
+  #checkLock(queue: LockQueue, now: number): void {
+    if (this.#rotation.delete(queue)) this.#rotation.add(queue);
+    this.#limitIdleTime(queue, now);
+    this.#serve(queue);
+  }
+
+  /** A caller that gives up makes the next one time out, so without a limit a free lock could stay unused. */
+  #limitIdleTime(queue: LockQueue, now: number): void {
+    const first = queue.firstPresent();
+    if (first?.calls.size !== 0 || !this.#hasRoom(queue.keyspace, first.request)) {
+      queue.idleSince = undefined;
+      return;
+    }
+    queue.idleSince ??= now;
+    if (now - queue.idleSince >= IDLE_MS_MAX) queue.skipIdleWaiters();
+  }
+
+  #hasRoom(keyspace: string, { name, database, permits }: Place): boolean {
+    const { amount, max } = claimOf(permits);
+    return this.#countersOf(keyspace).lockedAmountOf(name, database) + amount <= max;
   }
 
   #observeTerm(): void {
@@ -337,6 +359,7 @@ export class LockQueues {
 
   readonly #remove = (waiter: Waiter, status: number): void => {
     waiter.endStatus ??= status;
+    if (this.#isHolder(waiter.queue.keyspace, waiter.request)) waiter.queue.idleSince = undefined;
     for (const call of this.#forget(waiter)) call.succeeded({ status, value: 0n });
   };
 

@@ -75,6 +75,10 @@ export type Waiter = {
   endStatus?: number;
 };
 
+type Claim = ReturnType<typeof claimOf>;
+
+const NO_CLAIM: Claim = { amount: 0, max: Infinity };
+
 /** The waiters of one lock, in order of arrival. */
 export class LockQueue {
   readonly id: string;
@@ -82,9 +86,11 @@ export class LockQueue {
   readonly waiters = new Set<Waiter>();
   /** Identifies the rows of its waiters that are in flight. One batch at a time keeps their order. */
   batchInFlight: symbol | undefined;
+  /** Since when the lock has been free, without a grant, for waiters that are between two calls. */
+  idleSince: number | undefined;
   readonly #absent: Set<Waiter>;
-  /** The sum of the present waiters' amounts and their lowest maximum, until one of them changes. */
-  #claim: ReturnType<typeof claimOf> | undefined;
+  /** The sum of the present waiters' amounts and their lowest maximum, until one of them leaves. */
+  #claim: Claim | undefined;
 
   constructor(keyspace: string, id: string, { absent }: KeyspaceWaiters) {
     this.keyspace = keyspace;
@@ -93,16 +99,55 @@ export class LockQueue {
   }
 
   setPresent(waiter: Waiter, isPresent: boolean): void {
-    if (waiter.isPresent !== isPresent) this.#claim = undefined;
+    if (waiter.isPresent !== isPresent) {
+      this.#claim = isPresent ? this.#claim && including(this.#claim, waiter) : undefined;
+    }
     waiter.isPresent = isPresent;
     if (isPresent || !this.waiters.has(waiter)) this.#absent.delete(waiter);
     else this.#absent.add(waiter);
   }
 
-  /** Lowers a row's maximum, so that it leaves room for all waiters, or for those ahead of `own`. */
-  maxBehindWaiters(max: number, own?: Waiter): number {
-    const claim = own === undefined ? (this.#claim ??= this.#sumClaims()) : this.#sumClaims(own);
-    return Math.max(0, Math.min(max, claim.max) - claim.amount);
+  firstPresent(): Waiter | undefined {
+    for (const waiter of this.waiters) if (waiter.isPresent) return waiter;
+    return undefined;
+  }
+
+  /** Makes the waiters without a call absent. They keep their ranks. */
+  skipIdleWaiters(): void {
+    for (const waiter of this.waiters) if (waiter.calls.size === 0) this.setPresent(waiter, false);
+    this.idleSince = undefined;
+  }
+
+  /** Lowers the maximum of a call that is not in the queue, so that it leaves room for all waiters. */
+  maxBehindWaiters(max: number): number {
+    return maxBehind((this.#claim ??= this.#sumClaims()), max);
+  }
+
+  /**
+   * Generates the maxima with which the rows of some waiters leave room for the waiters ahead of them.
+   * It omits the waiters that have no room.
+   *
+   * @param positions - where the row of each of those waiters is in their batch.
+   */
+  *maximaInTurn(
+    positions: ReadonlyMap<Waiter, number>,
+  ): Generator<[position: number, max: number]> {
+    const firstPermits = this.firstPresent()?.request.permits;
+    let ahead = NO_CLAIM;
+    // The first waiters need leave no room for each other, if their rows are equal and run in order.
+    let isInOrder = true;
+    let lastPosition = -1;
+    for (const waiter of this.waiters) {
+      if (!waiter.isPresent) continue;
+      const { permits } = waiter.request;
+      const position = positions.get(waiter) ?? -1;
+      isInOrder &&= position > lastPosition && permits === firstPermits;
+      if (position >= 0)
+        yield [position, maxBehind(isInOrder ? NO_CLAIM : ahead, claimOf(permits).max)];
+      lastPosition = position;
+      ahead = including(ahead, waiter);
+      if (ahead.amount >= ahead.max) return;
+    }
   }
 
   /**
@@ -119,18 +164,23 @@ export class LockQueue {
     }
   }
 
-  #sumClaims(until?: Waiter): ReturnType<typeof claimOf> {
-    const sum = { amount: 0, max: Infinity };
+  #sumClaims(): Claim {
+    let sum = NO_CLAIM;
     for (const waiter of this.waiters) {
-      if (waiter === until) break;
-      if (!waiter.isPresent) continue;
-      const { amount, max } = claimOf(waiter.request.permits);
-      sum.amount += amount;
-      sum.max = Math.min(sum.max, max);
+      if (waiter.isPresent) sum = including(sum, waiter);
       if (sum.amount >= sum.max) break;
     }
     return sum;
   }
+}
+
+function including(sum: Claim, { request }: Waiter): Claim {
+  const { amount, max } = claimOf(request.permits);
+  return { amount: sum.amount + amount, max: Math.min(sum.max, max) };
+}
+
+function maxBehind(ahead: Claim, max: number): number {
+  return Math.max(0, Math.min(max, ahead.max) - ahead.amount);
 }
 
 /** The waiters of one keyspace by their tokens, and their queues by the locks' names; see `idOf`. */

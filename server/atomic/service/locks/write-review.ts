@@ -56,6 +56,8 @@ export class WriteReview {
   readonly #trying = new Set<Waiter>();
   /** Those of them whose rows keep their place. */
   readonly #placed = new Set<Waiter>();
+  /** Where the rows of such waiters are among the rows that `adjust` is working on. */
+  readonly #positions = new Map<Waiter, number>();
   /** The first unlock of each token; see `idOf`. */
   readonly #unlocks = new Map<string, Unlock>();
   #lookups = 0;
@@ -72,12 +74,13 @@ export class WriteReview {
    * procedure may still be older than it.
    */
   adjust(rows: Rows, arrivalOf: (position: number) => EntryId | undefined, procedure = 0): Rows {
-    return withMaxima(
+    this.#positions.clear();
+    const behindAll = withMaxima(
       rows,
       (token, hold, position) => {
         const unlock = this.#unlocks.get(idOf(hold.database, token));
         if (unlock !== undefined && unlock.procedure !== procedure) return 0;
-        return this.#reviewLock(token, hold, arrivalOf(position));
+        return this.#reviewLock(token, hold, position, arrivalOf(position));
       },
       (settle) => {
         if (isUnlock(settle))
@@ -85,6 +88,13 @@ export class WriteReview {
         this.#reviewRelease(settle);
       },
     );
+    if (this.#positions.size === 0) return behindAll;
+    // One pass over a queue serves all the rows that have a place in it.
+    const queues = new Set(Array.from(this.#positions.keys(), ({ queue }) => queue));
+    const maxima = new Map(
+      [...queues].flatMap((queue) => [...queue.maximaInTurn(this.#positions)]),
+    );
+    return withMaxima(behindAll, (_token, _hold, position) => maxima.get(position));
   }
 
   get hasUnlocks(): boolean {
@@ -139,20 +149,27 @@ export class WriteReview {
     for (const queue of this.#releases.keys()) serve(queue);
   };
 
-  /** Returns the maximum for the row `hold` of a lock, or undefined to leave it unchanged. */
-  #reviewLock(token: string, hold: RowReader, arrival: EntryId | undefined): number | undefined {
+  /** Returns the maximum of a lock's `hold` behind all waiters, or undefined to leave it unchanged. */
+  #reviewLock(
+    token: string,
+    hold: RowReader,
+    position: number,
+    arrival: EntryId | undefined,
+  ): number | undefined {
     const { waiters, isOutdated, keepPlace } = this.#deps;
     const { database } = hold;
     const max = Number(hold.int64(HOLD.max));
     const permits = permitsOf({ amount: Number(hold.int64(HOLD.amount)), max });
     const place = { name: String(hold.key()), token, permits, database };
     if (isOutdated(place, arrival)) return 0;
+    const behindAll = waiters()?.queues.get(idOf(database, place.name))?.maxBehindWaiters(max);
     const own = hold.ttlMs === undefined ? undefined : keepPlace(place, arrival);
     if (own !== undefined) this.#placed.add(own);
     const waiter = waiters()?.tokens.get(idOf(database, token));
     if (waiter !== undefined) this.#trying.add(waiter);
     if (this.#mustNotAwaitFence(place, hold)) return 0;
-    return waiters()?.queues.get(idOf(database, place.name))?.maxBehindWaiters(max, own);
+    if (own !== undefined) this.#positions.set(own, position);
+    return behindAll;
   }
 
   /**

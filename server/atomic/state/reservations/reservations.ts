@@ -171,7 +171,7 @@ export class Reservations {
   }
 
   settle(row: RowReader, results: Results, at: number): number {
-    if (isUnlock(row)) this.#environment.onUnlock?.(row.database, row.key());
+    this.#reportUnlock(row);
     const foundAt = this.#find(row);
     const record = this.#isLive(foundAt) ? this.#copyOf(foundAt) : undefined;
     const amounts: bigint[] = [];
@@ -218,6 +218,10 @@ export class Reservations {
   /** Ends an expired reservation, given a copy of its record. */
   expire(record: Int32Array): void {
     this.#end(record, keepsAmounts(record) ? undefined : [0n]);
+  }
+
+  #reportUnlock(row: RowReader): void {
+    if (isUnlock(row)) this.#environment.onUnlock?.(row.database, row.key());
   }
 
   /** Makes the reservation, unless its ID is live. */

@@ -7,10 +7,13 @@ import { ForwardingRouter } from '../../../../server/atomic/forwarding/router.ts
 import { Users } from '../../../../server/ports/access/users.ts';
 import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
 import { Connection, type ConnectionContext } from '../../../../server/ports/resp/connection.ts';
+import { ScriptCaches } from '../../../../server/ports/resp/commands/script-cache.ts';
+import { StepEvaluator } from '../../../../server/ports/resp/procedures/evaluator.ts';
 import { newRespStats } from '../../../../server/ports/resp/stats.ts';
 import { PLAINTEXT_CALLER } from '../../../../server/ports/tls/caller-role.ts';
-import { fail } from '../../../../server/raft/index.ts';
+import { fail, silentLogger } from '../../../../server/raft/index.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
 
 type Send = (command: string) => Promise<string>;
@@ -18,8 +21,16 @@ type Send = (command: string) => Promise<string>;
 const NIL = '$-1';
 const wait = (token: string, options = 'WAIT 2000') => `ATOMIC.LOCK k ${token} 600000 ${options}`;
 
+const scripted = (command: string) => `EVAL "return redis.call(unpack(ARGV))" 0 ${command}`;
+const { evaluate } = new StepEvaluator({
+  scripts: new ScriptCaches(),
+  entryBytesMax: 1 << 20,
+  clock: new ManualClock(),
+  logger: silentLogger,
+});
+
 async function server() {
-  const { node, core, clock } = await ServiceRig.configured();
+  const { node, core, clock } = await ServiceRig.configured({ evaluator: evaluate });
   node.formats = { ...node.formats, version: FORMAT_OF.locks };
   const local = (keyspace: string) => core.serviceOf(keyspace);
   const router = new ForwardingRouter({ node, clock, local, connect: () => fail('not used') });
@@ -40,7 +51,7 @@ async function server() {
   const holder = openConnection(context);
   void holder(wait('holder'));
   await pass(50);
-  return { pass, holder, connect: () => openConnection(context) };
+  return { node, pass, holder, connect: () => openConnection(context) };
 }
 
 /** The commands must have replies of one line. */
@@ -140,4 +151,55 @@ it('takes a token that follows its unlock as a new request', async () => {
   const replies = pipeline(holder, unlock, wait('holder', ''), unlock, wait('holder'));
   await pass(50);
   expect(replies).toEqual([':1', ':2', ':1', ':3']);
+});
+
+it.each([100, 2_000])(
+  'grants a free lock although callers keep giving up after %i ms',
+  async (waitMs) => {
+    const { pass, holder, connect } = await server();
+    const callers: string[][] = [];
+    for (let n = 0; n < 13; n++) {
+      if (n === 9) void holder('ATOMIC.UNLOCK holder');
+      callers.push(pipeline(connect(), wait(`t${n}`, `WAIT ${waitMs}`)));
+      await pass(300);
+    }
+    expect(callers.flat()).toContain(':2');
+  },
+);
+
+it('grants all permits of a semaphore to one pipeline', async () => {
+  const { pass, holder } = await server();
+  const commands = Array.from(
+    { length: 11 },
+    (_, n) => `ATOMIC.LOCK s t${n} 9000 WAIT 2000 PERMITS 10`,
+  );
+  const replies = pipeline(holder, ...commands);
+  await pass(50);
+  expect(replies.indexOf(NIL)).toBe(10);
+});
+
+it.each([
+  ['ATOMIC.LOCK free t 9000', scripted('ATOMIC.UNLOCK t')],
+  ['ATOMIC.LOCK free t 9000 WAIT 2000', scripted('ATOMIC.UNLOCK t')],
+  [scripted('ATOMIC.LOCK free t 9000'), 'ATOMIC.UNLOCK t'],
+  [scripted('ATOMIC.UNLOCK t'), scripted('ATOMIC.LOCK free t 9000')],
+])('leaves the lock free if %s and %s wait for the same entry', async (first, second) => {
+  const { node, pass, holder, connect } = await server();
+  void holder(scripted('INCR other'));
+  await pass(50);
+  node.held = true;
+  void holder('INCR other');
+  await pass(1);
+  const replies = [pipeline(connect(), first), pipeline(connect(), second)];
+  await pass(3);
+  node.held = false;
+  node.release();
+  await pass(200);
+  replies.push(pipeline(holder, 'EXISTS free'));
+  await pass(20);
+  expect(replies.flat()).toEqual([
+    expect.stringMatching(/^[:$]/),
+    expect.stringMatching(/^[:$]/),
+    ':0',
+  ]);
 });
