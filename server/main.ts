@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { AtomicServer } from './atomic-server.ts';
 import { tuneEngine } from './tune-engine.ts';
 import { UsageError } from './config/command-line.ts';
-import { DEV_WARNING } from './config/dev-server.ts';
+import { DEV_WARNING, devUrls } from './config/dev-server.ts';
 import { parseServerFlags, type ServerOptions } from './config/server-options.ts';
 import { InspectServer } from './inspect-server.ts';
 import { openStandardOutput, type LogOutput } from '../common/process/log-output.ts';
@@ -49,7 +49,8 @@ async function run(options: ServerOptions): Promise<void> {
   });
   if (options.temporaryPath !== undefined) deleteOnExit(options.temporaryPath);
   const server = await start(options, logger, logOutput);
-  if (options.dev) logger.warn(DEV_WARNING, { dataPath: options.groups[0].dataPath });
+  if (options.dev)
+    logger.warn(DEV_WARNING, { ...devUrls(options), dataPath: options.groups[0].dataPath });
   if (options.pidFile !== '') writePidFile(options.pidFile, logger);
   const stop = stopper(server, options, logger);
   process.once('SIGTERM', () => {

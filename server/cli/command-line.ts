@@ -25,7 +25,11 @@ const BRAFT_COMMANDS: ReadonlySet<string> = new Set(['admin', 'test']);
 const REPEATED_SIGNAL_MS = 1_000;
 
 /** Runs `atomic` with these arguments and sets the exit code of the process. */
-export async function runCommandLine(argv: readonly string[]): Promise<void> {
+export async function runCommandLine(given: readonly string[]): Promise<void> {
+  // Redis users write commands in capitals.
+  const argv = given.map((word, at) =>
+    at === 0 && /^[A-Z]+$/.test(word) ? word.toLowerCase() : word,
+  );
   const terminal = processTerminal();
   const badInput = BRAFT_COMMANDS.has(argv[0] ?? '') ? EXIT.braftFailure : EXIT.badInput;
   try {

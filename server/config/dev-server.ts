@@ -33,6 +33,15 @@ const OTHER_DATA = [
   '*/identity.json',
 ];
 
+/** Returns the URLs of the open ports, for a caller on the server's own host. */
+export function devUrls(ports: Readonly<Record<'port' | 'respPort' | 'httpPort', number>>) {
+  return {
+    url: `atomicraft://127.0.0.1:${ports.port}`,
+    ...(ports.respPort !== 0 && { redisUrl: `redis://127.0.0.1:${ports.respPort}` }),
+    ...(ports.httpPort !== 0 && { statusPage: `http://127.0.0.1:${ports.httpPort}/` }),
+  };
+}
+
 /** @throws UsageError if a flag asks for other members, TLS or users. */
 export function checkDevFlags(given: GivenFlags): void {
   const conflict = Object.keys(given).find(

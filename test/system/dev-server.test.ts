@@ -59,7 +59,7 @@ async function expectRejected(dataPath: string): Promise<void> {
 it('says that it is unprotected, and keeps its data after a crash and on another port', async () => {
   writeFileSync(join(folder, 'unrelated.csv'), '');
   const first = await startDev(0);
-  expect(await first.atomic('add', 'visits')).toBe('1\n');
+  expect(await first.atomic('INCR', 'visits')).toBe('1\n');
   expect((await first.kill()).stdout).toContain('no TLS and no users');
   expect(await (await startDev(1)).atomic('add', 'visits')).toBe('2\n');
 });
