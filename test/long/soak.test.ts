@@ -24,7 +24,8 @@ requires('linux')(
     });
 
     const report = problems.join('\n');
-    expect(report).toMatch(/data grew by \S+ MiB: system \/ JSArrayBufferData/);
+    expect(report).toMatch(/data grew by \S+ MiB: \(string\)/);
+    expect(report).toMatch(/buffers grew by/);
     expect(report).toMatch(/descriptors grew from/);
     expect(report).toMatch(/series grew by \d+, such as planted/);
   },

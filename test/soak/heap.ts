@@ -1,9 +1,11 @@
 import { readFileSync } from 'node:fs';
 
-/** The live memory of a process in bytes, including the contents of its buffers. */
+/** The live memory of a process in bytes. */
 export type Heap = {
   /** Bytecode, machine code and type feedback. */
   readonly codeBytes: number;
+  /** The contents of buffers, outside the caches. */
+  readonly bufferBytes: number;
   /** For each class of cache, what only the caches retain. */
   readonly caches: ReadonlyMap<string, number>;
   /** Everything else, by constructor or type. */
@@ -25,6 +27,7 @@ type HeapNode = { readonly kind: string; readonly bytes: number; readonly refere
 
 const ROOT = 0;
 const CODE = '(code)';
+const BUFFERS = 'system / JSArrayBufferData';
 
 /** Divides the objects of a heap snapshot, which V8 takes after a full collection. */
 export function readHeap(file: string, cacheClasses: readonly string[]): Heap {
@@ -36,11 +39,13 @@ export function readHeap(file: string, cacheClasses: readonly string[]): Heap {
   const visited = new Set([ROOT, ...instances.flatMap(({ indexes }) => indexes)]);
   const data = visit(nodes, [ROOT], visited);
   const codeBytes = data.get(CODE) ?? 0;
+  const bufferBytes = data.get(BUFFERS) ?? 0;
   data.delete(CODE);
+  data.delete(BUFFERS);
   const caches = new Map(
     instances.map(({ name, indexes }) => [name, totalOf(visit(nodes, indexes, visited))]),
   );
-  return { codeBytes, caches, data };
+  return { codeBytes, bufferBytes, caches, data };
 }
 
 export function totalOf(sizes: ReadonlyMap<string, number>): number {
@@ -78,10 +83,15 @@ function nodesOf({ snapshot: { meta }, nodes, edges, strings }: SnapshotFile): H
       references.push(edgeField(edge, 'to_node') / meta.node_fields.length);
     }
     const type = itemAt(meta.node_types[0], nodeField(node, 'type'));
-    const hasClass = type === 'object' || type === 'native';
-    const kind = hasClass ? itemAt(strings, nodeField(node, 'name')) : `(${type})`;
+    const kind = kindOf(type, itemAt(strings, nodeField(node, 'name')));
     return { kind, bytes: nodeField(node, 'self_size'), references };
   });
+}
+
+function kindOf(type: string, name: string): string {
+  // In these lists, V8 records which optimized code depends on the shape of an object.
+  if (type === 'hidden' && name === 'system / WeakArrayList') return CODE;
+  return type === 'object' || type === 'native' ? name : `(${type})`;
 }
 
 function fieldReader(rows: readonly number[], fields: readonly string[]) {

@@ -7,17 +7,22 @@ const MIB = 2 ** 20;
 
 /**
  * The classes that fill slowly by design, and the most that each may retain under this load. An hour
- * puts more than that into each, so one that stopped evicting would fail.
+ * fills all but `KeyVersions`.
  */
 const CACHE_BYTES_MAX = {
   ActivityLog: 0.5 * MIB,
+  KeyVersions: 2 * MIB,
   RecentUnlocks: 5 * MIB,
+  // The offsets of the entries in the log's files.
+  Segment: MIB,
   Sessions: 1.5 * MIB,
   // The sources and the compiled images of scripts.
   SizedCache: 9 * MIB,
 };
 
 const DATA_GROWTH_BYTES_MAX = MIB;
+/** Each recent log entry can retain a whole block of Node's buffer pool, so this size varies. */
+const BUFFER_GROWTH_BYTES_MAX = 3 * MIB;
 /** V8 optimizes a function after a number of calls, which a rare one takes hours to reach. */
 const CODE_GROWTH_BYTES_MAX = 8 * MIB;
 /** Members connect to each other on demand, and may be writing a snapshot. */
@@ -53,9 +58,11 @@ export async function measure(
   return { ...readHeap(file, Object.keys(CACHE_BYTES_MAX)), descriptors, series };
 }
 
-export function describeUsage({ data, codeBytes, caches, descriptors, series }: Usage): string {
+export function describeUsage(usage: Usage): string {
+  const { data, bufferBytes, codeBytes, caches, descriptors, series } = usage;
   return [
     `data ${sizeText(totalOf(data))}`,
+    `buffers ${sizeText(bufferBytes)}`,
     `code ${sizeText(codeBytes)}`,
     ...Array.from(caches, ([name, bytes]) => `${name} ${sizeText(bytes)}`),
     `${descriptors} descriptors`,
@@ -69,6 +76,10 @@ export function leaksBetween(before: Usage, after: Usage): string[] {
   const dataGrowth = totalOf(after.data) - totalOf(before.data);
   if (dataGrowth > DATA_GROWTH_BYTES_MAX) {
     leaks.push(`data grew by ${sizeText(dataGrowth)}: ${largestGrowths(before, after)}`);
+  }
+  const bufferGrowth = after.bufferBytes - before.bufferBytes;
+  if (bufferGrowth > BUFFER_GROWTH_BYTES_MAX) {
+    leaks.push(`buffers grew by ${sizeText(bufferGrowth)}`);
   }
   const codeGrowth = after.codeBytes - before.codeBytes;
   if (codeGrowth > CODE_GROWTH_BYTES_MAX) leaks.push(`code grew by ${sizeText(codeGrowth)}`);

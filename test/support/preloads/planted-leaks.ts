@@ -4,10 +4,11 @@ import { subscribe } from 'node:diagnostics_channel';
 import { openSync } from 'node:fs';
 import { Registry } from 'prom-client';
 
-const leaked = new Map<number, Buffer>();
+const leaked = new Map<number, readonly [Buffer, string]>();
 
 subscribe('net.server.socket', () => {
-  leaked.set(openSync(import.meta.filename, 'r'), Buffer.alloc(128 << 10));
+  const buffer = Buffer.alloc(512 << 10);
+  leaked.set(openSync(import.meta.filename, 'r'), [buffer, buffer.toString()]);
 });
 
 const metrics = Reflect.get(Registry.prototype, 'metrics');
