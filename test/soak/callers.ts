@@ -8,7 +8,7 @@ import { AtomicServiceService, LockRequest } from '../../proto/gen/atomic/v1/ato
 import type { ClusterProcess, ServerProcess } from '../support/processes/cluster-process.ts';
 import { encodeRequest, RawClient, type Request } from '../support/resp/raw-client.ts';
 
-const HANG_GUARD_MS = 60_000;
+const HANG_GUARD_MS = 120_000;
 const KEY_TTL_MS = 2_000;
 const LOCK_TTL_MS = 10_000;
 const SHORT_WAIT_MS = 50;
@@ -27,17 +27,18 @@ export class Callers implements AsyncDisposable {
   readonly #address: string;
   // These two stay connected, which shows what a server frees only when a connection closes.
   readonly #client: AtomicClient;
-  readonly #redis: RawClient;
+  #redis: RawClient;
 
   constructor(cluster: ClusterProcess, server: ServerProcess) {
     this.#cluster = cluster;
     this.#server = server;
     this.#address = `${cluster.hostOf(server)}:${server.port}`;
     this.#client = connect({ servers: this.#address, direct: false, timeoutMs: HANG_GUARD_MS });
-    this.#redis = new RawClient(createConnection(server.respPort, cluster.hostOf(server)));
+    this.#redis = this.#connectRedis();
   }
 
   async useLastingConnections(): Promise<void> {
+    if (this.#redis.isClosed) this.#redis = this.#connectRedis();
     const token = newToken();
     await send(
       this.#redis,

@@ -30,6 +30,10 @@ export class RawClient implements Disposable {
     return new RawClient(socket);
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /** Sends one command as an array of bulk strings, and returns its reply. */
   call(...request: readonly string[]): Promise<string> {
     this.write(encodeRequest(request));
