@@ -3,7 +3,7 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../common/model/error.ts';
-import { ANY_PEER, toPeerId } from '../../common/model/peer-id.ts';
+import { ANY_PEER, parsePeers, toPeerId } from '../../common/model/peer-id.ts';
 import {
   MembershipClient,
   type MembershipChange,
@@ -38,6 +38,17 @@ export async function voteAndConfirm(
   options: MembershipClientOptions,
 ): Promise<void> {
   await client.vote(peer);
+  await confirmedLeader(options, () => Promise.resolve(peer));
+}
+
+/** After a reset that has made `peer` the only voter, waits until it leads and can add others. */
+export async function confirmSoleVoter(
+  peer: string,
+  newPeers: string,
+  options: MembershipClientOptions,
+): Promise<void> {
+  const parsed = parsePeers(newPeers);
+  if (!parsed.ok || parsed.peers.size > 1 || !parsed.peers.has(toPeerId(peer))) return;
   await confirmedLeader(options, () => Promise.resolve(peer));
 }
 

@@ -3,6 +3,7 @@ import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import { bootstrapGroup } from '../../../client/admin/bootstrap-group.ts';
 import {
   addAndConfirm,
+  confirmSoleVoter,
   removeAndConfirm,
   removeLearnerAndConfirm,
   transferAndConfirm,
@@ -17,6 +18,7 @@ import { addGroupedCommands, ADMIN_HELP } from '../help.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { accessOptionsOf, withAccessFlags, type AccessFlags } from './access-flags.ts';
 import { groupOption, wholeNumber } from './arguments.ts';
+import { messageOf } from '../../../common/model/error.ts';
 import { parsePeers, toPeerId } from '../../../common/model/peer-id.ts';
 import { backupCommand } from './backup.ts';
 import { hashPasswordCommand } from './hash-password.ts';
@@ -121,8 +123,15 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       'Acknowledged writes that the member has not received are lost.',
     needs: ['group', 'peer', 'newPeers'],
     switches: [['--allow-empty', 'also reset an empty disk, which may start a group without data']],
-    run: async (client, { peer, newPeers, allowEmpty = false }) => {
+    run: async (client, flags) => {
+      const { peer, newPeers, allowEmpty = false } = flags;
       await client.resetPeer(peer, newPeers, { allowEmpty });
+      try {
+        await confirmSoleVoter(peer, newPeers, clientOptionsOf(flags));
+      } catch (error) {
+        // An exit code of failure would suggest that the reset has not happened.
+        return { ...silent(), warning: `the reset is done, but ${messageOf(error)}` };
+      }
       return resetReport(peer, newPeers);
     },
   },
