@@ -5,6 +5,7 @@ import { parsePeers, toPeerId } from '../../common/model/peer-id.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import {
   MembershipClient,
+  UNAVAILABLE,
   type MembershipClientOptions,
   type MemberStatus,
 } from './membership-client.ts';
@@ -13,8 +14,6 @@ const POLL_MS = 200;
 const QUERY_TIMEOUT_MS = 2_000;
 /** How long to wait for the servers to start if the client has no timeout. */
 const START_WAIT_MS = 60_000;
-/** The errors of a server that has not started yet. */
-const NOT_STARTED: ReadonlySet<string> = new Set(['EHOSTDOWN', 'ETIMEDOUT', 'UNAVAILABLE']);
 
 export type NewGroup = {
   /** The first voter, which then adds the others. */
@@ -69,7 +68,7 @@ async function waitForStatuses(
     try {
       return await Promise.all(peers.map((peer) => observer.getStatus(peer)));
     } catch (cause) {
-      if (!(cause instanceof MembershipError) || !NOT_STARTED.has(cause.code)) throw cause;
+      if (!(cause instanceof MembershipError) || !UNAVAILABLE.has(cause.code)) throw cause;
       if (performance.now() > deadline) {
         const remedy = 'that server may have data, so nothing was changed; start it and try again';
         throw new Error(`${messageOf(cause)}; ${remedy}`, { cause });

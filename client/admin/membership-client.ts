@@ -100,8 +100,8 @@ const GET_LEADER_TIMEOUT_MS = 10_000;
 /** A member that takes longer to connect is called through another one. */
 const PROBE_TIMEOUT_MS = 1_000;
 const RESERVATIONS_PER_PAGE = 1_000;
-/** After these errors, another member may serve a read. */
-const UNAVAILABLE: ReadonlySet<string> = new Set(['EHOSTDOWN', 'ETIMEDOUT', 'UNAVAILABLE']);
+/** The errors of a server that does not respond. Another member may serve a read after them. */
+export const UNAVAILABLE: ReadonlySet<string> = new Set(['EHOSTDOWN', 'ETIMEDOUT', 'UNAVAILABLE']);
 const DENIALS: ReadonlySet<status> = new Set([status.UNAUTHENTICATED, status.PERMISSION_DENIED]);
 
 /**

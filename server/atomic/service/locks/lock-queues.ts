@@ -1,6 +1,6 @@
 import { arrivalAt, precedes, type EntryId } from '../../../../common/counters/arrivals.ts';
 import { notProposed, type Failure } from '../../../../common/counters/failure.ts';
-import { claimOf, lockOperations, NEXT_CALL_MS } from '../../../../common/counters/locks.ts';
+import { lockOperations, NEXT_CALL_MS } from '../../../../common/counters/locks.ts';
 import {
   MISMATCH,
   NOT_APPLIED,
@@ -26,7 +26,7 @@ import {
   type Place,
   type Waiter,
 } from './waiters.ts';
-import { needsReview, WriteReview } from './write-review.ts';
+import { hasRoom, needsReview, WriteReview } from './write-review.ts';
 
 type Dependencies = Pick<
   BatcherDependencies,
@@ -187,17 +187,12 @@ export class LockQueues {
   /** A caller that gives up makes the next one time out, so without a limit a free lock could stay unused. */
   #limitIdleTime(queue: LockQueue, now: number): void {
     const first = queue.firstPresent();
-    if (first?.calls.size !== 0 || !this.#hasRoom(queue.keyspace, first.request)) {
+    if (first?.calls.size !== 0 || !hasRoom(this.#countersOf(queue.keyspace), first.request)) {
       queue.idleSince = undefined;
       return;
     }
     queue.idleSince ??= now;
     if (now - queue.idleSince >= IDLE_MS_MAX) queue.skipIdleWaiters();
-  }
-
-  #hasRoom(keyspace: string, { name, database, permits }: Place): boolean {
-    const { amount, max } = claimOf(permits);
-    return this.#countersOf(keyspace).lockedAmountOf(name, database) + amount <= max;
   }
 
   #observeTerm(): void {

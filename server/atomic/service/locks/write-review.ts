@@ -47,6 +47,12 @@ export function needsReview(rows: Rows | RowWriter): boolean {
   return false;
 }
 
+/** Whether the holders of a lock leave room for a request. */
+export function hasRoom(counters: Pick<Counters, 'lockedAmountOf'>, place: Place): boolean {
+  const { amount, max } = claimOf(place.permits);
+  return counters.lockedAmountOf(place.name, place.database) + amount <= max;
+}
+
 /** Relates a batch of writes, or a round of procedures, to the waiters of its keyspace. */
 export class WriteReview {
   readonly #deps: Dependencies;
@@ -176,15 +182,14 @@ export class WriteReview {
    * Whether a request has a valid result without a grant: its caller will repeat it, or holds the lock,
    * or the lock is taken. If it waited, so would the renewals behind it on its connection.
    */
-  #mustNotAwaitFence({ name, token, permits, database }: Place, hold: RowReader): boolean {
+  #mustNotAwaitFence(place: Place, hold: RowReader): boolean {
     const { counters, isFenceUndecided } = this.#deps;
     if (!isFenceUndecided) return false;
     if (hold.ttlMs !== undefined) return true;
     // The applied state lacks the unlocks among the earlier rows.
     if (this.hasUnlocks) return false;
-    if (counters.describeReservation(token, database) !== undefined) return true;
-    const { amount, max } = claimOf(permits);
-    return counters.lockedAmountOf(name, database) + amount > max;
+    if (counters.describeReservation(place.token, place.database) !== undefined) return true;
+    return !hasRoom(counters, place);
   }
 
   #addUnlock(unlock: Unlock): void {

@@ -25,10 +25,11 @@ type Call = Reply<api.LockResponse> & {
 /** @throws ArgumentError */
 export function lock(message: api.LockRequest, service: CounterService, call: Call): void {
   const { core, seen, timeoutMs = Infinity } = call;
-  const given = { ...message, ttlMs: ttlOf(message), keepsPlace: waitMsOf(message) > 0 };
-  const request = lockRequestOf(given, DIALECT);
+  const ttlMs = ttlOf(message);
+  const desiredWaitMs = waitMsOf(message);
+  const request = lockRequestOf({ ...message, ttlMs, keepsPlace: desiredWaitMs > 0 }, DIALECT);
   // A caller that is paused or cut off cannot cancel the call at its deadline.
-  const waitMs = Math.min(waitMsOf(message), timeoutMs);
+  const waitMs = Math.min(desiredWaitMs, timeoutMs);
   const wait = new LockWait();
   call.ended().addEventListener('abort', wait.cancel);
   const unsubscribe = core.onClose(wait.stopWaiting);
