@@ -12,7 +12,7 @@ import {
 } from '../operator/api/guard-policy.ts';
 import { SCHEMA } from '../operator/api/schema-revision.ts';
 import { chartReadme } from './chart-readme.ts';
-import { CAPACITY_GUIDE, capacityGuide } from './memory-table.ts';
+import { MEMORY_PAGE, memoryPage } from './memory-table.ts';
 import { metricsReference } from './metrics-reference.ts';
 import { backupReference, clusterReference, recoveryReference } from './reference-text.ts';
 
@@ -35,7 +35,7 @@ export function generatedManifests(): ReadonlyMap<string, string> {
     ['docs/reference/atomic-cluster-recovery.md', recoveryReference()],
     ['docs/reference/atomic-backup.md', backupReference()],
     ['docs/reference/metrics.md', metricsReference()],
-    [CAPACITY_GUIDE, capacityGuide()],
+    [MEMORY_PAGE, memoryPage()],
   ]);
 }
 

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { memoryPlan } from '../common/model/memory-plan.ts';
 import { table } from './reference-text.ts';
 
-export const CAPACITY_GUIDE = 'docs/guides/capacity.md';
+export const MEMORY_PAGE = 'docs/reference/operations.md';
 const MARKER = '<!-- `npm run generate` writes this table from common/model/memory-plan.ts. -->';
 
 const MIB = 1 << 20;
@@ -33,14 +33,14 @@ const LABELS: Readonly<Record<keyof ReturnType<typeof memoryPlan>, string>> = {
 };
 
 /**
- * Returns the capacity guide with a new table of the memory's parts.
+ * Returns the reference page with a new table of the memory's parts.
  *
- * @throws Error if the guide lacks the comment that marks the table.
+ * @throws Error if the page lacks the comment that marks the table.
  */
-export function capacityGuide(): string {
-  const guide = readFileSync(resolve(import.meta.dirname, '..', CAPACITY_GUIDE), 'utf8');
-  const [before = '', after] = guide.split(MARKER);
-  if (after === undefined) throw new Error(`add this line to ${CAPACITY_GUIDE}: ${MARKER}`);
+export function memoryPage(): string {
+  const page = readFileSync(resolve(import.meta.dirname, '..', MEMORY_PAGE), 'utf8');
+  const [before = '', after] = page.split(MARKER);
+  if (after === undefined) throw new Error(`add this line to ${MEMORY_PAGE}: ${MARKER}`);
   const columns = Object.values(LIMITS_MIB).map(columnOf);
   const labels = [...Object.values(LABELS), '**Sum**', '**Overcommitment** (sum minus limit)'];
   const rows = labels.map((label, at) => [label, ...columns.map((column) => String(column[at]))]);

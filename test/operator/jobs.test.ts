@@ -344,6 +344,6 @@ it.each(JOB_KINDS)('documents the policy of %s Jobs', (kind) => {
   const times = [...Object.values(deadlinesMs), retryMs].map((ms) =>
     ms === undefined ? 'Never' : prettyMs(ms, { verbose: true }),
   );
-  const page = readFileSync('docs/reference/jobs.md', 'utf8').replaceAll(/ +/g, ' ');
+  const page = readFileSync('docs/reference/kubernetes-objects.md', 'utf8').replaceAll(/ +/g, ' ');
   expect(page).toContain([`\`${kind}\``, ...times, pods].join(' | '));
 });

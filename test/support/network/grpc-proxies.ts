@@ -32,7 +32,7 @@ function nginxConfig(folder: string, routes: readonly Route[]): string {
     }`;
 }
 
-/** The HAProxy settings are those of docs/guides/proxies.md. */
+/** The HAProxy settings are those of docs/guides/servers.md. */
 const HAPROXY_DEFAULTS = `defaults
   mode http
   retries 0
