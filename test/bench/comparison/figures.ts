@@ -21,8 +21,13 @@ export type Pairing = {
 
 export type Figure = (slot: CountingSlot) => number;
 
-/** A figure or a ratio of one round. */
-export type Sample = { readonly start: number; readonly value: number };
+/** A figure or a ratio of one round, or of a whole start. */
+export type Sample = { readonly start: number; readonly round?: number; readonly value: number };
+
+const valueOf = ({ value }: Sample): number => value;
+
+const medianOf = (samples: readonly Sample[]): number =>
+  Math.exp(median(samples.map(({ value }) => Math.log(value))));
 
 /** A stall can last for a whole slot, and an estimate needs positive samples. */
 const positive = (count: number): number => Math.max(1, count);
@@ -67,18 +72,27 @@ export function rowsOf(all: readonly CountingSlot[]): readonly (Row & { slots: C
  */
 export function mediansOfStarts(samples: readonly Sample[]): readonly number[] {
   const starts = [...Map.groupBy(samples, ({ start }) => start).values()];
-  return starts.map((rounds) => Math.exp(median(rounds.map(({ value }) => Math.log(value)))));
+  return starts.map(medianOf);
 }
 
-/** With only one start, the error covers only the variation between its rounds. */
-function summarize(samples: readonly Sample[]): Estimate {
-  const starts = mediansOfStarts(samples);
-  return estimateOf(starts.length > 1 ? starts : samples.map(({ value }) => value));
+/**
+ * Returns one sample for each start. With only one start, it returns one for each round, and an error
+ * then covers only the variation between the rounds.
+ */
+function samplesOf(slots: readonly CountingSlot[], figure: Figure): readonly Sample[] {
+  const rounds = slots.map((slot) => ({
+    start: slot.start,
+    round: slot.round,
+    value: figure(slot),
+  }));
+  const starts = [...Map.groupBy(rounds, ({ start }) => start)];
+  if (starts.length === 1) return rounds;
+  return starts.map(([start, samples]) => ({ start, value: medianOf(samples) }));
 }
 
 /** Estimates a figure from the slots of one row. */
 export function figureOf(slots: readonly CountingSlot[], figure: Figure): Estimate {
-  return summarize(slots.map((slot) => ({ start: slot.start, value: figure(slot) })));
+  return estimateOf(samplesOf(slots, figure).map(valueOf));
 }
 
 /** Estimates the highest of these peaks within a start, in MiB. */
@@ -101,18 +115,19 @@ export function pairedRatios<Item extends { readonly start: number; readonly rou
 
 /**
  * Returns the other row against which we do worst, and the ratio of the throughputs. Returns undefined
- * if the pairing was not measured.
+ * if the pairing was not measured. The ratio uses the samples of `figureOf`, so it is the quotient of
+ * the two figures.
  */
 export function compare(
   { workload, others, on = workload }: Pairing,
   slots: readonly CountingSlot[],
 ): { readonly other: Row; readonly ratio: Estimate } | undefined {
-  const ours = slotsOf({ workload, setup: 'own' }, slots);
+  const ours = samplesOf(slotsOf({ workload, setup: 'own' }, slots), rateOf);
   return others
     .flatMap((setup) => {
       const other = { workload: on, setup };
-      const ratios = pairedRatios(ours, slotsOf(other, slots), rateOf);
-      return ratios.length === 0 ? [] : [{ other, ratio: summarize(ratios) }];
+      const ratios = pairedRatios(ours, samplesOf(slotsOf(other, slots), rateOf), valueOf);
+      return ratios.length === 0 ? [] : [{ other, ratio: estimateOf(ratios.map(valueOf)) }];
     })
     .toSorted((a, b) => a.ratio.value - b.ratio.value)[0];
 }

@@ -79,11 +79,7 @@ export function markdownOf(measurements: Measurements): string {
       pauseRows(slots),
     ),
     ...section('Rejected calls', 'A rejected INCREX needs no log entry:', loggedRows(slots)),
-    ...section(
-      'Ratios',
-      'Our throughput divided by the other in the same round:',
-      ratioRows(slots),
-    ),
+    ...section('Ratios', 'Our throughput divided by the other:', ratioRows(slots)),
     ...section(
       'Compared with the baseline',
       "Our figure divided by the baseline's. The limit is this run's error, widened for the number of rows; more --starts narrow it.",

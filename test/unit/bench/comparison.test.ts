@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { compare } from '../../bench/comparison/figures.ts';
 import { record } from '../../bench/comparison/record.ts';
 import { markdownOf } from '../../bench/comparison/report.ts';
-import { chartOf } from '../../bench/comparison/summary.ts';
+import { chartOf, comparisonOf } from '../../bench/comparison/summary.ts';
 import {
   workloadsOf,
   type CountingSlot,
@@ -56,6 +56,34 @@ it('selects workloads by their names and by their parts', () => {
 
 it('reports each ratio with its error', () => {
   expect(markdownOf(runOf(slots))).toMatch(/INCR +\| Asynchronous Valkey +\| 0\.25 ±0 % /);
+});
+
+/** Expects each ratio in a table to be the quotient of the two figures before it, apart from rounding. */
+function expectQuotients(markdown: string): void {
+  const rows = [...markdown.matchAll(/\| ([\d,.]+)[^|\n]*\|[^|\n]+: ([\d,.]+)[^|\n]*\| ([\d.]+)/g)];
+  expect(rows).not.toEqual([]);
+  const wrong = rows.filter(([, ...cells]) => {
+    const [ours = 0, theirs = 0, ratio = 0] = cells.map((cell) => Number(cell.replaceAll(',', '')));
+    // Each of the three numbers has three significant digits.
+    return Math.abs(ours / theirs / ratio - 1) > 0.015;
+  });
+  expect(wrong.map(([row]) => row)).toEqual([]);
+}
+
+it.each([1, 3])(
+  'gives ratios that agree with the figures beside them, with %i starts',
+  (length) => {
+    // The median of these ratios is 2, but the ratio of the medians is 1.
+    const some = Array.from({ length }, (_, at) => at + 1).flatMap((start) => [
+      ...slotsOf('own', 'incr', [200, 400, 900 * start], { start }),
+      ...slotsOf('apart', 'incr', [100, 800, 400], { start }),
+    ]);
+    expectQuotients(comparisonOf(runOf(some)));
+  },
+);
+
+it('has recorded ratios that agree with the figures beside them', () => {
+  expectQuotients(readFileSync('docs/reference/performance.md', 'utf8'));
 });
 
 it('plots only the faster form of synced Valkey', () => {
