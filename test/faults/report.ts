@@ -1,5 +1,5 @@
 import type { ReadConsistency } from '../../client/api/call-types.ts';
-import { updateTable } from '../simulation/report/proof-page.ts';
+import { updateTable } from '../simulation/report/recorded-tables.ts';
 import type { Column } from '../support/documents/markdown-table.ts';
 import { commit } from '../simulation/report/record.ts';
 import { PARTITIONS, type Counts } from './tally.ts';

@@ -1,4 +1,4 @@
-import { updateTable } from '../simulation/report/proof-page.ts';
+import { updateTable } from '../simulation/report/recorded-tables.ts';
 import type { Column } from '../support/documents/markdown-table.ts';
 import { commit } from '../simulation/report/record.ts';
 import type { FlipCounts } from './bit-flips.ts';

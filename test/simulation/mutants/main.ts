@@ -1,5 +1,6 @@
 import { Command, InvalidArgumentError } from 'commander';
 import { wholeNumber } from '../../../server/cli/commands/arguments.ts';
+import { PAGES } from '../report/recorded-tables.ts';
 import { MUTANTS } from './all-mutants.ts';
 import { hunt, runUnmodified, type Hunt } from './hunt.ts';
 import type { Mutant } from './mutant.ts';
@@ -63,7 +64,7 @@ async function huntAll(
   }
   console.log(`${found} of ${mutants.length} mutants detected`);
   if (stale > 0) {
-    console.log(`${stale} of them needed a new seed; commit the updated docs/reference/proof.md`);
+    console.log(`${stale} of them needed a new seed; commit the updated ${PAGES.mutants}`);
   }
   return found === mutants.length && stale === 0;
 }

@@ -1,4 +1,4 @@
-import { readTable, updateTable } from '../report/proof-page.ts';
+import { readTable, updateTable } from '../report/recorded-tables.ts';
 import type { Column, Row } from '../../support/documents/markdown-table.ts';
 import type { Hunt } from './hunt.ts';
 

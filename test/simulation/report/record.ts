@@ -1,9 +1,7 @@
 import { execFileSync } from 'node:child_process';
-import { updateTable } from './proof-page.ts';
+import { RESULTS_PAGE, updateTable } from './recorded-tables.ts';
 import type { Column } from '../../support/documents/markdown-table.ts';
 import type { Report } from './report.ts';
-
-const PAGE = 'docs/reference/proof.md';
 
 const COLUMNS: readonly Column[] = [
   { title: 'Commit' },
@@ -21,7 +19,7 @@ export type Commit = { readonly name: string; readonly isChanged: boolean };
 export function commit(): Commit {
   const git = (...args: string[]): string =>
     execFileSync('git', args, { encoding: 'utf8', stdio: 'pipe' }).trim();
-  const changed = git('status', '--porcelain', '--', '.', `:!${PAGE}`);
+  const changed = git('status', '--porcelain', '--', '.', `:!${RESULTS_PAGE}`);
   return { name: git('rev-parse', '--short', 'HEAD'), isChanged: changed !== '' };
 }
 
