@@ -293,8 +293,8 @@ module.exports = {
       name: 'controller-runtime',
       comment: 'The controller runtime does not depend on the resources of this operator.',
       from: '^operator/controller/',
-      allowed: ['^common/logging/logger\\.ts$'],
-      packages: ['@kubernetes/client-node', 'prom-client'],
+      allowed: ['^common/logging/logger\\.ts$', '^common/process/metrics-registry\\.ts$'],
+      packages: ['@kubernetes/client-node', '@prometheus-io/client'],
     }),
     layer({
       name: 'operator',
@@ -356,7 +356,7 @@ module.exports = {
     onlyIn('@aws-sdk', ['^server/backup/s3-']),
     onlyIn('ioredis', ['^server/cli/copy/connection']),
     onlyIn('winston', [PROCESS, ...COMPOSITION]),
-    onlyIn('prom-client', ['^server/ports/http/', '^operator/', ...COMPOSITION]),
+    onlyIn('@prometheus-io/client', [PROCESS, '^server/ports/http/', '^operator/', ...COMPOSITION]),
     onlyIn('@kubernetes/client-node', ['^operator/']),
   ],
   options: {

@@ -1,6 +1,6 @@
 // Runs the operator against a real API server, with its health port.
 import { KubeConfig } from '@kubernetes/client-node';
-import { Counter } from 'prom-client';
+import { Counter } from '@prometheus-io/client';
 import { RepeatLimit, type RepeatRule } from '../common/logging/log-limiter.ts';
 import type { Logger } from '../common/logging/logger.ts';
 import { assembleOperator } from './atomic-operator.ts';

@@ -1,4 +1,5 @@
-import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, Gauge, Histogram, type Registry } from '@prometheus-io/client';
+import { createProcessRegistry } from '../../common/process/metrics-registry.ts';
 import type { RequestObserver } from './api-client.ts';
 import type { ReconcileMetrics } from './controller.ts';
 import type { EventMetrics } from './event-recorder.ts';
@@ -22,13 +23,7 @@ export type ControllerMetrics = {
 };
 
 export function createControllerMetrics(): ControllerMetrics {
-  const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
-  // These gauges have a counter's `_total` suffix, which `promtool check metrics` rejects. Each is
-  // the sum of the gauge without the suffix, which remains.
-  for (const kind of ['handles', 'requests', 'resources']) {
-    registry.removeSingleMetric(`nodejs_active_${kind}_total`);
-  }
+  const registry = createProcessRegistry();
   return {
     registry,
     queue: queueMetrics(registry),

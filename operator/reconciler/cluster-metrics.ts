@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import { atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
 import { conditionOf } from '../api/condition.ts';
 import { byAge } from '../controller/kubernetes-object.ts';

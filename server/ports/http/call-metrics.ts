@@ -1,4 +1,4 @@
-import type { Metric, Registry } from 'prom-client';
+import type { Metric, Registry } from '@prometheus-io/client';
 import type { CallCounts } from '../calls/call-counts.ts';
 import type { Calls, KeyspaceCalls } from '../calls/calls.ts';
 import { ERROR_KINDS } from '../calls/outcome.ts';
@@ -54,7 +54,7 @@ export function addCallMetrics(
     ...definition,
     values: sources().flatMap(([labels, calls]) => durationSeries(labels, calls.totals())),
   });
-  // prom-client's Histogram takes one observation at a time. A registry needs only `get`.
+  // The library's Histogram takes one observation at a time. A registry needs only `get`.
   registry.registerMetric({ ...definition, get } as unknown as Metric);
 }
 

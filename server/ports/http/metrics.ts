@@ -2,7 +2,8 @@ import type { X509Certificate } from 'node:crypto';
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
-import { collectDefaultMetrics, Registry } from 'prom-client';
+import type { Registry } from '@prometheus-io/client';
+import { createProcessRegistry } from '../../../common/process/metrics-registry.ts';
 import {
   expiryMs,
   lifetimeMs,
@@ -151,13 +152,7 @@ export function createServerMetrics(
   measure: () => readonly GroupMeasurements[],
   { droppedLogLines = () => 0, memory, users, resp, certificates }: ProcessMeasurements = {},
 ): ServerMetrics {
-  const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
-  // These gauges have a counter's `_total` suffix, which `promtool check metrics` rejects. Each is
-  // the sum of the gauge without the suffix, which remains.
-  for (const kind of ['handles', 'requests', 'resources']) {
-    registry.removeSingleMetric(`nodejs_active_${kind}_total`);
-  }
+  const registry = createProcessRegistry();
   const ofProcess = <Source>(metrics: readonly ScrapedMetric<Source>[], source: Source): void => {
     addScrapedMetrics(registry, metrics, [], () => [[{}, source]]);
   };

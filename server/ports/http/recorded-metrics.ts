@@ -1,4 +1,4 @@
-import { Counter, Histogram, type Registry } from 'prom-client';
+import { Counter, Histogram, type Registry } from '@prometheus-io/client';
 import type { StateCheckResult } from '../../atomic/self-check.ts';
 
 /** Latencies range from about 0.1 ms to several seconds. */

@@ -1,4 +1,4 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
+import { Counter, Gauge, type Registry } from '@prometheus-io/client';
 
 /** Values of labels, in the order of their names, followed by an item. */
 type Labelled<Item> = readonly [...labelValues: string[], item: Item];

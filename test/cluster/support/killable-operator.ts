@@ -1,4 +1,4 @@
-import { Registry } from 'prom-client';
+import { Registry } from '@prometheus-io/client';
 import type { ReplicaGuard } from '../../../client/index.ts';
 import { assembleOperator } from '../../../operator/atomic-operator.ts';
 import type { Action } from '../../../operator/cluster/plan/action.ts';

@@ -2,7 +2,7 @@
 // for each connection that the server accepts.
 import { subscribe } from 'node:diagnostics_channel';
 import { openSync } from 'node:fs';
-import { Registry } from 'prom-client';
+import { Registry } from '@prometheus-io/client';
 
 const leaked = new Map<number, readonly [Buffer, string]>();
 
