@@ -23,6 +23,7 @@ type RestoreFlags = LocationFlags &
     readonly backup?: string;
     readonly from?: string;
     readonly volumes?: string;
+    readonly like?: string;
     readonly replicas?: number;
     readonly version?: string;
     readonly storageSize?: string;
@@ -53,6 +54,10 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .option('--volumes <cluster>', 'restore from the copied claims data-CLUSTER-N')
     .option('--from <url>', 'restore this s3:// backup, or the newest one in this folder');
   withLocationOptions(restore)
+    .option(
+      '--like <cluster>',
+      'copy its users, access rules and size (default: the cluster of --backup or --volumes)',
+    )
     .option('--replicas <n>', 'spec.replicas of the new cluster', parseReplicas)
     .option('--version <tag>', 'spec.version of the new cluster', parseVersion)
     .option('--storage-size <quantity>', "size of each member's volume")

@@ -78,7 +78,7 @@ function validated(fields: object): BackupLocation {
 }
 
 /** Formats the command that restores a location. It needs no AtomicBackup, which may be deleted. */
-export function restoreCommandText({ s3, volume }: BackupLocation, targetFlags: string): string {
+export function restoreCommandText({ s3, volume }: BackupLocation, otherFlags: string): string {
   const source = flagsText({
     '--from': s3?.url,
     '--s3-endpoint': s3?.endpoint,
@@ -87,5 +87,5 @@ export function restoreCommandText({ s3, volume }: BackupLocation, targetFlags: 
     '--claim': volume?.claimName,
     '--path': volume?.path,
   });
-  return `kubectl atomic restore NEW-NAME ${targetFlags} ${source}`;
+  return `kubectl atomic restore NEW-NAME ${otherFlags} ${source}`;
 }

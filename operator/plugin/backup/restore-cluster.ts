@@ -7,15 +7,18 @@ import { typeMetaOf } from '../../controller/kubernetes-object.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
-import { createCluster } from '../kube/clusters.ts';
+import { createCluster, findCluster } from '../kube/clusters.ts';
 import { followObject } from '../kube/follow-object.ts';
 import { phaseLine } from './backup-object.ts';
+import { copiedSettings, settingsWarning } from './copied-settings.ts';
 import { required } from '../kube/permissions.ts';
 import type { WaitFlags } from '../io/options.ts';
 
 export type RestoreRequest = WaitFlags & {
   readonly restoreFrom: RestoreSource;
-  /** The other fields of the new cluster's spec. */
+  /** The cluster whose settings are copied. */
+  readonly like?: string;
+  /** The fields of the new cluster's spec that flags have set. */
   readonly settings: NonNullable<AtomicClusterObject['spec']>;
   readonly dryRun?: boolean;
 };
@@ -26,22 +29,27 @@ export type RestoreRequest = WaitFlags & {
  */
 export async function restoreCluster(
   name: string,
-  { restoreFrom, settings, dryRun = false, wait, timeout: timeoutMs }: RestoreRequest,
+  { restoreFrom, like, settings, dryRun = false, wait, timeout: timeoutMs }: RestoreRequest,
   context: CommandContext,
 ): Promise<void> {
   const { deps, terminal } = context;
+  const original =
+    like === undefined ? await originalOf(restoreFrom, deps) : await findCluster(like, deps);
+  const spec = original?.spec === undefined ? settings : copiedSettings(original.spec, settings);
   const desired: AtomicClusterObject = {
     ...typeMetaOf(ATOMIC_CLUSTER),
     metadata: { namespace: deps.namespace, name },
-    spec: { ...settings, bootstrap: { restoreFrom } },
+    spec: { ...spec, bootstrap: { restoreFrom } },
   };
+  const warning = settingsWarning(original);
   if (dryRun) {
+    terminal.warn(warning);
     // No other command needs this large package, so their tests do not load it.
     const { dumpYaml } = await import('@kubernetes/client-node');
     terminal.print(dumpYaml(desired).trimEnd());
     return;
   }
-  const cluster = await createOrResume(desired, context);
+  const cluster = await createOrResume(desired, warning, context);
   const statusCommand = `kubectl atomic status ${name} ${deps.targetFlags}`;
   if (!wait) {
     terminal.print(`it is not restored yet; check it with ${statusCommand}`);
@@ -58,8 +66,23 @@ export async function restoreCluster(
   terminal.print(resultText(await followObject(cluster, followed, context)));
 }
 
+/** Returns the cluster that the source names, if it still exists. A location names no cluster. */
+async function originalOf(
+  { backupName, volumes }: RestoreSource,
+  { api, namespace }: PluginDependencies,
+): Promise<AtomicClusterObject | undefined> {
+  const { get } = required(api);
+  const backup =
+    backupName === undefined
+      ? undefined
+      : await get<AtomicBackupObject>(ATOMIC_BACKUP, { namespace, name: backupName });
+  const name = backup?.spec?.clusterName ?? volumes?.clusterName;
+  return name === undefined ? undefined : get(ATOMIC_CLUSTER, { namespace, name });
+}
+
 async function createOrResume(
   desired: AtomicClusterObject,
+  warning: string,
   { deps, terminal }: CommandContext,
 ): Promise<AtomicClusterObject> {
   const { api, namespace } = deps;
@@ -78,6 +101,7 @@ async function createOrResume(
   if (backupName !== undefined) await requireComplete(backupName, deps);
   const created = await createCluster(desired, deps);
   terminal.print(`${object} created`);
+  terminal.warn(warning);
   return created;
 }
 
@@ -95,7 +119,8 @@ function requireSameRestore(existing: AtomicClusterObject, desired: AtomicCluste
   const state = isSameSource ? 'has already been restored from this source' : 'already exists';
   throw new PluginError(
     `AtomicCluster ${existing.metadata.name} ${state}; nothing was changed; a restore always ` +
-      'creates a new cluster, so choose another name',
+      'creates a new cluster, so choose another name; to take this cluster back to a backup, use ' +
+      'kubectl atomic recover plan with --from-backup',
   );
 }
 
@@ -114,18 +139,10 @@ async function requireComplete(name: string, deps: PluginDependencies): Promise<
   );
 }
 
-function resultText({ metadata: { name }, spec, status }: AtomicClusterObject): string {
-  const unset = [
-    ...(spec?.tls === undefined ? ['spec.tls'] : []),
-    ...(spec?.backup === undefined ? ['spec.backup'] : []),
-  ];
+function resultText({ status }: AtomicClusterObject): string {
   return [
     `Restored: ${conditionOf(status, 'Restored')?.message ?? ''}`,
     `Ready: ${conditionOf(status, 'Ready')?.message ?? ''}`,
-    ...(unset.length === 0
-      ? []
-      : [`a restore copies no settings: ${name} has no ${unset.join(' and no ')}`]),
-    `a backup holds all keyspaces but no users: ${name} has those of its spec.users`,
   ].join('\n');
 }
 

@@ -85,11 +85,12 @@ function isComplete(backup: AtomicBackupObject): boolean {
 
 function resultText(backup: AtomicBackupObject, { targetFlags }: PluginDependencies): string {
   const { location, startedAt } = backup.status ?? {};
+  const flags = `${targetFlags} --like ${backup.spec?.clusterName ?? ''}`;
   return [
     phaseLine(backup),
     ...(startedAt === undefined ? [] : [`it holds every write acknowledged before ${startedAt}`]),
     ...(location === undefined
       ? []
-      : ['to restore it as a new cluster:', `  ${restoreCommandText(location, targetFlags)}`]),
+      : ['to restore it as a new cluster:', `  ${restoreCommandText(location, flags)}`]),
   ].join('\n');
 }

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { ATOMIC_BACKUP } from '../../../../../operator/api/atomic-backup.ts';
+import { ATOMIC_CLUSTER } from '../../../../../operator/api/atomic-cluster.ts';
 import type { ConditionType } from '../../../../../operator/api/condition-reasons.ts';
 import { FakeRestoreJobs } from '../../../../support/operator/fake-restore-jobs.ts';
 import { PluginRun } from '../../../../support/operator/plugin-run.ts';
@@ -34,6 +35,7 @@ async function report(...reported: readonly Condition[]): Promise<void> {
 function putBackup(name: string, phase: string): void {
   const backup = {
     metadata: { namespace: 'demo', name },
+    spec: { clusterName: 'old' },
     status: { phase, location: { s3: { url: 's3://backups/shop/one' } } },
   };
   run.kubernetes.api.put(ATOMIC_BACKUP, backup);
@@ -62,15 +64,14 @@ describe('restore', () => {
     await report(RESTORED, ['Ready', 'False', 'Scaling', 'adding c0-1']);
     await report(RESTORED, READY);
     const { out, err, code } = await ended;
-    expect({ err, code }).toEqual({ err: '', code: 0 });
+    expect(code).toBe(0);
+    expect(err).toMatch(/only the user default, no TLS.*--like.*\n.*sequences issue no numbers/);
     expect(out.replaceAll(/^2026\S+Z /gm, '').split('\n')).toEqual([
       'atomiccluster.atomicraft.dev/c0 created',
       'Restoring: verifying the backup',
       'Scaling: adding c0-1',
       'Restored: restored 5 counters',
       'Ready: 3 members are participating',
-      'a restore copies no settings: c0 has no spec.tls and no spec.backup',
-      'a backup holds all keyspaces but no users: c0 has those of its spec.users',
     ]);
   });
 
@@ -119,6 +120,7 @@ describe('restore', () => {
     run.kubernetes.applyClusters(1);
     const { err, code } = await run.run(...RESTORE);
     expect(err).toContain('AtomicCluster c0 already exists; nothing was changed');
+    expect(err).toContain('recover plan with --from-backup');
     expect({ code, writes: run.writes }).toEqual({ code: 1, writes: 0 });
   });
 
@@ -158,6 +160,7 @@ describe('restore', () => {
     ['', 2, 'pass exactly one of'],
     ['--backup nightly --volumes old', 2, 'pass exactly one of'],
     ['--volumes old --storage-size large', 2, 'invalid value for spec.storage.size'],
+    ['--volumes old --like typo', 1, 'AtomicCluster typo not found'],
     ['--backup missing', 1, 'AtomicBackup missing not found in namespace demo'],
     ['--backup nightly', 1, 'AtomicBackup nightly is Expired'],
   ])('creates nothing with the flags "%s"', async (flags, code, message) => {
@@ -165,5 +168,69 @@ describe('restore', () => {
     const result = await run.run('restore', 'c0', ...(flags === '' ? [] : flags.split(' ')));
     expect(result).toMatchObject({ code, err: expect.stringContaining(message) });
     expect(run.writes).toBe(0);
+  });
+});
+
+describe('a restore beside the original cluster', () => {
+  const metadata = { labels: { route: 'production' }, annotations: { copy: 'shop' } };
+  const copied = {
+    replicas: 5,
+    version: '1.0.0',
+    image: { repository: 'private/atomicraft', digest: `sha256:${'a'.repeat(64)}` },
+    storage: { size: '20Gi', storageClassName: 'fast' },
+    raft: { memoryBudgetMiB: 900 },
+    pod: { resources: { limits: { memory: '2Gi' } } },
+    podTemplate: { spec: { securityContext: { runAsUser: 7 } } },
+    users: [{ name: 'reports', keyspace: 'shop', access: 'ReadOnly' }],
+    tls: { mode: 'Require', clientNames: ['shop'] },
+    resp: { enabled: false },
+    networkPolicy: { allowedSources: [] },
+  };
+  const spec = {
+    ...copied,
+    storage: { ...copied.storage, ...metadata, retention: { whenDeleted: 'Delete' } },
+    pod: { ...copied.pod, ...metadata },
+    podTemplate: { ...copied.podTemplate, metadata },
+    users: copied.users.map((user) => ({ ...user, secretMetadata: metadata })),
+    tls: { ...copied.tls, secretName: 'members', publicSecretName: 'public' },
+    allowAnonymous: true,
+    commonMetadata: metadata,
+    service: { type: 'LoadBalancer' },
+    backup: { destination: { s3: { url: 's3://backups/shop' } }, takeOverFrom: 'a/b@3f9a1c2e' },
+    sequences: [{ keyspace: 'shop', prefix: 'orders', step: 1_000 }],
+    bootstrap: { policy: 'RestoreIfPresent' },
+    paused: true,
+    hibernate: true,
+  };
+
+  beforeEach(() => {
+    const original = { metadata: { namespace: 'demo', name: 'old' }, spec };
+    run.kubernetes.api.put(ATOMIC_CLUSTER, original);
+    putBackup('nightly', 'Complete');
+  });
+
+  it.each(['--backup nightly', '--volumes old', '--from s3://backups/shop --like old'])(
+    'copies access and capacity, but no destination, sequence or address, with %s',
+    async (flags) => {
+      const { err } = await run.run('restore', 'c0', '--no-wait', ...flags.split(' '));
+      expect(run.kubernetes.cluster(0)?.spec).toEqual({
+        ...copied,
+        bootstrap: { restoreFrom: expect.anything() },
+      });
+      expect(err).toMatch(/size of old.*\n.*no backups, its sequences issue no numbers/);
+    },
+  );
+
+  it('prefers the flags to the copied settings', async () => {
+    const flags = '--like old --dry-run --replicas 1 --version 2.0.0 --storage-size 30Gi';
+    const { out } = await run.run(...RESTORE, ...flags.split(' '));
+    expect(parse(out)).toHaveProperty('spec', {
+      ...copied,
+      replicas: 1,
+      version: '2.0.0',
+      image: { repository: 'private/atomicraft' },
+      storage: { size: '30Gi', storageClassName: 'fast' },
+      bootstrap: expect.anything(),
+    });
   });
 });

@@ -65,7 +65,7 @@ describe('backup', () => {
       'Complete (Verified): 5 counters',
       `it holds every write acknowledged before ${STARTED_AT}`,
       'to restore it as a new cluster:',
-      '  kubectl atomic restore NEW-NAME -n demo --from s3://backups/shop/id/one --s3-secret s3',
+      '  kubectl atomic restore NEW-NAME -n demo --like c0 --from s3://backups/shop/id/one --s3-secret s3',
     ]);
     expect(backups().map(({ spec }) => spec)).toEqual([{ clusterName: 'c0' }]);
   });

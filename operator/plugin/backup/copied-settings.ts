@@ -1,0 +1,50 @@
+// The settings that `kubectl atomic restore` takes from the original cluster.
+import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
+import { omitUndefined } from '../io/omit-undefined.ts';
+
+type Spec = NonNullable<AtomicClusterObject['spec']>;
+
+/** Other controllers route traffic by these fields, so they could send callers to the copy. */
+const NO_METADATA = { labels: undefined, annotations: undefined };
+
+/**
+ * Returns a spec with the access rules and the capacity of `original`, overridden by `flags`. It has
+ * nothing with which a copy could take the original's destination, numbers, addresses or Secrets.
+ */
+export function copiedSettings(original: Spec, flags: Spec): Spec {
+  const { users, tls, image, storage, pod, podTemplate } = original;
+  const { replicas, version, raft, resp, networkPolicy } = original;
+  const { size, storageClassName } = storage ?? {};
+  // A digest would select the image, whatever the version is.
+  const digest = flags.version === undefined ? image?.digest : undefined;
+  return omitUndefined({
+    replicas,
+    version,
+    raft,
+    resp,
+    networkPolicy,
+    ...flags,
+    image: image && omitUndefined({ ...image, digest }),
+    storage: omitUndefined({ size, storageClassName, ...flags.storage }),
+    pod: pod && omitUndefined({ ...pod, ...NO_METADATA }),
+    podTemplate: podTemplate?.spec && { spec: podTemplate.spec },
+    users: users?.map(({ secretMetadata: _, ...user }) => user),
+    // The original's certificate is not valid for another name, so the operator issues one.
+    tls: tls && omitUndefined({ mode: tls.mode, clientNames: tls.clientNames }),
+  });
+}
+
+/** Describes how the restored cluster differs from what its user may expect. */
+export function settingsWarning(original: AtomicClusterObject | undefined): string {
+  const access =
+    original === undefined
+      ? 'the new cluster has only the user default, no TLS and no limit on the sources of ' +
+        'connections; edit its spec, or restore another cluster with --like ORIGINAL'
+      : `the new cluster has the users, access rules and size of ${original.metadata.name}, but ` +
+        'its own Secrets and certificates';
+  return [
+    `warning: ${access}`,
+    'warning: it takes no backups, its sequences issue no numbers, and its other counters can repeat ' +
+      'numbers; to replace the original, see docs/guides/backup.md#restoring',
+  ].join('\n');
+}
