@@ -3,6 +3,7 @@ import {
   type RecoverySpec,
   type RecoveryStatus,
 } from '../../../operator/api/atomic-cluster-recovery.ts';
+import { isFinal } from '../../../operator/recovery/phases/step-of.ts';
 import { approvalsGuard } from '../../../operator/api/guard-policy.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 import { list, read } from './api-reads.ts';
@@ -14,13 +15,6 @@ type Recovery = {
 };
 type State = NonNullable<RecoveryStatus['state']>;
 type Plan = NonNullable<RecoveryStatus['plan']>;
-
-const FINAL_STATES: readonly (State | undefined)[] = [
-  'Completed',
-  'Aborted',
-  'RolledBack',
-  'Failed',
-];
 
 /** Installs the approval policy. Without it the operator ignores approvals. */
 export async function guardApprovals(): Promise<void> {
@@ -55,7 +49,7 @@ export class RecoveriesUnderTest {
     let name = '';
     await this.#cluster.eventually('a recovery is in progress', async () => {
       const newest = await this.newest();
-      if (newest === undefined || FINAL_STATES.includes(newest.status?.state)) return false;
+      if (newest === undefined || isFinal(newest.status?.state)) return false;
       ({ name } = newest.metadata);
       return true;
     });
@@ -81,7 +75,7 @@ export class RecoveriesUnderTest {
         status = await this.status(name).catch(() => status);
         const { state } = status;
         if (state !== undefined && states.includes(state)) return true;
-        if (FINAL_STATES.includes(state)) throw new Error(`${name} is ${String(state)}`);
+        if (isFinal(state)) throw new Error(`${name} is ${String(state)}`);
         return false;
       });
     } catch (error) {
