@@ -3,6 +3,8 @@
 #   npm run deploy -- --registry HOST/NAME --manifests FILE
 apiVersion: v1
 kind: Namespace
+# Deleting all objects of this file deletes every AtomicCluster. To remove only the operator:
+#   kubectl delete -f operator.yaml -l app.kubernetes.io/part-of=atomicraft
 metadata:
   name: atomicraft-system
   labels:

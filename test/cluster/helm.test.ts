@@ -3,9 +3,17 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { PRODUCT_IMAGE } from '../../scripts/local-kubernetes/images.ts';
 import { STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { codeBlock } from '../support/documents/readme-commands.ts';
 import { read } from './support/api-reads.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { CLUSTER_CHART, helm, OPERATOR_CHART, runNotes, trimDocuments } from './support/helm.ts';
+import {
+  CLUSTER_CHART,
+  helm,
+  OPERATOR_CHART,
+  runCommands,
+  runNotes,
+  trimDocuments,
+} from './support/helm.ts';
 import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
 import { parentChart } from './support/parent-chart.ts';
 import { RedisClient } from './support/redis-client.ts';
@@ -27,6 +35,13 @@ const canI = async (verb: string, what: string, namespace: string): Promise<stri
   // kubectl exits with a non-zero status when the result is "no".
   return kubectl('auth', 'can-i', verb, resource, ...about, '-n', namespace, as).catch(() => 'no');
 };
+
+/** Runs the step of the guide's uninstallation that contains `text`. */
+function uninstallStep(text: string, namespace = NAMESPACE): Promise<string> {
+  return runCommands(
+    codeBlock('docs/start/kubernetes.md', text).replaceAll('NAMESPACE', namespace),
+  );
+}
 
 /** Helm does not adopt objects that the release did not install. */
 async function deleteCrds(): Promise<void> {
@@ -100,6 +115,7 @@ describe('Helm', () => {
         expect(await runNotes(RELEASE, SYSTEM)).toMatch(
           /Phase:\s+Succeeded[^]*\n1\n.*counters scaled$/,
         );
+        await uninstallStep('kubectl delete ac', 'default');
       } finally {
         await kubectl('delete', '-n', 'default', 'ac/counters', '--ignore-not-found');
         const claims = ['pvc', '--selector=atomicraft.dev/cluster=counters'];
@@ -216,7 +232,10 @@ describe('Helm', () => {
   it(
     'uninstalls the operator and leaves the CRD and running clusters in place',
     async () => {
-      await helm('uninstall', RELEASE, '-n', SYSTEM, '--wait');
+      await uninstallStep('helm uninstall');
+      await cluster.eventually('the operator has stopped', async () => {
+        return (await kubectl('get', 'pods', '-n', SYSTEM, '-o=name')) === '';
+      });
       expect(await kubectl('get', 'crd', 'atomicclusters.atomicraft.dev', '-o=name')).not.toBe('');
       const value = await cluster.valueOf('9007199254740991');
       expect(value).toBe('2');
@@ -226,6 +245,24 @@ describe('Helm', () => {
       });
       const claims = await cluster.kubectl('get', 'pvc', '-o=name');
       expect(claims.split('\n').length).toBeGreaterThanOrEqual(3);
+    },
+    5 * MINUTES,
+  );
+
+  it(
+    "leaves nothing behind after the guide's other steps",
+    async () => {
+      await uninstallStep('kubectl delete pvc');
+      await uninstallStep('kubectl delete crd');
+      await cluster.eventually("the guide's check finds nothing", async () => {
+        return !(await uninstallStep('kubectl get all')).includes(NAMESPACE);
+      });
+      const kinds = [
+        'crd,validatingadmissionpolicies,validatingadmissionpolicybindings',
+        'clusterroles,clusterrolebindings,roles,rolebindings,configmaps',
+      ];
+      const names = await kubectl('get', kinds.join(), '-n', 'kube-public', '-o=name');
+      expect(names).not.toContain('atomicraft');
     },
     5 * MINUTES,
   );

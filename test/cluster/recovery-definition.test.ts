@@ -7,7 +7,9 @@ import {
 } from '../../operator/api/atomic-cluster-recovery.ts';
 import type { ApiClient } from '../../operator/controller/api-client.ts';
 import type { KubernetesObject } from '../../operator/controller/kubernetes-object.ts';
-import { BareApiServer } from './support/bare-api-server.ts';
+import { codeBlock } from '../support/documents/readme-commands.ts';
+import { run } from '../../scripts/local-kubernetes/command.ts';
+import { BareApiServer, findKubectl } from './support/bare-api-server.ts';
 
 const MINUTES = 60_000;
 const NAMESPACE = 'default';
@@ -175,4 +177,17 @@ describe('a recovery', () => {
       expect.objectContaining({ name: plural, shortNames: ['acr'], categories: ['atomic'] }),
     );
   });
+});
+
+it("the reference's command deletes the recoveries of only one cluster, even without labels", async () => {
+  for (const clusterName of ['shop', 'shop', 'shop-b']) await withSpec({ clusterName });
+  const [command = ''] = codeBlock('docs/reference/backup-and-recovery.md', 'delete acr').split(
+    '\n',
+  );
+  const script = `kubectl() { command '${await findKubectl()}' "$@"; }\n${command.replace('NAME', 'shop')}`;
+  await run('bash', ['-ec', script], { env: server.environment });
+  const { items } = await api.list<Recovery>(ATOMIC_CLUSTER_RECOVERY, { namespace: NAMESPACE });
+  const clusters = items.map(({ spec }) => spec?.clusterName);
+  expect(clusters).toContain('shop-b');
+  expect(clusters).not.toContain('shop');
 });

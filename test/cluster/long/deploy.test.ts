@@ -9,7 +9,12 @@ import { clientCommand } from '../../../scripts/local-kubernetes/clients.ts';
 import { packBaseImage } from '../../../scripts/local-kubernetes/images.ts';
 import { ADMIN_KUBECONFIG } from '../../../scripts/local-kubernetes/paths.ts';
 import { leasePort } from '../../support/network/port-lease.ts';
-import { readmeBlock, readmeSteps, shell } from '../../support/documents/readme-commands.ts';
+import {
+  codeBlock,
+  readmeBlock,
+  readmeSteps,
+  shell,
+} from '../../support/documents/readme-commands.ts';
 import { requires } from '../../support/requires.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';
@@ -157,3 +162,14 @@ onTestCluster('writes manifests that install the operator with kubectl apply', a
   await kubectl('rollout', 'status', 'deployment/atomic-operator', '-n', SYSTEM, '--timeout=5m');
   expect(await operatorImage()).toContain(`${REPOSITORY}:`);
 });
+
+onTestCluster(
+  "removes that operator with the guide's command, and keeps the clusters",
+  async () => {
+    await asUser('kubectl apply -f deploy/examples/minimal.yaml');
+    const command = codeBlock('docs/start/kubernetes.md', 'delete -f operator.yaml');
+    await asUser(command.replace('operator.yaml', join(folder, 'operator.yaml')));
+    await expect(operatorImage()).rejects.toThrow('not found');
+    expect(await kubectl('delete', 'ac/counters', '--cascade=foreground')).toContain('deleted');
+  },
+);

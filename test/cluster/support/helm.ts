@@ -18,8 +18,13 @@ export function helm(...args: readonly string[]): Promise<string> {
 export async function runNotes(release: string, namespace: string): Promise<string> {
   const paragraphs = (await helm('get', 'notes', release, '-n', namespace)).split('\n\n');
   const commands = paragraphs.filter((_, at) => paragraphs[at - 1]?.endsWith(':') === true);
+  return runCommands(commands.join('\n'));
+}
+
+/** Runs kubectl and Helm commands in a shell that stops at the first failure. */
+export function runCommands(commands: string): Promise<string> {
   const path = `PATH=${dirname(program('helm'))}:${process.env['PATH'] ?? ''}`;
-  return runInCluster(['env', path, 'bash', '-e'], `${commands.join('\n')}\n`);
+  return runInCluster(['env', path, 'bash', '-e'], `${commands}\n`);
 }
 
 /** Removes blank lines at the end of each YAML document, which differ between Helm versions. */

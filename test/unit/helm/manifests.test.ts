@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import { parse, parseAllDocuments } from 'yaml';
 import { SCHEMA } from '../../../operator/api/schema-revision.ts';
 import { currentSchema, staleManifests } from '../../../scripts/generated-manifests.ts';
+import { codeBlock } from '../../support/documents/readme-commands.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const GOLDEN = 'test/cluster/golden';
@@ -18,7 +19,11 @@ type Rule = {
 
 type Manifest = {
   readonly kind: string;
-  readonly metadata: { readonly name: string; readonly namespace?: string };
+  readonly metadata: {
+    readonly name: string;
+    readonly namespace?: string;
+    readonly labels?: Readonly<Record<string, string>>;
+  };
   readonly rules?: readonly Rule[];
   readonly spec?: object;
 };
@@ -248,6 +253,19 @@ it('the plain manifests contain the current CRDs', () => {
       .toSorted(([one], [other]) => one.localeCompare(other));
   expect(definitions('deploy/crd.yaml')).toHaveLength(3);
   expect(definitions('deploy/operator.yaml')).toEqual(definitions('deploy/crd.yaml'));
+});
+
+it('the command that removes the plain operator keeps exactly the CRDs and the namespace', () => {
+  const command = codeBlock('docs/start/kubernetes.md', 'delete -f operator.yaml').trim();
+  expect(read('deploy/operator.yaml')).toContain(command);
+  const [, label = '', value] = / -l (.+)=(.+)/.exec(command) ?? [];
+  const kept = manifests('deploy/operator.yaml').filter(
+    ({ metadata }) => metadata.labels?.[label] !== value,
+  );
+  expect(kept.map(({ metadata }) => metadata.name)).toEqual([
+    'atomicraft-system',
+    ...manifests('deploy/crd.yaml').map(({ metadata }) => metadata.name),
+  ]);
 });
 
 it('the schema revision rises when the CRDs differ from the recorded ones, and only then', () => {
