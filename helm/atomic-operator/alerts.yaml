@@ -234,7 +234,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The keyspaces of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} without a limit use {{ $value | humanizePercentage }} of the memory that the limits leave.
+          summary: The keyspaces of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} without a limit use {{ $value | humanizePercentage }} of the memory that they share.
       # Clients and exporters probe a server with the excluded commands, and expect an error. A series
       # appears with its first rejection, which `increase` misses.
       - alert: AtomicRedisCommandsUnsupported
@@ -293,7 +293,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are leaders, each in a different lineage.'
+          summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are leaders, each with a different history of the data (lineage).'
       - alert: AtomicLineageMismatch
         expr: |
           max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded{atomicraft_dev_cluster!=""}) == 1
@@ -303,7 +303,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.pod }} has contacted a member of a different lineage of its group.'
+          summary: '{{ $labels.namespace }}/{{ $labels.pod }} has contacted a member with a different history of the data (lineage).'
       - alert: AtomicDiskSyncsSlowly
         expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket{atomicraft_dev_cluster!=""}[5m]))) > 0.2
         for: 10m
@@ -416,7 +416,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has {{ $value | humanizePercentage }} of a step left and gets no new range.
+          summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is running out of numbers, because no new range is being reserved. It has {{ $value | humanizePercentage }} of a step left.
       - alert: AtomicSequenceRunningOut
         expr: min by (namespace, atomicraft_dev_cluster, keyspace, prefix) (atomic_sequence_remaining / atomic_sequence_step and on (namespace, pod) raft_is_leader == 1) < 0.1
         for: 1m
@@ -431,7 +431,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A sequence of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is unprotected, or its range Jobs fail.
+          summary: A sequence of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could repeat numbers after a data loss, or the Jobs that reserve its numbers fail.
   - name: atomicraft-operator
     rules:
       - alert: AtomicOperatorDown

@@ -51,8 +51,9 @@ export const recoverySpecSchema = z
       }),
     fromBackup: backupSelectorSchema.optional().meta({
       description:
-        'Replaces all data with a backup: the name of an AtomicBackup or of a stored backup, ' +
-        'latest, or the newest one at an RFC 3339 time. Default: latest if all volumes are empty.',
+        'Replaces all data with a backup. Give the name of an AtomicBackup or of a stored ' +
+        'backup, or latest. An RFC 3339 time selects the newest backup at that time. Default: ' +
+        'latest if all volumes are empty.',
     }),
     survivors: names(
       'Members that form the new group. Default: all members with a readable disk in the ' +
@@ -90,18 +91,18 @@ export const recoverySpecSchema = z
           'Automatic: it accepts writes once the reset is verified, and cannot be rolled back.',
       }),
     raises: raiseListSchema(
-      'Counters that are raised at the reopening, before any application writes. Keys that the ' +
-        'survivors lack are not raised. Numbers can still repeat, except those of the ' +
-        "cluster's spec.sequences. " +
-        'Requires the approve verb.',
+      'Amounts to add to counters before writes are enabled, to skip numbers that lost ' +
+        'writes may have issued. Keys that the survivors lack are not raised. Numbers can ' +
+        "still repeat, except those of the cluster's spec.sequences. Requires the approve verb.",
     ).optional(),
     resolution: z
       .enum(['None', 'Reopen', 'RollBack', 'Abort'])
       .default('None')
       .meta({
         description:
-          'Reopen: accept writes again. RollBack: return to the old lineage; possible while ' +
-          'the group is read-only. Abort: cancel the recovery before any reset.',
+          'Reopen: accept writes again, which is final. RollBack: return to the data from before ' +
+          'the recovery; possible while the group is read-only. Abort: cancel the recovery ' +
+          'before any reset.',
       }),
   })
   .meta({
@@ -247,11 +248,13 @@ const planSchema = z
     }),
     newerBackup: optionalText(
       2048,
-      'Names a backup that has writes which all survivors lack, or says that the destination was not checked. Not in the hash.',
+      'A warning that a backup has writes which all survivors lack, or that the backup ' +
+        "destination was not checked. It does not affect the plan's hash.",
     ),
     sequences: optionalText(
       4096,
-      'Names the protected sequences, or says that numbers may repeat. Not in the hash.',
+      'Names the protected sequences, or says that numbers may repeat. It does not affect ' +
+        "the plan's hash.",
     ),
     needsAcceptMissing: names('Members that must be listed in acceptMissing.'),
     needsAcceptUnfenced: names('Members that must be listed in acceptUnfenced.'),
@@ -317,9 +320,14 @@ export const recoveryStatusSchema = z
         'While unread disks prevent a plan: ways to restore the group without losing data.',
     }),
     backup: verifiedBackupSchema.optional(),
-    choiceRequested: z.boolean().optional().meta({
-      description: "The backup destination may record the new lineage as the cluster's history.",
-    }),
+    choiceRequested: z
+      .boolean()
+      .optional()
+      .meta({
+        description:
+          'True once the operator may have recorded in the backup destination that the cluster ' +
+          "continues from this recovery's backup.",
+      }),
     backupAlternative: optionalText(
       2048,
       'Until a plan is approved: the newest backup, and what restoring it would lose.',

@@ -469,11 +469,13 @@ export const atomicClusterSpecSchema = z
     sequences: sequencesSchema.optional(),
     hibernate: flag(
       false,
-      'Stop all pods; disks and membership are kept. Sequences then need a new range.',
+      'Stop all pods; disks and membership are kept. After the pods start again, sequences ' +
+        'wait until the operator has reserved a new range of numbers.',
     ),
     paused: flag(
       false,
-      'Stop making changes; the operator only updates the status and takes ranges for sequences.',
+      'Stop making changes. The operator only updates the status and reserves ranges of ' +
+        'numbers for sequences.',
     ),
   })
   .meta({
@@ -567,7 +569,8 @@ const historyConflictSchema = z.object({
   detectedAt: z.string().meta({ description: 'Time of the first evidence.', format: 'date-time' }),
   regression: optionalText(
     1024,
-    'Describes the loss of the entry at the watermark, if the group lost it.',
+    'Set if the group lost the committed entry that status.watermark records. Describes ' +
+      'that loss.',
   ),
   backup: optionalText(255, 'The newest backup in the destination whose writes the group lacks.'),
   disks: z
@@ -600,7 +603,9 @@ export const atomicClusterStatusSchema = z
         sequence: z.int().meta({ description: 'Incremented by each reset_peers.' }),
       })
       .optional()
-      .meta({ description: 'The lineage that the members belong to.' }),
+      .meta({
+        description: 'The history that the members belong to. Each recovery starts a new lineage.',
+      }),
     replicas: z.int().optional().meta({ description: 'Number of pods.' }),
     readyReplicas: z.int().optional().meta({ description: 'Number of participating members.' }),
     updatedReplicas: z
@@ -619,9 +624,14 @@ export const atomicClusterStatusSchema = z
       64,
       'Size that all volumes have reached. New volumes get at least this size, so that the data fits.',
     ),
-    moveAttempts: z.int().optional().meta({
-      description: 'Evictions after which voters still share a node; each delays the next one.',
-    }),
+    moveAttempts: z
+      .int()
+      .optional()
+      .meta({
+        description:
+          'Number of times that the operator evicted a member and voters still shared a node. ' +
+          'Each attempt delays the next.',
+      }),
     configurationIndex: z
       .int()
       .optional()

@@ -93,8 +93,9 @@ export const backupPolicySchema = z
       .optional()
       .meta({
         description:
-          "Takes over another cluster's destination, once. Copy its claim, NAMESPACE/NAME@ID, " +
-          'from the message of DestinationOwned. That cluster can then no longer write there.',
+          'Takes over a destination that belongs to another cluster, once. Copy the value, ' +
+          'NAMESPACE/NAME@ID, from the condition with the reason DestinationOwned. The other ' +
+          'cluster can then no longer write there.',
       }),
     schedule: z.string().min(1).max(128).optional().meta({
       description: 'Schedule in the format of a CronJob. Default: only a first backup.',
@@ -111,12 +112,26 @@ export const backupPolicySchema = z
         count: z.int().min(1).max(10_000).default(7).meta({
           description: 'Number of the newest complete backups of this cluster to keep.',
         }),
-        hourly: z.int().min(0).max(HOURLY_MAX).optional().meta({
-          description: 'Also keep the last backup of this many hours that have one.',
-        }),
-        daily: z.int().min(0).max(DAILY_MAX).optional().meta({
-          description: 'Also keep the last backup of this many days (UTC) that have one.',
-        }),
+        hourly: z
+          .int()
+          .min(0)
+          .max(HOURLY_MAX)
+          .optional()
+          .meta({
+            description:
+              'Also keep the last backup of each hour, for this many hours. Hours without a backup ' +
+              'do not count.',
+          }),
+        daily: z
+          .int()
+          .min(0)
+          .max(DAILY_MAX)
+          .optional()
+          .meta({
+            description:
+              'Also keep the last backup of each day (UTC), for this many days. Days without a ' +
+              'backup do not count.',
+          }),
       })
       .prefault({})
       .meta({ description: 'Deletion of old backups, after a new one is complete.' }),
@@ -177,7 +192,11 @@ const restoreFromSchema = z
           .max(40)
           .regex(/^[a-z]([-a-z0-9]*[a-z0-9])?$/)
           .optional()
-          .meta({ description: "NAME in the claims' names. Default: the name of this cluster." }),
+          .meta({
+            description:
+              'Name of the cluster whose claims were copied: NAME in data-NAME-N. Default: the name ' +
+              'of this cluster.',
+          }),
         allowStale: z.boolean().optional().meta({
           description:
             'Restore even if too few volumes are readable to hold every acknowledged write.',
@@ -209,7 +228,7 @@ const raiseSchema = z.object({
   prefix: z
     .string()
     .max(RAISE_PREFIX_LENGTH_MAX)
-    .meta({ description: 'Start of their keys. An empty string selects every key.' }),
+    .meta({ description: "Prefix of the counters' keys. An empty string selects every key." }),
   // JSON numbers lose precision above 2^53, and 18 digits always fit in an int64.
   amount: z.union([z.int().min(1).max(1e15), z.string().regex(/^[1-9][0-9]{0,17}$/)]).meta({
     description:
@@ -230,18 +249,22 @@ export const bootstrapSchema = z
       .optional()
       .meta({
         description:
-          'What a new cluster without restoreFrom does if spec.backup.destination holds backups: ' +
-          'wait for a decision, or restore the newest, which requires S3. Default: StallIfPresent.',
+          'What a new cluster without restoreFrom does if spec.backup.destination holds backups. ' +
+          'StallIfPresent, the default, waits for your decision. RestoreIfPresent restores the ' +
+          'newest backup, and requires S3.',
       }),
     raises: raiseListSchema(
-      'Counters that a restore raises by an estimate. They can still repeat numbers; use ' +
-        'spec.sequences for numbers that must be unique. The raised state is ' +
-        'backed up before any server starts. Keys that the backup lacks are not raised.',
+      'Amounts that a restore adds to counters, to skip numbers that lost writes may have ' +
+        'issued. The counters can still repeat numbers; use spec.sequences for numbers that ' +
+        'must be unique. The raised state is backed up before any server starts. Keys that the ' +
+        'backup lacks are not raised.',
     ).optional(),
     ignoreBackupsFor: optionalText(
       64,
-      'The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever ' +
-        'backups spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.',
+      'Set this to the metadata.uid of this AtomicCluster to ignore the backups in ' +
+        'spec.backup.destination. The cluster then starts empty, or from restoreFrom, and can ' +
+        "repeat an earlier cluster's numbers. A recreated AtomicCluster has another UID, so it " +
+        'checks for backups again.',
     ),
     restoreFrom: restoreFromSchema.optional(),
   })
@@ -255,11 +278,15 @@ const destinationCheckSchema = z
     destination: z.string().max(1024).meta({ description: 'The destination that was checked.' }),
     result: z.enum(['Empty', 'Ignored', 'Source']).meta({
       description:
-        'It held no backups, ignoreBackupsFor skipped the check, or restoreFrom selects its ' +
-        'newest backup.',
+        'Empty: the destination held no backups. Ignored: ignoreBackupsFor skipped the check. ' +
+        "Source: restoreFrom selects the destination's newest backup.",
     }),
   })
-  .meta({ description: 'Why spec.backup.destination did not keep the new cluster from starting.' });
+  .meta({
+    description:
+      'Result of the check for earlier backups in spec.backup.destination, which a new ' +
+      'cluster must pass before it starts.',
+  });
 
 /** Schema of `status.restore` of an AtomicCluster. */
 export const restoreStatusSchema = z

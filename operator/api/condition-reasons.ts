@@ -221,8 +221,8 @@ export const CONDITIONS = {
   },
   SpreadDegraded: {
     meaning:
-      'The failure of a single node or zone would break the quorum, or a required spread is not ' +
-      'satisfied. The message gives the number of nodes and zones that may be lost.',
+      'The failure of a single node or zone would break the quorum, or a required spread is ' +
+      'not satisfied. The message says how many node or zone failures the cluster tolerates.',
     reasons: {
       Spread: 'No node or known zone runs so many voters that its failure would break the quorum.',
       SingleZone:
@@ -332,8 +332,8 @@ export const CONDITIONS = {
       DestinationOwned:
         'spec.backup.destination belongs to a cluster with another namespace or name.',
       DestinationShared:
-        'Another cluster with this namespace and name writes to the destination, or did so beside ' +
-        'this one and has left backups.',
+        'Another cluster with this namespace and name writes to the destination. The reason ' +
+        'remains while conflicting backups of that cluster are there.',
       Failed: 'The last backup to spec.backup.destination failed; the message gives the cause.',
       Overdue: 'No backup has completed within an hour of a scheduled time.',
       Unknown: 'The operator could not observe the cluster.',

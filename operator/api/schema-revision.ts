@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 22,
-  hash: '8d0522b0b052e84aaf3d134bb18b9e7cfe4e199bd2eb68e5b7425ef532e3e5d7',
+  revision: 23,
+  hash: '08ab5fb6319c3feee2eb3483fed36d507b0261ed35a8ec1619ceed38524896b2',
 };

@@ -16,9 +16,14 @@ const NEEDS_S3 =
 /** The fields that identify a rule. */
 export const ruleKeySchema = z.object({
   keyspace: keyspaceNameSchema,
-  prefix: z.string().max(SEQUENCE_PREFIX_BYTES_MAX).meta({
-    description: 'Start of their keys, measured in bytes. An empty string selects every key.',
-  }),
+  prefix: z
+    .string()
+    .max(SEQUENCE_PREFIX_BYTES_MAX)
+    .meta({
+      description:
+        "Prefix of the sequences' keys. Its length limit is in bytes. An empty string selects " +
+        'every key.',
+    }),
 });
 
 /** Schema of `spec.sequences`. */
@@ -31,8 +36,9 @@ export const sequencesSchema = z
         .max(SEQUENCE_STEP_MAX)
         .meta({
           description:
-            'Size of a range. Half of it must outlast an outage of the bucket or the operator, ' +
-            'and a loss skips numbers in proportion to it.',
+            'How many numbers the operator reserves in S3 at a time. Choose twice the numbers that ' +
+            'the busiest key issues during the longest outage of S3 or the operator. A larger step ' +
+            'skips more numbers after a data loss.',
         }),
     }),
   )
@@ -59,8 +65,9 @@ export const SEQUENCES_RULE = rule(
 const ruleStatusSchema = ruleKeySchema.extend({
   state: z.enum(['Pending', 'Closed', 'Open', 'Low', 'Exhausted']).meta({
     description:
-      'Pending: its keys work, unprotected until the first grant. Closed: it issues nothing ' +
-      'until the next grant. Low: less than a quarter of a step is left. Exhausted: nothing is.',
+      'Pending: the keys work, but are unprotected until the first range is reserved. ' +
+      'Closed: no numbers are issued until the next range is reserved. Low: less than a ' +
+      'quarter of a step is left. Exhausted: no numbers are left.',
   }),
   protected: z.boolean().meta({
     description: 'Whether a Job has recorded all its ranges in the present destination.',

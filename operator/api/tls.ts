@@ -55,8 +55,8 @@ export const tlsSchema = z
     ),
     caLifetime: lifetime(
       '10m',
-      'Lifetime of the issued CA. Its successor is trusted after a third of it, and signs after ' +
-        `two thirds. Default: ${AUTHORITY_LIFETIME}.`,
+      'Lifetime of the issued CA. The next CA is trusted after a third of this time, and ' +
+        `signs certificates after two thirds. Default: ${AUTHORITY_LIFETIME}.`,
     ),
     publicSecretName: optionalName(
       'Name of a Secret with tls.crt and tls.key, for example from a public CA. Clients that ' +

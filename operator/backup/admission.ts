@@ -26,7 +26,8 @@ export function admit(backup: AtomicBackupObject, view: BackupView): Transition 
   const { cluster } = view;
   if (isSuperseded(backup, view)) {
     const message =
-      'it has no recorded outcome, and does not run because a later scheduled backup exists';
+      'this backup is skipped, because a later scheduled backup exists. Whether it ran ' +
+      'before was not recorded';
     return { phase: 'Unknown', reason: 'Superseded', message };
   }
   if (cluster === 'missing') {

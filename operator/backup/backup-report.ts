@@ -18,9 +18,11 @@ const OVERDUE_MS = 60 * 60_000;
 const CLOCK_SKEW_MS = 60_000;
 
 const SHARED =
-  'another cluster with this namespace and name has written to spec.backup.destination, so a ' +
-  'rebuild may stall or restore its data: delete one of them, or give it a destination of its ' +
-  'own, and move its backups away';
+  'another cluster with this namespace and name has written to spec.backup.destination. ' +
+  'If you recreate this cluster from its backups, it may stall or restore the other ' +
+  "cluster's data. Delete one of the two clusters, or give it a destination of its own. " +
+  "Then move that cluster's backups out of this destination " +
+  '(docs/reference/backup-and-recovery.md#shared-destinations)';
 
 type LastComplete = BackupSummary['lastComplete'];
 type Verdict = Pick<BackupReport, 'reason' | 'message'>;

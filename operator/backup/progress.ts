@@ -19,8 +19,9 @@ const ANOTHER = 'create another backup';
 /** Only a result tells what a Job has changed. The next one marks the deleted backups as Expired. */
 const UNKNOWN_EFFECT = `it may have stored a backup and deleted older ones: ${ANOTHER}`;
 const TIERS_IGNORED =
-  'retention did not run; if the cluster has version 0.2.0, which deletes nothing while ' +
-  'retention.hourly or daily is set, upgrade it or remove them';
+  'retention did not run, so old backups were not deleted. Version 0.2.0 deletes nothing ' +
+  'while retention.hourly or retention.daily is set. If the cluster runs that version, ' +
+  'upgrade it or remove those fields';
 
 /** Returns the state of a backup whose Job exists. `nowMs` is in milliseconds since the epoch. */
 export function progressOf(
@@ -81,9 +82,9 @@ function transitionOf(backup: AtomicBackupObject, job: ObservedJob, nowMs: numbe
     return running('Retrying', `retrying after a failed attempt: ${failure.message}`);
   return running(
     'CannotStart',
-    `the Job cannot start (${failure.message}): provide what it lacks; if the destination ` +
-      `is wrong, run kubectl delete atomicbackup ${backup.metadata.name}, because later ` +
-      'backups wait for this one, and create another',
+    `the Job cannot start (${failure.message}). Later backups wait for this backup. ` +
+      'Provide what the Job lacks. If the destination is wrong, run kubectl delete ' +
+      `atomicbackup ${backup.metadata.name} and create another backup`,
   );
 }
 

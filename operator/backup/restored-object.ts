@@ -27,12 +27,15 @@ export function restoredOutcome(backup: AtomicBackupObject): Transition | undefi
   const restored = 'this object was restored, so it does not run again';
   const original = originalBackupOf(backup);
   if (original === undefined) {
-    const message = `${restored}; it names no stored backup, so select one by its time, or create another`;
+    const message =
+      `${restored}. It names no stored backup. For a recovery, select a backup by its time, ` +
+      'or create another backup';
     return { phase: 'Unknown', reason: 'Restored', message };
   }
   const message =
-    `${restored}; it had completed the stored backup ${original}, which its name selects in a ` +
-    'recovery unless retention has deleted that backup since';
+    `${restored}. The original object had completed the stored backup ${original}. A ` +
+    "recovery can select that backup by this object's name, unless retention has deleted " +
+    'the backup';
   return { phase: 'Complete', reason: 'Restored', message };
 }
 

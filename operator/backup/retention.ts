@@ -39,7 +39,9 @@ export function expiredBackups(
     if (last === undefined || byCompletion(backup, last) >= 0) return [];
     const { oldestKept = '', kept } = last.status ?? {};
     if (name >= oldestKept && (kept === undefined || !isMissingFrom(kept, name))) return [];
-    const message = `the storage no longer held it after the retention of the backup ${last.metadata.name}`;
+    const message =
+      `this backup was no longer in the storage after ${last.metadata.name} had applied the ` +
+      'retention rules';
     return [{ backup, transition: { phase: 'Expired', reason: 'Expired', message } }];
   });
 }

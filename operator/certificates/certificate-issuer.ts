@@ -164,8 +164,10 @@ async function startingPoint(
     if (isCopied || !isFormerInUse) return own;
     // Pods return from hibernation with the former Secret, and get the issued one only if they cannot start.
     return (
-      `the members' Secret ${former} cannot be used (${messageOf(error)}): restore it until they have ` +
-      'restarted, or delete it and stop all pods once with kubectl atomic hibernate'
+      `the members' Secret ${former} cannot be used (${messageOf(error)}). Restore that ` +
+      'Secret, and keep it until all members have restarted. If you cannot, delete the ' +
+      'Secret, stop all pods with kubectl atomic hibernate, and start them with kubectl ' +
+      'atomic wake'
     );
   }
 }
@@ -211,5 +213,6 @@ function successionText({ signer, successor, successionMs }: Authorities): strin
   const cause = signer ? '' : "the operator does not have the key of this certificate's CA, so ";
   return successionMs === undefined
     ? `${cause}a new CA is being added, which is not yet in every member's pod and every user's Secret`
-    : `${cause}a new CA signs from ${new Date(successionMs).toISOString()}; applications must have read ca.crt again by then`;
+    : `${cause}a new CA signs certificates from ${new Date(successionMs).toISOString()}; ` +
+        'applications must reload ca.crt before then';
 }

@@ -195,8 +195,10 @@ export class ClusterCertificate {
     const [failure] = failures.flat();
     if (failure !== undefined) {
       const remedy =
-        'members change to a new CA in their own Secret within four minutes; to change the Secret too, first put both CAs into both';
-      const message = `a pod with the Secret ${this.#secretName} cannot connect to ${failure}: ${remedy}`;
+        "If you changed the CA in the members' current Secret, they load it within four " +
+        'minutes. If you also switch to another Secret, first put both CAs into ca.crt of both ' +
+        'Secrets';
+      const message = `a pod with the Secret ${this.#secretName} cannot connect to ${failure}. ${remedy}`;
       this.#rejectedSinceMs ??= this.#readAtMs;
       const isRecent = this.#readAtMs - this.#rejectedSinceMs < CA_CHANGE_MS;
       const willLoad = members.every(({ pod }) => isMounted(this.#secretName, [pod]));
@@ -287,7 +289,10 @@ export class ClusterCertificate {
     const former = mounted.find((name) => name !== this.#secretName);
     // A member that restarted with the other Secret could not connect to the rest.
     if (former !== undefined) {
-      return `put a renewed certificate into the Secret ${former}, which they use until they can be restarted`;
+      return (
+        `put a renewed certificate into the Secret ${former}, which the members use until they ` +
+        'can be restarted'
+      );
     }
     return this.#problem && `put a renewed certificate into the Secret; ${this.#problem.message}`;
   }

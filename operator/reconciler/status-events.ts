@@ -103,7 +103,9 @@ function conflictEvents(
 ): readonly StatusEvent[] {
   if (after === undefined) return [];
   if (after.id !== before?.id) {
-    const note = `conflict ${after.id} needs a decision; delete no volume, and see the DataIntact condition`;
+    const note =
+      `acknowledged writes may be lost, and history conflict ${after.id} needs a decision. ` +
+      'Delete no volume, and see the DataIntact condition';
     return [{ type: 'Warning', reason: 'HistoryConflictDetected', action, note }];
   }
   if (after.acceptedAt === before.acceptedAt) return [];

@@ -51,9 +51,9 @@ export class GuardCheck {
     // Both timestamps come from the API server and have a resolution of one second.
     if (Date.parse(creationTimestamp) > Date.parse(guard.since)) return undefined;
     return (
-      `${name} is not newer than the approval guard policy (${creationTimestamp}, ` +
-      `${guard.since}), so the approver's permission may not have been checked; create a ` +
-      'new recovery'
+      `the approver's permission may not have been checked, because ${name} ` +
+      `(${creationTimestamp}) is not newer than the approval guard policy (${guard.since}); ` +
+      'create a new recovery'
     );
   }
 
@@ -95,10 +95,11 @@ async function checkGuard(api: KubernetesApi): Promise<GuardState> {
   } catch (error) {
     if (!(error instanceof ApiError && error.code === 403)) throw error;
     const why =
-      `the operator has no permission to read the approval guard policy (${error.message}); ` +
-      `${REMEDY}, and allow the operator to get the policy and binding ${APPROVALS_GUARD}, as ` +
-      'the chart does with guardPolicies.enabled=true; if approval permissions are enforced by ' +
-      'other means, start the operator with --approvals-guarded-elsewhere';
+      `the operator has no permission to read the approval guard policy (${error.message}). ` +
+      `First ${REMEDY}. Then allow the operator to get the policy and binding ` +
+      `${APPROVALS_GUARD}, as the chart does with guardPolicies.enabled=true. If approval ` +
+      'permissions are enforced by other means, start the operator with ' +
+      '--approvals-guarded-elsewhere';
     return { type: 'unguarded', why };
   }
 }

@@ -9,7 +9,8 @@ import type { CallFailure, ResetCall } from './recovery-observation.ts';
 const CALL_TIMEOUT_MS = 20_000;
 
 const TOO_OLD =
-  'its version cannot raise counters: set spec.raises to [] to reopen without them, or roll back';
+  'its version cannot raise counters: set spec.raises to [] to reopen without raising ' +
+  'them, or roll back';
 
 /**
  * Sends a call to all its members concurrently. Every call is idempotent. Returns the most

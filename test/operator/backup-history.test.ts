@@ -37,7 +37,7 @@ it('reports a backup whose writes are missing, and records the decision with ano
     message: expect.stringContaining(`--from-backup ${STORED}`),
   });
   expect(rig.kubernetes.condition('DataIntact')?.message).toMatch(
-    /Stop the writers.*Both histories have a backup/,
+    /Stop the applications that write.*Both histories have a backup/,
   );
   expect(rig.kubernetes.condition('Stalled')).toMatchObject({
     status: 'True',

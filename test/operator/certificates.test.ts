@@ -100,7 +100,7 @@ describe('a new CA', () => {
     const [first] = trusted();
     await rig.run(42, DAY_MS);
     const [, second] = trusted();
-    expect(rig.note()).toContain('a new CA signs from');
+    expect(rig.note()).toContain('a new CA signs certificates from');
     expect(issuersOf(await rig.run(36, DAY_MS))).toEqual([first]);
     expect(issuersOf(await rig.run(41, DAY_MS))).toEqual([first, second]);
     expect(trusted()).toContain(first);

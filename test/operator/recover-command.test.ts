@@ -106,7 +106,7 @@ describe('recover, when the disks of a majority are gone', () => {
   it('rolls back while read-only, and then creates another plan', async () => {
     const back = await paste(await paste(await plan()), 'rollback');
     expect(back).toMatchObject({ err: '', code: 0 });
-    expect(back.out).toMatch(/^RolledBack: lineage \S+ is active again on c0-0/m);
+    expect(back.out).toMatch(/^RolledBack: plan .* \(lineage \S+\) is active again on c0-0/m);
     const again = await paste(back);
     expect(commandsIn(again.out)).toHaveLength(1);
     expect(states()).toEqual(['RolledBack', 'Planned']);

@@ -74,7 +74,7 @@ describe('a new cluster with an empty destination', () => {
     await run.untilStalled();
     for (let second = 0; second < 40; second++) {
       expect(restored()?.reason).toBe(reason);
-      expect(stalled()?.message).toMatch(/the cause.*to restore.*to start empty/);
+      expect(stalled()?.message).toMatch(/the cause.*To restore.*To start empty/);
       await run.step();
     }
     expect(statefulSet()).toBeUndefined();
@@ -200,7 +200,7 @@ describe('a new cluster whose destination holds backups', () => {
       const restoreFrom = { location: inBucket(path) };
       apply({ restoreFrom, policy });
       await run.untilStalled();
-      expect(stalled()?.message).toContain('to use restoreFrom anyway');
+      expect(stalled()?.message).toContain('To use restoreFrom anyway');
       apply({ restoreFrom, policy, ignoreBackupsFor: uid() });
       await run.untilReady();
       expect([...run.jobs.staged.values()]).toEqual([`s3://backups/${path}/newest`]);

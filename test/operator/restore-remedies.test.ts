@@ -132,7 +132,7 @@ it('starts empty if a restored namespace has only corrupt backups', async () => 
   world.restoreNamespace([0]);
   await run.until(() => {
     world.run();
-    return isNamed('create it again, and set spec.bootstrap.ignoreBackupsFor');
+    return isNamed('again. Then set spec.bootstrap.ignoreBackupsFor');
   });
   await deleteCluster();
   await deleteClaims();

@@ -110,7 +110,7 @@ describe('a restore from a location', () => {
     run.jobs.fault = exitWith({ ok: false, reason: 'StorageUnavailable', message });
     run.create({ location });
     await run.untilStalled();
-    expect(restored()?.message).toContain('increase spec.storage.size');
+    expect(restored()?.message).toContain('Increase spec.storage.size');
   });
 
   it('replaces its Job when the spec is corrected', async () => {

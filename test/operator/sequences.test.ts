@@ -86,7 +86,7 @@ describe('a new cluster with rules', () => {
   it('warns about a rule whose keyspace no user has', async () => {
     await create({ users: [{ name: 'shpo' }] });
     await grant();
-    expect(condition()).toContain('warning: no user has the keyspace of shop/orders');
+    expect(condition()).toContain('warning: the sequence shop/orders protects no application');
   });
 
   it('is ready once a Job has taken its first range', async () => {
@@ -141,7 +141,9 @@ describe('a rule that is added to a running cluster', () => {
     expect(rig.kubernetes.condition('SequencesReady')).toBeUndefined();
     configure();
     await pass();
-    expect(condition()).toMatch(/^False\/Pending: shop\/orders: unprotected until the first grant/);
+    expect(condition()).toMatch(
+      /^False\/Pending: shop\/orders: unprotected, so numbers can repeat/,
+    );
     expect(jobs()).toEqual([]);
     await list({ state: 'pending', ceiling: 0n });
     expect(condition()).toMatch(/^False\/Pending/);
@@ -169,7 +171,7 @@ describe('a cluster with an open rule', () => {
     expect(condition()).toMatch(/^True/);
     rig.start();
     await list({ highest: 800n });
-    expect(condition()).toMatch(/^False\/Low: shop\/orders: less than a quarter/);
+    expect(condition()).toMatch(/^False\/Low: shop\/orders: running out .* less than a quarter/);
     await list({ highest: 1_000n });
     expect(condition()).toMatch(/^False\/Exhausted/);
     expect(jobs().map(({ metadata }) => metadata.uid)).toEqual([uid]);

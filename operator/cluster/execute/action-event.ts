@@ -8,13 +8,16 @@ export function eventMessageOf(name: string, action: Action, operation: Plan['op
     case 'claimFence':
       return 'this operator instance now manages the group';
     case 'quarantineClaim':
-      return `${claimName(name, action.ordinal)} is quarantined: a scale-down removed its member`;
+      return (
+        `a scale-down removed the member of ${claimName(name, action.ordinal)}; the claim is ` +
+        'kept as spec.storage.retention specifies'
+      );
     case 'releaseClaim':
       return `${claimName(name, action.ordinal)} is in use again`;
     case 'deleteClaim':
       return action.ifBlank === true
         ? `${claimName(name, action.ordinal)} never had a volume and is no longer needed`
-        : `the quarantine of ${claimName(name, action.ordinal)} has expired`;
+        : `the retention period of the unused claim ${claimName(name, action.ordinal)} has expired`;
     case 'startRestoreJob':
       return `the failed Job ${action.job} is replaced for another attempt`;
     default:

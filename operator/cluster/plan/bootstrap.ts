@@ -85,14 +85,18 @@ function foreignDisks({ claims, name, namespace, status, spec }: Observed, repor
   const found = first === undefined ? 'of an unknown cluster' : `of cluster ${[...ids].join(', ')}`;
   const { policy, restoreFrom } = spec.bootstrap ?? {};
   const isRestore = restoreFrom !== undefined || policy === 'RestoreIfPresent';
-  const keep = `to ${isRestore ? 'restore' : 'start empty'} and keep their data, give the AtomicCluster another name`;
+  const keep =
+    `To ${isRestore ? 'restore' : 'start empty'} and keep their data, give the ` +
+    'AtomicCluster another name';
   const command = `${changeCommand('annotate', { name, namespace })} atomicraft.dev/adopt-cluster-id=${first ?? ''}`;
-  const adopt = isRestore ? 'to use their data and restore nothing' : 'to adopt them';
+  const adopt = isRestore ? 'To use their data and restore nothing' : 'To use their data';
   const remedies = [
-    ...(first === undefined ? [] : [`${adopt}, run ${command}`]),
     keep,
-    ...(isRestore ? ['to restore under this name and lose their data, delete the claims'] : []),
+    ...(isRestore ? ['To restore under this name and lose their data, delete the claims'] : []),
+    ...(first === undefined ? [] : [`${adopt}, run ${command}`]),
   ];
-  const message = `volumes data-${name}-* ${found} exist: ${remedies.join('; ')}`;
+  const message =
+    `volumes data-${name}-* ${found} exist, so this cluster does not start. ` +
+    `${remedies.join('. ')}`;
   return { stalled: { reason: 'ForeignDisks', message }, requeueAfterMs: 10_000 };
 }

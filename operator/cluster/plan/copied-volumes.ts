@@ -14,9 +14,12 @@ export function planCopiedVolumes(observed: Observed): Plan | undefined {
   if (found === undefined) return undefined;
   const retain =
     spec.storage.retention.whenDeleted === 'Delete'
-      ? 'set spec.storage.retention.whenDeleted to Retain in your manifest and apply it, then '
+      ? 'First set spec.storage.retention.whenDeleted to Retain in your manifest and apply it, ' +
+        'or the next step can delete the data. '
       : '';
-  const message = `${found.cause}: ${retain}delete the AtomicCluster, which keeps the claims, and ${found.remedy}`;
+  const message =
+    `${found.cause}. ${retain}Delete the AtomicCluster, which keeps the claims. Then ` +
+    `${found.remedy}`;
   const stalled = { reason: 'CopiedVolumes', message } as const;
   // A copied StatefulSet would crash-loop. Pods that are the only evidence have to stay.
   const stops = copiedClaim(observed) !== undefined && (observed.statefulSet?.replicas ?? 0) > 0;
@@ -47,6 +50,7 @@ function findingOf(
   if (!pod.foreignData.includes('is to be restored')) return { cause, remedy };
   return {
     cause,
-    remedy: 'create one with another name and with the backup in spec.bootstrap.restoreFrom',
+    remedy:
+      'create an AtomicCluster with another name and with the backup in spec.bootstrap.restoreFrom',
   };
 }

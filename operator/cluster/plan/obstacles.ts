@@ -67,7 +67,8 @@ function failedTemplate({ status, templateHash, templateRejection }: Observed): 
     return { reason: 'Rejected', message };
   }
   if (status.failedTemplate !== templateHash) return undefined;
-  const cause = status.failedTemplateReason ?? 'its first member did not participate in time';
+  const cause =
+    status.failedTemplateReason ?? 'the first updated member did not participate in time';
   const message = `the new pod template was rolled back: ${cause}; correct the spec`;
   return { reason: 'RolloutFailed', message };
 }

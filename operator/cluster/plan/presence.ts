@@ -65,8 +65,9 @@ export function planLineage(observed: Observed): Plan | undefined {
   if (mismatchedPod === undefined && !groupMismatches) return undefined;
   const subject = mismatchedPod === undefined ? 'the leader' : `${name}-${mismatchedPod.ordinal}`;
   const message =
-    `${subject} does not belong to cluster ${clusterId ?? ''} or to its lineage, so the operator ` +
-    'makes no changes: inspect it with atomic admin status';
+    `${subject} does not belong to cluster ${clusterId ?? ''} or to its history (lineage). ` +
+    'The operator makes no changes. Delete no volume, and inspect the member with atomic ' +
+    'admin status';
   return { stalled: { reason: 'LineageInconsistent', message }, requeueAfterMs: REQUEUE_IDLE_MS };
 }
 
@@ -88,8 +89,10 @@ export function planWithoutLeader(observed: Observed): Plan | undefined {
   const isReported = recordedQuorumLoss(status) !== undefined;
   if (!isReported && (facts.get('noLeader')?.heldMs ?? 0) < graceMs) return next;
   const message =
-    'a majority of the members has not participated for longer than the grace period: ' +
-    'restore their nodes and original volumes, never older copies; the operator takes no destructive action';
+    'a majority of the members has been unavailable for longer than the grace period, so ' +
+    'the cluster cannot serve. The operator takes no destructive action. Restore the ' +
+    "members' nodes and original volumes, never older copies. If you cannot, recover the " +
+    'cluster (docs/runbooks/recovery.md)';
   return { ...next, stalled: { reason: 'QuorumLost', message } };
 }
 

@@ -15,7 +15,8 @@ export const CONFIRMATION_MS = 30_000;
 const CONFIRMATION_OBSERVATIONS = 2;
 
 const MANUAL =
-  'onMemberDiskLoss is Manual: reattach the original disk, never an older copy, or set it to Replace';
+  'the member is not replaced, because spec.storage.onMemberDiskLoss is Manual. Reattach ' +
+  'the original disk, never an older copy, or set that field to Replace';
 
 /**
  * Plans the removal of a voter whose disk is lost or corrupt, because its votes and

@@ -115,12 +115,12 @@ function planSpare(observed: Observed): Plan {
   const ordinal = spec.replicas;
   if (ordinal >= REPLICAS_MAX) {
     return stall(
-      `another storage class needs a spare pod: set spec.replicas below ${REPLICAS_MAX}`,
+      `changing the storage class needs a spare pod: set spec.replicas below ${REPLICAS_MAX}`,
     );
   }
   const spare = podName(name, ordinal);
   if ((statefulSet?.replicas ?? 0) <= ordinal) {
-    const message = `starting ${spare} to try the class`;
+    const message = `starting ${spare} to test the new storage class`;
     return act('Replace', message, { type: 'setReplicas', replicas: ordinal + 1 });
   }
   const pod = podOf(observed, ordinal);
@@ -155,9 +155,10 @@ function planDeletion(observed: Observed, claim: ClaimView): Plan {
 function planPreviousData({ name }: Observed, claim: ClaimView): Plan | undefined {
   if (claim.previousData === undefined) return undefined;
   return stall(
-    `another storage class would delete ${claimName(name, claim.ordinal)}, on which a restore ` +
-      `kept older data: save ${claim.previousData} if you need it, then remove the claim's ` +
-      `annotation ${ANNOTATIONS.previousData}`,
+    `changing the storage class would delete ${claimName(name, claim.ordinal)}, which ` +
+      'still holds data from before a restore. If you need that data, save ' +
+      `${claim.previousData} first. To continue, remove the claim's annotation ` +
+      `${ANNOTATIONS.previousData}`,
   );
 }
 

@@ -95,7 +95,7 @@ const NEED_THE_OPERATOR: readonly ReasonOf<'Ready'>[] = [
 
 const NO_LEADER = 'no leader is confirmed by a quorum';
 const QUORUM_LOST =
-  'a majority of the members has not participated for longer than the grace period';
+  'a majority of the members has been unavailable for longer than the grace period';
 const HIBERNATE_SET = 'spec.hibernate is set';
 
 function ready(observed: Observed, plan: Plan): ConditionState {
@@ -296,7 +296,9 @@ function recoveryRequired(observed: Observed, plan: Plan): ConditionState | unde
   const reason = recovery === undefined ? undefined : REQUIRED_DURING[recovery.state];
   if (reason !== undefined) return yes(reason, recoveryMessage);
   if (!isQuorumLost(observed, plan)) return undefined;
-  const advice = `restore members, or create a plan: kubectl atomic recover plan ${name} -n ${namespace}`;
+  const advice =
+    'a majority of the members is unavailable. Bring them back, or create a recovery plan: ' +
+    `kubectl atomic recover plan ${name} -n ${namespace}`;
   const message = recoveryMessage === '' ? advice : `${advice}; ${recoveryMessage}`;
   return yes('MajorityLost', message);
 }

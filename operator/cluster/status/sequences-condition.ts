@@ -7,9 +7,17 @@ import { type ConditionState, condition } from './condition-state.ts';
 /** The states that need attention, most urgent first. */
 const PROBLEMS = [
   ['Exhausted', 'no numbers left'],
-  ['Closed', 'closed until the next grant by a Job, which takes ranges for the rules in the spec'],
-  ['Low', 'less than a quarter of a step left'],
-  ['Pending', 'unprotected until the first grant by a Job, which needs the rule on all members'],
+  [
+    'Closed',
+    'closed, and issues no numbers until a Job reserves a new range, which requires the ' +
+      'rule in spec.sequences',
+  ],
+  ['Low', 'running out of numbers, with less than a quarter of a step left'],
+  [
+    'Pending',
+    'unprotected, so numbers can repeat after a data loss. Protection begins once all ' +
+      'members have the rule and a Job has reserved a range',
+  ],
 ] as const;
 
 const JOB_REASONS = [
@@ -70,7 +78,10 @@ function unusedRules({ spec: { sequences = [], users, allowAnonymous } }: Observ
   if (allowAnonymous) used.push(DEFAULT_KEYSPACE);
   return sequences
     .filter(({ keyspace }) => !used.includes(keyspace))
-    .map((rule) => `no user has the keyspace of ${ruleName(rule)}, so it protects no application`);
+    .map(
+      (rule) =>
+        `the sequence ${ruleName(rule)} protects no application, because no user has its keyspace`,
+    );
 }
 
 function problemText({ rules, failure, destination }: SequencesStatus): string {
@@ -80,7 +91,7 @@ function problemText({ rules, failure, destination }: SequencesStatus): string {
   });
   const job =
     failure === undefined
-      ? `waiting for a range Job in ${destination}`
+      ? `waiting for a Job to reserve a range of numbers in ${destination}`
       : `the range Job failed and is retried: ${failure.message}`;
   return [...states, job].join('; ');
 }

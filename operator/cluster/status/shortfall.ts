@@ -67,7 +67,10 @@ export function readOnlyText({ group, recovery }: Observed): string | undefined 
     return `the leader rejects writes until ${recovery.name} reopens the group`;
   }
   if (group?.readOnly !== true) return undefined;
-  return 'the leader rejects writes in read-only mode: undo atomic admin readonly with --mode off';
+  return (
+    'the leader rejects writes in read-only mode: to enable writes, run atomic admin ' +
+    'readonly with --mode off'
+  );
 }
 
 export function participatingText(count: number): string {

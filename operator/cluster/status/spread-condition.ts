@@ -32,7 +32,8 @@ function domainFailure(observed: Observed, voters: number): ConditionState {
   }
   const margin = marginText(observed, quorumOf(voters));
   const failure = (domain: Domain, { place, names }: Crowd): string =>
-    `${margin}: the failure of ${domain} ${place} would break the quorum, because it runs ${names}`;
+    `${margin}. The failure of ${domain} ${place} would break the quorum, because it runs ` +
+    `${names}`;
   const node = crowdOf(observed, 'node', tolerated);
   if (node !== undefined)
     return yes('OneNode', `${failure('node', node)}; ${nodeRemedy(observed)}`);
@@ -54,8 +55,8 @@ function marginText(observed: Observed, quorum: number): string {
     return `${losses} ${domain}${losses === 1 ? '' : 's'}`;
   };
   return pods.every(({ zone }) => zone !== undefined)
-    ? `${count('node')} and ${count('zone')} may be lost`
-    : `${count('node')} may be lost (the zones are not known)`;
+    ? `the cluster tolerates the failure of ${count('node')} or ${count('zone')}`
+    : `the cluster tolerates the failure of ${count('node')} (the zones are not known)`;
 }
 
 function toleratedLosses(pods: readonly PodView[], domain: Domain, quorum: number): number {
@@ -71,8 +72,8 @@ function toleratedLosses(pods: readonly PodView[], domain: Domain, quorum: numbe
 }
 
 const MOVE =
-  'move one member at a time to a free node by deleting its pod, and also its claim if the ' +
-  'volume is bound to the node';
+  'move one member at a time to a free node by deleting its pod. If its volume is bound ' +
+  'to the node, delete its claim too';
 
 const ZONE_REMEDY =
   'move members so that they run in three zones, or set spec.disruption.spread.zones to Ignored';
@@ -83,8 +84,9 @@ function nodeRemedy(observed: Observed): string {
   if (obstacle !== undefined) return `a node is free, but no member is moved while ${obstacle}`;
   return observed.status.moveAttempts === undefined
     ? 'a node is free, so the operator moves one of them once all members are healthy'
-    : 'the operator has evicted a member, and retries at growing intervals if it returns to ' +
-        'that node: check the resources and the zone of the free nodes';
+    : 'the operator has evicted a member to move it. If the member returns to that node, the ' +
+        'operator retries at growing intervals. Check the resources and the zone of the free ' +
+        'nodes';
 }
 
 /** Explains why `spread.hosts: Required` is deferred; undefined if no voters share a node. */
@@ -92,8 +94,9 @@ export function sharedNodeText(observed: Observed): string | undefined {
   const shared = crowdOf(observed, 'node', 1);
   if (shared === undefined) return undefined;
   return (
-    `spec.disruption.spread.hosts: Required is not applied, because ${shared.names} share node ` +
-    `${shared.place} and might not be scheduled again: reduce spec.replicas, or ${MOVE}`
+    `spec.disruption.spread.hosts: Required is not applied, because ${shared.names} share ` +
+    `node ${shared.place} and might not be scheduled again. Reduce spec.replicas, or ` +
+    `${MOVE}`
   );
 }
 

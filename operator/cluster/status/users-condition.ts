@@ -19,7 +19,8 @@ export function usersReady(observed: Observed): ConditionState {
     behind.length === 0
       ? []
       : [
-          `waiting for ${behind.join(', ')} to report the users revision ${view.revision}; a member logs why it rejects one`,
+          `waiting for ${behind.join(', ')} to report the users revision ${view.revision}; if ` +
+            'this lasts, check whether their logs show that they rejected it',
         ];
   const limits = view.limitProblem === undefined ? [] : [view.limitProblem];
   const message = [...waiting, ...limits, ...problems].join('; ');

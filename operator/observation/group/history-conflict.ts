@@ -46,8 +46,8 @@ export function conflictText({ name, namespace }: Observed, conflict: HistoryCon
   const recovery =
     backup === undefined
       ? ''
-      : `To continue with the backup, run kubectl atomic recover plan ${name} -n ${namespace} ` +
-        `--from-backup ${backup} and approve it. `;
+      : 'To keep the backup and lose the writes that it lacks, run kubectl atomic recover plan ' +
+        `${name} -n ${namespace} --from-backup ${backup} and approve the plan. `;
   const evidence = [
     ...(backup === undefined ? [] : [`the group lacks writes of the backup ${backup}`]),
     ...(regression === undefined ? [] : [regression]),
@@ -56,13 +56,15 @@ export function conflictText({ name, namespace }: Observed, conflict: HistoryCon
   const precaution =
     backup !== undefined && evidence.length === 1
       ? 'Both histories have a backup'
-      : 'Delete no volume, because it may hold the only copy, and back up both histories first';
+      : 'Delete no volume, because it may hold the only copy of the missing writes. Back up ' +
+        'both histories first';
   return (
-    `acknowledged writes may be lost: ${evidence.join('; ')}. Stop the writers, because a leader ` +
-    `still accepts writes. ${precaution}; the operator replaces no member until you decide ` +
-    `(docs/runbooks/history-conflict.md). ${recovery}To continue with the ` +
-    `leader's history and give up the other, run ${changeCommand('annotate', { name, namespace })} ` +
-    `--overwrite ${ANNOTATIONS.acceptHistory}=${id}`
+    `acknowledged writes may be lost: ${evidence.join('; ')}. Stop the applications that ` +
+    'write, because a leader still accepts writes. You must choose between two versions of ' +
+    'the data, or histories (docs/runbooks/history-conflict.md). Until then, the operator ' +
+    `replaces no member. ${precaution}. ${recovery}To keep the leader's history and lose ` +
+    `the missing writes, run ${changeCommand('annotate', { name, namespace })} --overwrite ` +
+    `${ANNOTATIONS.acceptHistory}=${id}`
   );
 }
 
@@ -133,8 +135,8 @@ function regressionOf(observed: Observed, lineage: string): string | undefined {
   if (!isBelow && group.lacksWatermark !== true) return undefined;
   return (
     `the group had committed index ${watermark.commitIndex} in term ${watermark.term} at ` +
-    `${watermark.observedAt}, but lacked that entry at ${timeOf(observed)}, when it was at ` +
-    `index ${group.commitIndex} in term ${group.term}`
+    `${watermark.observedAt}. At ${timeOf(observed)} that entry was missing, and the group ` +
+    `was at index ${group.commitIndex} in term ${group.term}`
   );
 }
 

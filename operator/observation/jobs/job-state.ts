@@ -21,8 +21,8 @@ import {
 import { isOutOfMemory, waitOf } from '../pods/container-problems.ts';
 
 const OUT_OF_MEMORY =
-  'the Job ran out of memory; by default it has the memory limit of a member, or 512Mi if that is ' +
-  'more: raise spec.pod.jobResources.limits.memory of the cluster';
+  'the Job ran out of memory: raise spec.pod.jobResources.limits.memory of the cluster. ' +
+  'The default is the memory limit of a member, but at least 512Mi';
 const OLD_IMAGE = 'the image is too old for this command: update spec.image of the cluster';
 /** These commands write no JobResult, so only their exit code tells of success. */
 const PLAIN_COMMANDS = new Set(['inspect', 'move_aside']);

@@ -70,8 +70,8 @@ function formatProblem(message: string): string | undefined {
   const [, active, supported] = NEWER_FORMAT.exec(message) ?? [];
   if (active === undefined || supported === undefined) return undefined;
   return (
-    `its image supports format version ${supported}, but the group uses version ${active}, which ` +
-    'prevents a downgrade; the data is intact: set the newer spec.version again'
+    `its image supports format version ${supported}, but the group uses version ${active}, ` +
+    'which prevents a downgrade. The data is intact: set the newer spec.version again'
   );
 }
 

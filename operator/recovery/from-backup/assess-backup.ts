@@ -48,8 +48,9 @@ export function assessBackup(inventory: Inventory, request: Request): Assessment
   );
   if (survivors.length > 0) return { type: 'planned', plan: planOf(inventory, survivors, request) };
   const message =
-    'no running member has an intact or empty disk for the backup: repair a pod, or copy the ' +
-    'volume of one member and then delete its claim and its pod';
+    'no running member has an intact or empty disk for the backup. Repair a pod. If you ' +
+    "cannot, save a copy of one member's volume, and then delete that member's claim and " +
+    'pod';
   return { type: 'incomplete', message, losslessAlternatives: [] };
 }
 

@@ -24,7 +24,9 @@ export async function recordChoice(
   // The backup includes the raises, so each edit of them needs another.
   const attempt = [uid, generation, raisesOf(recovery, observation.spec.bootstrap)];
   const desired = choiceBackup(objects.cluster, { lineage, attempt });
-  const waiting = `waiting for the AtomicBackup ${desired.metadata.name}, which a rebuild will restore`;
+  const waiting =
+    `waiting for the AtomicBackup ${desired.metadata.name}, which saves the recovered data ` +
+    'for later restores';
   const live = await api.get<AtomicBackupObject>(ATOMIC_BACKUP, desired.metadata);
   signal.throwIfAborted();
   if (live === undefined) return `${waiting}${await create(desired, context)}`;

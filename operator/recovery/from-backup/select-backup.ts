@@ -76,7 +76,8 @@ function taskOfObject(
   if (phase === 'Expired' || !isRestored(object)) return `that AtomicBackup is ${phase}`;
   const original = originalBackupOf(object);
   return original === undefined
-    ? 'that AtomicBackup was restored from a copy that was not complete: select by time'
+    ? 'that AtomicBackup was restored from a copy that was not complete: select the backup ' +
+        'by its time instead'
     : searchTask(original, destination);
 }
 

@@ -121,15 +121,18 @@ function withoutPlan(
       ? [`verifying the backup ${selector}`]
       : [
           `cannot use the backup ${selector}: ${failure}`,
-          'the operator keeps retrying',
-          `to select another, run kubectl atomic recover plan ${name} -n ${namespace} --from-backup NAME`,
+          'The operator keeps retrying',
+          `To select another backup, run kubectl atomic recover plan ${name} -n ${namespace} ` +
+            '--from-backup NAME',
           ...(hasOnlyBackups(cluster)
             ? [
-                `to start without one, delete the AtomicCluster and the claims data-${name}-*, create it again, and set spec.bootstrap.ignoreBackupsFor if its status asks for that`,
+                `To start empty, delete the AtomicCluster and the claims data-${name}-*, and create ` +
+                  'the AtomicCluster again. Then set spec.bootstrap.ignoreBackupsFor if its status asks ' +
+                  'for that',
               ]
             : []),
         ];
-  return { type: 'incomplete', message: parts.join('; '), losslessAlternatives: [] };
+  return { type: 'incomplete', message: parts.join('. '), losslessAlternatives: [] };
 }
 
 async function pendingCopy(
@@ -153,8 +156,9 @@ async function pendingCopy(
   if (result !== undefined) return undefined;
   if (failure === undefined) return `copying the backup to ${plan.survivors.join(', ')}`;
   return (
-    `cannot copy the backup to the members: ${failure}; nothing was changed, and the operator ` +
-    `keeps retrying; to cancel, run kubectl atomic recover abort ${name} -n ${namespace}`
+    `cannot copy the backup to the members: ${failure}. Nothing was changed, and the ` +
+    `operator keeps retrying. To cancel, run kubectl atomic recover abort ${name} -n ` +
+    `${namespace}`
   );
 }
 
@@ -164,6 +168,6 @@ async function pendingChoice(
 ): Promise<string | undefined> {
   const { plan, choiceRequested = false } = recovery.status ?? {};
   if (!choiceRequested || plan === undefined)
-    return 'recording the choice in the backup destination';
+    return 'recording in the backup destination that the cluster continues from this backup';
   return recordChoice(recovery, plan.newLineage, context);
 }

@@ -53,7 +53,9 @@ function unresponsiveStep(
   unresponsive: readonly Survivor[],
 ): Decision {
   const { state = 'Planned' } = status;
-  const wait = `waiting for ${namesOf(unresponsive)}, which may be closed by plan ${plan.hash}: ${howToBringBack(inventory, unresponsive)}`;
+  const wait =
+    `waiting for ${namesOf(unresponsive)}, which plan ${plan.hash} may have taken out of ` +
+    `service: ${howToBringBack(inventory, unresponsive)}`;
   // Keep the reason why the plan became stale unchanged.
   const message = state === 'Stale' ? (status.message ?? CHANGED) : wait;
   return { state, message, plan };
@@ -83,7 +85,9 @@ function revalidateStep(observation: Execution): Decision {
   }
   if (outcome.type !== 'planned' || outcome.plan.hash !== plan.hash) {
     const now =
-      outcome.type === 'planned' ? `it now yields plan ${outcome.plan.hash}` : outcome.message;
+      outcome.type === 'planned'
+        ? `the current plan would be ${outcome.plan.hash}`
+        : outcome.message;
     const why = `the observed state no longer matches plan ${plan.hash}: ${now}; nothing was changed`;
     return failedStep(plan, why);
   }
@@ -114,10 +118,10 @@ function proceedStep(observation: Execution): Decision {
   if (state === 'Approved') {
     const pending = observation.fromBackup?.pending;
     if (pending !== undefined) return { state, message: pending, plan };
-    const message = 'fencing clients off from the members that are left behind';
+    const message = 'directing clients away from the members that the plan leaves out';
     return { state: 'Fencing', message, plan, soon: true };
   }
-  const message = `preparing reset_peers: closing and copying ${plan.survivors.join(', ')}`;
+  const message = `taking ${plan.survivors.join(', ')} out of service and making a safety copy of the data`;
   return { state: 'SafetyCopy', message, plan, call: prepareCall(observation) };
 }
 

@@ -19,9 +19,9 @@ export function leftoverStep(observation: RecoveryObservation): Decision | undef
   if (committed !== undefined) {
     const hash = hashOn(committed);
     return wait(
-      `${committed.name} has committed the reset of plan ${hash} from another recovery; continue ` +
-        `that recovery, or create one with approvedPlanHash ${hash} (and resolution RollBack ` +
-        'to roll back)',
+      `${committed.name} has committed the reset of plan ${hash} from another recovery. ` +
+        `Continue that recovery, or create a recovery with spec.approvedPlanHash: ${hash}. To ` +
+        'undo the reset, also set spec.resolution: RollBack',
     );
   }
   const hash = hashOn(first);
@@ -29,7 +29,8 @@ export function leftoverStep(observation: RecoveryObservation): Decision | undef
   if (unread.length > 0) {
     return wait(
       `${namesOf(withReset)} is prepared for plan ${hash} of another recovery; ` +
-        `${unreadMessage(observation, hash, unread)}, or list it in acceptMissing`,
+        `${unreadMessage(observation, hash, unread)}. To give up a missing member and the data ` +
+        'that only it holds, list it in spec.acceptMissing',
     );
   }
   const message = `reverting ${namesOf(withReset)}: plan ${hash} of another recovery was abandoned`;
@@ -80,8 +81,9 @@ function lostPlanEnd(observation: RecoveryObservation): Decision {
   }
   const why =
     status.plan === undefined
-      ? `plan ${hash} was approved, but this recovery has no such plan: the observed state ` +
-        'changed, or the status was lost; no disk holds any part of it; create a new recovery'
+      ? `plan ${hash} was approved, but this recovery has no such plan. Either the cluster has ` +
+        "changed, or the recovery's status was lost. No disk holds any part of the plan, so " +
+        'create a new recovery'
       : (approvalRejection?.message ??
         `plan ${hash} was approved, but the current plan is ${status.plan.hash}; no action ` +
           'is taken; create a new recovery');

@@ -31,8 +31,8 @@ export function planningStep(observation: RecoveryObservation): Decision {
 function forgottenStep({ fromBackup, group, status }: RecoveryObservation): Decision | undefined {
   if (group === undefined || (fromBackup?.ageMs ?? 0) < FORGOTTEN_AFTER_MS) return undefined;
   const message =
-    'not approved within 24 hours, and the cluster has a leader; nothing was changed; to go ' +
-    'back to a backup, create a new recovery';
+    'the recovery was not approved within 24 hours, and the cluster has a leader. Nothing ' +
+    'was changed. To go back to a backup, create a new recovery';
   return { state: 'Aborted', message, plan: status.plan };
 }
 
@@ -88,8 +88,8 @@ function plannedStep(observation: RecoveryObservation, proposed: ProposedPlan): 
   const source = plan.backup === undefined ? '' : `, which restores ${plan.backup},`;
   const command = `kubectl atomic recover plan ${inventory.name} -n ${inventory.namespace}`;
   const message =
-    `plan ${hash}${source} is waiting for approval until ${expiresAt}; run ${command} to review it and ` +
-    `see how to approve it${needs(observation, plan)}`;
+    `plan ${hash}${source} is waiting for approval until ${expiresAt}. Run ${command} to ` +
+    `review it and see how to approve it${needs(observation, plan)}`;
   return { state: 'Planned', message, plan };
 }
 
@@ -110,8 +110,18 @@ function needs({ spec }: RecoveryObservation, plan: ProposedPlan): string {
   const missing = plan.needsAcceptMissing.filter((name) => !spec.acceptMissing.includes(name));
   const unfenced = plan.needsAcceptUnfenced.filter((name) => !spec.acceptUnfenced.includes(name));
   return [
-    ...(missing.length > 0 ? [`; it requires acceptMissing: ${missing.join(', ')}`] : []),
-    ...(unfenced.length > 0 ? [`; it requires acceptUnfenced: ${unfenced.join(', ')}`] : []),
+    ...(missing.length > 0
+      ? [
+          '. You must accept the loss of data that only missing members hold (acceptMissing: ' +
+            `${missing.join(', ')})`,
+        ]
+      : []),
+    ...(unfenced.length > 0
+      ? [
+          '. You must accept that members outside the plan may still serve clients ' +
+            `(acceptUnfenced: ${unfenced.join(', ')})`,
+        ]
+      : []),
   ].join('');
 }
 

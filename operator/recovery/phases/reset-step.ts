@@ -22,11 +22,13 @@ export function preparedStep(observation: Execution): Decision {
   const prepared = inPhase(survivors, 'prepared');
   if (abortReason !== undefined) return undoStep(plan, prepared, abortReason);
   if (prepared.length < survivors.length || !isConfirmed(observation, survivors)) {
-    const message = `preparing reset_peers: closing and copying ${namesOf(survivors)}`;
+    const message = `taking ${namesOf(survivors)} out of service and making a safety copy of the data`;
     const call = prepareCall(observation);
     return { state: 'SafetyCopy', message, plan, call };
   }
-  const message = `committing reset_peers to lineage ${shortLineage(plan.newLineage)} on ${namesOf(survivors)}`;
+  const message =
+    `forming the recovered group by committing reset_peers to lineage ` +
+    `${shortLineage(plan.newLineage)} on ${namesOf(survivors)}`;
   const call = callTo('commit', plan, prepared);
   return { state: 'Resetting', message, plan, call };
 }
@@ -39,7 +41,9 @@ function unresponsiveStep(
 ): Decision {
   const { plan, survivors } = observation;
   const closed = namesOf(inPhase(survivors, 'prepared'));
-  const wait = `${closed} stays closed until ${namesOf(unresponsive)} responds: ${howToBringBack(observation.inventory, unresponsive)}`;
+  const wait =
+    `${closed} stays out of service until ${namesOf(unresponsive)} responds: ` +
+    `${howToBringBack(observation.inventory, unresponsive)}`;
   // Keep the reason why the plan became stale unchanged.
   if (abortReason?.state === 'Stale') return { ...abortReason, plan };
   const message = abortReason === undefined ? wait : `${abortReason.message}; ${wait}`;
@@ -142,10 +146,13 @@ function commitRemainingStep(observation: Execution): Decision | undefined {
 function blockedMessage(plan: RecoveryPlan, blocking: readonly Survivor[]): string {
   const what = `${blocking.map(blockingText).join('; ')}: plan ${plan.hash} cannot be completed`;
   const lossWarning = isRebuilt(plan)
-    ? ', but the status was lost, so writes may have been accepted since the reset, and those ' +
-      'would be lost'
-    : ' without data loss';
-  return `${what}; resolution RollBack restores lineage ${shortLineage(plan.lineage)}${lossWarning}`;
+    ? ". The recovery's status was lost, so writes may have been accepted since the reset. A " +
+      'rollback would lose those writes'
+    : '. You can roll back without data loss';
+  return (
+    `${what}${lossWarning}. To return to the data from before the recovery, set ` +
+    'spec.resolution: RollBack'
+  );
 }
 
 function blockingText({ name, phase, report }: Survivor): string {

@@ -15,7 +15,9 @@ export function rollBackStep(observation: Execution): Decision {
   const state = 'ReadOnly';
   const unresponsive = inPhase(survivors, 'unresponsive');
   if (unresponsive.length > 0) {
-    const message = `rolling back: waiting for ${namesOf(unresponsive)}, which must be closed too: ${howToBringBack(observation.inventory, unresponsive)}`;
+    const message =
+      `rolling back: waiting for ${namesOf(unresponsive)}, which must be taken out of ` +
+      `service too: ${howToBringBack(observation.inventory, unresponsive)}`;
     // Keep a recorded Reopened or Rejoining state until the disks contradict it.
     const recorded = observation.status.state;
     const stays = recorded !== undefined && wasReopened(recorded);
@@ -23,7 +25,7 @@ export function rollBackStep(observation: Execution): Decision {
   }
   const open = inPhase(survivors, 'committed');
   if (open.length > 0) {
-    const message = `rolling back: closing ${namesOf(open)}`;
+    const message = `rolling back: taking ${namesOf(open)} out of service`;
     return { state, message, plan, call: callTo('close', plan, open) };
   }
   const { what, call } = undoCall(observation);
@@ -42,8 +44,8 @@ export function rolledBackStep(observation: Execution): Decision {
   const advice =
     plan.backup === undefined ? '; if the majority is still missing, create a new recovery' : '';
   const message =
-    `lineage ${shortLineage(plan.lineage)} is active again${where}, as it was before plan ` +
-    `${plan.hash}${but}${advice}`;
+    `plan ${plan.hash} was rolled back, and the previous history (lineage ` +
+    `${shortLineage(plan.lineage)}) is active again${where}${but}${advice}`;
   return { state: 'RolledBack', message, plan };
 }
 

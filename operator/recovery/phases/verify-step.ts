@@ -10,7 +10,7 @@ import { failureOf, type Decision } from './step-of.ts';
  * Verifies the new group after all survivors have committed, and keeps it read-only until reopened.
  */
 export function verifyStep(observation: Execution): Decision {
-  const { spec, status, plan, survivors } = observation;
+  const { spec, status, inventory, plan, survivors } = observation;
   const pending = pendingVerification(observation);
   if (pending !== undefined) {
     const state = status.state === 'ReadOnly' ? 'ReadOnly' : 'Verifying';
@@ -18,10 +18,12 @@ export function verifyStep(observation: Execution): Decision {
   }
   const state = 'ReadOnly';
   if (status.state !== state || !mayReopen(spec)) {
+    const target = `${inventory.name} -n ${inventory.namespace}`;
     const message =
-      `${namesOf(survivors)} can serve reads in lineage ${shortLineage(plan.newLineage)}; set resolution ` +
-      'Reopen to enable writes, or RollBack to undo the ' +
-      `reset${returnedText(observation, plan)}${tooLate(observation)}`;
+      `${namesOf(survivors)} can serve reads, but writes are ` +
+      `disabled${returnedText(observation, plan)}${tooLate(observation)}. Check the data. ` +
+      `Then run kubectl atomic recover reopen ${target} to enable writes, which is final, or ` +
+      `kubectl atomic recover rollback ${target} to undo the recovery`;
     return { state, message, plan, soon: mayReopen(spec) };
   }
   return reopeningStep(observation);
@@ -49,7 +51,7 @@ function reopeningStep(observation: Execution): Decision {
       const message = 'writes stay disabled until you correct spec.raises, or set it to []';
       return { state: 'ReadOnly', message, plan, call: raise, rejected: 'Rejected', soon: false };
     }
-    const message = `storing the raises on ${namesOf(survivors)} before writes are enabled`;
+    const message = `storing spec.raises on ${namesOf(survivors)} before writes are enabled`;
     return { state: 'ReadOnly', message, plan, call: raise };
   }
   // Reopened is recorded before the call, because no rollback is possible from here on.
@@ -67,12 +69,16 @@ function returnedText({ inventory }: RecoveryObservation, plan: RecoveryPlan): s
       report.corruption === '',
   );
   if (returned.length === 0) return '';
-  return `; ${namesOf(returned)} came back with all their data, which RollBack keeps and Reopen discards`;
+  return (
+    `. ${namesOf(returned)} came back with all their data. A rollback keeps that data, and ` +
+    'reopening discards it'
+  );
 }
 
 export function tooLate({ spec }: RecoveryObservation): string {
   return spec.resolution === 'Abort'
-    ? '; too late for Abort because survivors have committed the reset; use RollBack'
+    ? '. It is too late for Abort, because survivors have committed the reset: set ' +
+        'spec.resolution to RollBack instead'
     : '';
 }
 
@@ -119,9 +125,9 @@ function stateHashMismatch(
       );
     }
     return (
-      `${first.name} and ${other.name} hold different counters at index ` +
-      `${first.index}; set resolution RollBack, then create a new recovery with only ` +
-      'one of them in survivors'
+      `${first.name} and ${other.name} hold different counters at index ${first.index}. Set ` +
+      'spec.resolution to RollBack. Then create a new recovery with only one of these ' +
+      'members in spec.survivors'
     );
   }
   return undefined;
@@ -135,9 +141,10 @@ export function reopenedStep(observation: Execution): Decision {
   const closed = inPhase(survivors, 'closed');
   if (closed.length > 0) {
     const message =
-      `${namesOf(closed)} was closed while other survivors may have accepted writes, and ` +
-      `cannot continue; a new recovery with approvedPlanHash ${plan.hash} and resolution ` +
-      `RollBack restores lineage ${shortLineage(plan.lineage)} on it, without those writes`;
+      `${namesOf(closed)} began a rollback while other survivors may have accepted writes, ` +
+      'so this recovery cannot continue. To finish the rollback there and lose those writes, ' +
+      `create a new recovery with spec.approvedPlanHash: ${plan.hash} and spec.resolution: ` +
+      'RollBack';
     return { state: 'Failed', message, plan };
   }
   const isNew = group !== undefined && isWithin(group.lineage, plan.newLineage);

@@ -70,7 +70,7 @@ function changeSince({ assessment, status, plan, survivors }: Execution): string
   const { plan: current } = outcome;
   if (current.hash === plan.hash) return undefined;
   const areAllPrepared = inPhase(survivors, 'prepared').length === survivors.length;
-  const other = `it now yields plan ${current.hash}`;
+  const other = `the current plan would be ${current.hash}`;
   if (plan.backup !== undefined || !areAllPrepared || !isEquivalent(current, plan)) return other;
   return survivors.every((one) => matchesRecorded(one, status.replicas)) ? undefined : other;
 }

@@ -57,7 +57,10 @@ function outcomeOf(
   const leader = mostUpToDate(survivors);
   if (leader === undefined) {
     const names = voters.map(({ name }) => name);
-    const states = names.length === 0 ? 'no disk names the voters' : statesText(names, replicas);
+    const states =
+      names.length === 0
+        ? 'no readable disk records which members belong to the group'
+        : statesText(names, replicas);
     const command = `kubectl atomic recover plan ${inventory.name} -n ${inventory.namespace} --from-backup latest`;
     const message = `no member has a readable, intact disk: ${states}; if there is a backup, run ${command}`;
     return { type: 'incomplete', message, losslessAlternatives };
@@ -110,8 +113,9 @@ function mixedHistories(inventory: Inventory, survivors: readonly Readable[]): s
   const [ahead, others] = [namesOf(true), namesOf(false)];
   if (ahead === '' || others === '') return undefined;
   return (
-    `committed entries on ${ahead} are missing on ${others}: back up both histories, then list ` +
-    'the members of one of them as survivors'
+    `committed entries on ${ahead} are missing on ${others}, so there are two versions of ` +
+    'the data. Back up both (docs/runbooks/history-conflict.md). Then list the members of ' +
+    'one version in spec.survivors. Writes that only the other version holds will be lost'
   );
 }
 
@@ -226,9 +230,10 @@ function unreadMessage(
   ofLogs: readonly string[],
 ): string {
   const advice =
-    'restore each member, or list it in acceptMissing to give up the data that only it holds';
+    'Bring each member back, or give up the data that only it holds by listing it in ' +
+    'spec.acceptMissing (--accept-missing of kubectl atomic recover plan)';
   const why = [statesText(unaccepted, replicas), ...ofLogs].join('; ');
-  return `the plan would leave out members that may hold more data: ${why}; ${advice}`;
+  return `the plan would leave out members that may hold more data: ${why}. ${advice}`;
 }
 
 function statesText(names: readonly string[], replicas: readonly RecoveryReplica[]): string {

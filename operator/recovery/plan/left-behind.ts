@@ -53,7 +53,7 @@ export function leftBehind(
 
 function logText({ name, report }: Readable, leader: Readable): string {
   const { term, index } = report.lastLog;
-  const end = `the log of ${name} ends at ${term}/${index}`;
+  const end = `the log of ${name} ends at index ${index} (term ${term})`;
   const kept = leader.report.lastLog;
   const that = `that of ${leader.name}`;
   if (!isMoreUpToDate(report.lastLog, kept)) return `${end}, not ahead of ${that}`;

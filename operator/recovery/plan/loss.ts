@@ -55,24 +55,24 @@ function boundOf(
       'acknowledged write';
     return { kept: { what: 'Everything', index: last.index }, sentence };
   }
-  const end = `the kept log ends at ${last.term}/${last.index}`;
+  const end = `The kept log ends at index ${last.index} (term ${last.term})`;
   if (watermark === undefined) {
-    const sentence = `${end}; data that only the missing members hold is lost, and its amount is unknown`;
+    const sentence = `data that only the missing members hold is lost, and its amount is unknown. ${end}`;
     return { kept: { what: 'Unknown' }, sentence };
   }
   const { term, commitIndex, observedAt } = watermark;
   const seen = `index ${commitIndex} (observed at ${observedAt})`;
   if (coversWatermark) {
     const sentence =
-      `${end}; it contains every write acknowledged up to ${seen}; later writes that reached ` +
-      'only the missing members are lost';
+      `every write acknowledged up to ${seen} is kept. Later writes that reached only the ` +
+      `missing members are lost. ${end}`;
     return { kept: { what: 'UpTo', index: commitIndex, seenAt: observedAt }, sentence };
   }
   const missing =
     last.index < commitIndex
       ? `at least ${commitIndex - last.index} entries up to ${seen} are lost`
-      : `its last term is before ${term}, so entries up to ${seen} may differ from the ` +
-        'committed ones';
-  const sentence = `${end}; ${missing}; look for another disk before you approve this plan`;
+      : `entries up to ${seen} may differ from the committed ones, because the kept log ends ` +
+        `before term ${term}`;
+  const sentence = `${missing}. Look for another disk before you approve this plan. ${end}`;
   return { kept: { what: 'Unknown' }, sentence };
 }

@@ -10,7 +10,10 @@ export function protectionText({ spec, status }: Pick<Observed, 'spec' | 'status
   // After a namespace restore, the status knows nothing about the destination.
   const areClosed = (status.sequences?.rules ?? []).every(({ state }) => state === 'Closed');
   if (names.length === 0 && desired.size > 0 && (status.lineage === undefined || areClosed)) {
-    return `protected if the destination has their ranges: ${[...desired].join(', ')}; the numbers of other counters may repeat`;
+    return (
+      'protected if the backup destination holds their reserved ranges: ' +
+      `${[...desired].join(', ')}; the numbers of other counters may repeat`
+    );
   }
   return names.length === 0
     ? 'no sequence is protected, so numbers that lost writes have issued may repeat'

@@ -95,11 +95,15 @@ describe('the operator', () => {
     async () => {
       const label = (zone: string) =>
         kubectl('label', 'node', 'n2', `topology.kubernetes.io/zone=${zone}`, '--overwrite');
-      expect(await bound.message('SpreadDegraded')).toBe('1 node and 1 zone may be lost');
+      expect(await bound.message('SpreadDegraded')).toBe(
+        'the cluster tolerates the failure of 1 node or 1 zone',
+      );
       await label('zone-n1');
       try {
         await bound.conditionIs('SpreadDegraded', 'True/OneZone');
-        expect(await bound.message('SpreadDegraded')).toMatch(/^1 node and 0 zones .* zone-n1/);
+        expect(await bound.message('SpreadDegraded')).toMatch(
+          /^the cluster tolerates the failure of 1 node or 0 zones\..* zone-n1/,
+        );
       } finally {
         await label('zone-n2');
       }

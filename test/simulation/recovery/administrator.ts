@@ -8,7 +8,7 @@ const CHANGES_MIND = 0.04;
 const ROLLS_BACK = 0.25;
 
 /** Matches the operator's message about a plan that an earlier recovery left on the disks. */
-const LEFT_BEHIND = /approvedPlanHash ([0-9a-f]+)/;
+const LEFT_BEHIND = /approvedPlanHash: ([0-9a-f]+)/;
 
 const CANNOT_COMPLETE = 'cannot be completed';
 

@@ -113,14 +113,14 @@ export function ignoreChoice(observed: Restoring): string {
   const { spec, uid } = observed;
   const goal = spec.bootstrap?.restoreFrom === undefined ? 'start empty' : 'use restoreFrom anyway';
   const command = `${changeCommand('patch', observed)} --type=merge -p 'spec: {bootstrap: {ignoreBackupsFor: ${uid}}}'`;
-  return `to ${goal}, at the risk of repeating an earlier cluster's numbers, run ${command}`;
+  return `To ${goal}, at the risk of repeating an earlier cluster's numbers, run ${command}`;
 }
 
 function choicesOf(observed: Restoring, { s3 }: BackupLocation): readonly string[] {
   const { name, spec, statefulSet } = observed;
   if (statefulSet !== undefined) {
     const claims = `delete the AtomicCluster and the claims data-${name}-*, which are empty`;
-    return [`to restore or to start empty, ${claims}, and create it again`];
+    return [`To restore or to start empty, ${claims}, and create the AtomicCluster again`];
   }
   const policy = 'spec.bootstrap.policy: RestoreIfPresent';
   const canEdit = s3 !== undefined && spec.bootstrap?.restoreFrom === undefined;
@@ -130,9 +130,11 @@ function choicesOf(observed: Restoring, { s3 }: BackupLocation): readonly string
       : `${policy} instead of restoreFrom`;
   const restore = canEdit ? `set ${policy}` : `${RECREATE} with ${source}`;
   const sequences =
-    "with the earlier cluster's spec.sequences, because other counters can repeat numbers";
+    "In the same change, set the earlier cluster's spec.sequences, because other counters " +
+    'can repeat numbers';
   return [
-    `to restore the newest backup of an earlier cluster, if there was one, ${restore}, together ${sequences}`,
+    `To restore the newest backup, if there is one, ${restore}`,
+    sequences,
     ignoreChoice(observed),
   ];
 }

@@ -54,12 +54,13 @@ function planSelection(
     allowStale,
   );
   if ('failure' in selection) {
-    const again = `to inspect the same claims again, delete the Jobs ${observed.name}-inspect-*`;
+    const again = `To inspect the same claims again, delete the Jobs ${observed.name}-inspect-*`;
     const mayBeMoved = clusterName === observed.name && selection.failure !== 'MixedVolumes';
     const moved = mayBeMoved
-      ? '; an interrupted restore keeps the data of a claim in atomic.before-*'
+      ? '. If an earlier restore was interrupted, look for the data in the folder ' +
+        'atomic.before-* on each volume'
       : '';
-    return failure(selection.failure, `${selection.message}; ${again}${moved}`);
+    return failure(selection.failure, `${selection.message}. ${again}${moved}`);
   }
   const selected = {
     sourceClaim: selection.claim,

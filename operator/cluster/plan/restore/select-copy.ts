@@ -39,8 +39,10 @@ export function selectCopy(copies: readonly Copy[], allowStale: boolean): Select
   if (doubt === undefined) return { claim: best.claim, warnings: skipped };
   const warnings = [`${best.claim} may lack acknowledged writes, because ${doubt}`, ...skipped];
   if (allowStale) return { claim: best.claim, warnings };
-  const remedy = `copy the other volumes too, or ${RECREATE} with restoreFrom.volumes.allowStale: true`;
-  return { failure: 'StaleVolumes', message: [...warnings, remedy].join('; ') };
+  const remedy =
+    `Copy the other volumes too. To accept the possible loss instead, ${RECREATE} with ` +
+    'restoreFrom.volumes.allowStale: true';
+  return { failure: 'StaleVolumes', message: `${warnings.join('; ')}. ${remedy}` };
 }
 
 function unusableReason(reading: CopyReading): string | undefined {

@@ -90,7 +90,11 @@ function raiseRejection(from: StagingSource, into: BackupLocation | undefined): 
   const isSameKind = (source.s3 === undefined) === (into.s3 === undefined);
   if (!isSameKind || hasSameAccess(source, into)) return locationRejection(into);
   const settings = into.s3 === undefined ? 'claimName' : 'endpoint, region and secretName';
-  return `give spec.backup.destination the ${settings} of the source until the restore is complete, or remove the raises`;
+  return (
+    'the restore reads its source and backs up the raised counters with the same settings. ' +
+    `Until it is complete, give spec.backup.destination the ${settings} of the source, or ` +
+    'remove the raises'
+  );
 }
 
 function planOnClaim(
@@ -136,7 +140,7 @@ function stagingJob(observed: Restoring, task: StagingTask, seed: ClaimView): De
     return desiredJob(observed, { task, claimUid: seed.uid, doing });
   }
   const doing = `restoring the newest backup in ${source} to ${target}, if there is one`;
-  const another = `to restore another backup, ${RECREATE} with spec.bootstrap.restoreFrom.location`;
+  const another = `To restore another backup, ${RECREATE} with spec.bootstrap.restoreFrom.location`;
   const choices = [another, ignoreChoice(observed)];
   return { ...desiredJob(observed, { task, claimUid: seed.uid, doing }), choices };
 }

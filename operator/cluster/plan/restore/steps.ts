@@ -17,7 +17,7 @@ const FIRST_RETRIES_MS = 120_000;
 /** The reasons of the events with which a pod waits for its volume or the network of its node. */
 const AWAITS_NODE = /^Failed(AttachVolume|CreatePodSandBox)/;
 const NAME_HASH_LENGTH = 8;
-const RETRIES = 'the operator keeps retrying';
+const RETRIES = 'The operator keeps retrying';
 
 /** The error of a restore whose target has no space left. It is stable; see compatibility.md. */
 export const VOLUME_FULL = /the volume is full/;
@@ -138,9 +138,9 @@ function planFailedJob(observed: Restoring, job: DesiredJob, failed: Reported): 
   const { name, task } = job;
   const { reason, message } = failed;
   const subject = task.type === 'check' ? 'the check of the destination' : `the Job ${name}`;
-  const remedies = [...remediesOf(observed, job, failed), RETRIES];
+  const remedies = [RETRIES, ...remediesOf(observed, job, failed)];
   const verb = reason === 'CannotStart' ? 'cannot start' : 'failed';
-  const text = `${subject} ${verb}: ${message}; ${remedies.join('; ')}`;
+  const text = `${subject} ${verb}: ${message}. ${remedies.join('. ')}`;
   return mayRetryFirst(observed, failed) ? gate('Restore', text) : failure(reason, text, task.type);
 }
 
@@ -163,13 +163,13 @@ function remediesOf(
   { reason, message }: Reported,
 ): readonly string[] {
   // None of the usual choices gets past another owner.
-  if (reason === 'DestinationOwned') return [`to add restoreFrom, ${RECREATE}`];
+  if (reason === 'DestinationOwned') return [`To add restoreFrom, ${RECREATE}`];
   if (task.type !== 'restore') return choices;
-  if (VOLUME_FULL.test(message)) return ['increase spec.storage.size', ...choices];
+  if (VOLUME_FULL.test(message)) return ['Increase spec.storage.size', ...choices];
   if (reason !== 'TargetNotEmpty') return choices;
   const claim = claimName(name, task.ordinal);
   return [
-    `restore under another name, or delete the claim ${claim} if its data is not needed`,
+    `Restore under another name, or delete the claim ${claim} if its data is not needed`,
     ...choices,
   ];
 }

@@ -47,7 +47,7 @@ it(
 
     await cluster.patch(spread({ hosts: 'Required' }));
     await cluster.conditionIs('Stalled', 'True/SpreadUnsatisfied');
-    expect(await cluster.message('Ready')).toMatch(/share node n\d.*reduce spec.replicas/);
+    expect(await cluster.message('Ready')).toMatch(/share node n\d.*Reduce spec.replicas/);
     expect(await cluster.condition('SpreadDegraded')).toBe('True/SharedNode');
     expect(await cluster.status()).toMatchObject({ voters: 5, faultTolerance: 2 });
     expect(await uids()).toEqual(before);

@@ -174,7 +174,9 @@ describe('a recovery', () => {
     async (creationTimestamp) => {
       const { check } = await setUp();
       const why = await check.unguarded(aged(creationTimestamp));
-      expect(why).toContain('c-recovery-1 is not newer than the approval guard policy');
+      expect(why).toContain(
+        'c-recovery-1 (2026-01-01T00:00:00Z) is not newer than the approval guard policy',
+      );
       expect(why).toContain('create a new recovery');
     },
   );

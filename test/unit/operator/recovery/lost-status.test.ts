@@ -51,7 +51,7 @@ describe('a recovery whose status was lost', () => {
   it('warns that a lost survivor may have accepted writes', () => {
     const inventory = inventoryOf([inReset(0, 'COMMITTED'), diskReport(1, { joined: false })]);
     expect(recoveryStep(lost({ inventory })).message).toContain(
-      'writes may have been accepted since the reset, and those would be lost',
+      'writes may have been accepted since the reset. A rollback would lose those writes',
     );
   });
 

@@ -137,7 +137,9 @@ describe('RecoveryRequired', () => {
     expect(required(undefined)).toMatchObject({
       status: 'True',
       reason: 'MajorityLost',
-      message: 'restore members, or create a plan: kubectl atomic recover plan c -n demo',
+      message:
+        'a majority of the members is unavailable. Bring them back, or create a recovery plan: ' +
+        'kubectl atomic recover plan c -n demo',
     });
   });
 

@@ -13,20 +13,21 @@ function conditionOf(places: string, more: Partial<Observed>): string {
 }
 
 const IGNORED = { spec: spec({ disruption: { spread: { zones: 'Ignored' } } }) };
+const TOLERATES = 'the cluster tolerates the failure of';
 const LAGGING = { group: group([0, 1, voter(2, { participating: false })]) };
 
 it.each<[string, Partial<Observed>, string]>([
-  ['a1 b1 c1', {}, 'False/Spread: 1 node and 1 zone may be lost'],
-  ['a1 b1 c1', LAGGING, 'False/Spread: 0 nodes and 0 zones may be lost'],
-  ['a1 a2 b1 b2 c1', {}, 'False/Spread: 2 nodes and 1 zone may be lost'],
-  ['a1 a1 b1 b1 c1', {}, 'False/Spread: 1 node and 1 zone may be lost'],
-  ['a1 a2 b1', {}, 'True/OneZone: 1 node and 0 zones may be lost: the failure of zone a'],
-  ['a1 a2 a3', {}, 'True/OneZone: 1 node and 0 zones may be lost'],
-  ['a1 a2 ?1', {}, 'True/OneZone: 1 node may be lost (the zones are not known)'],
-  ['a1 a1 b1', {}, 'True/OneNode: 0 nodes and 0 zones may be lost: the failure of node a1'],
-  ['a1 a2 a3', { isSingleZone: true }, 'False/SingleZone: 1 node and 0 zones may be lost'],
-  ['a1 a2 b1', IGNORED, 'False/SingleZone: 1 node and 0 zones may be lost'],
-  ['?1 ?2 ?3', {}, 'False/Spread: 1 node may be lost (the zones are not known)'],
+  ['a1 b1 c1', {}, `False/Spread: ${TOLERATES} 1 node or 1 zone`],
+  ['a1 b1 c1', LAGGING, `False/Spread: ${TOLERATES} 0 nodes or 0 zones`],
+  ['a1 a2 b1 b2 c1', {}, `False/Spread: ${TOLERATES} 2 nodes or 1 zone`],
+  ['a1 a1 b1 b1 c1', {}, `False/Spread: ${TOLERATES} 1 node or 1 zone`],
+  ['a1 a2 b1', {}, `True/OneZone: ${TOLERATES} 1 node or 0 zones. The failure of zone a`],
+  ['a1 a2 a3', {}, `True/OneZone: ${TOLERATES} 1 node or 0 zones`],
+  ['a1 a2 ?1', {}, `True/OneZone: ${TOLERATES} 1 node (the zones are not known)`],
+  ['a1 a1 b1', {}, `True/OneNode: ${TOLERATES} 0 nodes or 0 zones. The failure of node a1`],
+  ['a1 a2 a3', { isSingleZone: true }, `False/SingleZone: ${TOLERATES} 1 node or 0 zones`],
+  ['a1 a2 b1', IGNORED, `False/SingleZone: ${TOLERATES} 1 node or 0 zones`],
+  ['?1 ?2 ?3', {}, `False/Spread: ${TOLERATES} 1 node (the zones are not known)`],
   ['a1 a2', {}, 'False/ToleranceZero'],
 ])('reports voters on %s (case %#)', (places, more, expected) => {
   expect(conditionOf(places, more)).toContain(expected);

@@ -43,7 +43,7 @@ describe('a recovery without an approval', () => {
     );
     expect(step).toMatchObject({ state: 'Planned', plan: { hash: HASH, expiresAt: EXPIRES } });
     expect(step.message).toBe(
-      `plan ${HASH} is waiting for approval until ${EXPIRES}; run kubectl atomic recover plan c -n ns to review it and see how to approve it; it requires acceptMissing: c-2; it requires acceptUnfenced: c-2`,
+      `plan ${HASH} is waiting for approval until ${EXPIRES}. Run kubectl atomic recover plan c -n ns to review it and see how to approve it. You must accept the loss of data that only missing members hold (acceptMissing: c-2). You must accept that members outside the plan may still serve clients (acceptUnfenced: c-2)`,
     );
   });
 
@@ -131,7 +131,7 @@ describe('a reset left unfinished by another recovery', () => {
     const step = recoveryStep(observationOf({ status: {}, inventory: left, assessment }));
     expect(step).toMatchObject({ state: 'Incomplete', call: undefined });
     expect(step.message).toBe(
-      `c-0 is prepared for plan ${OTHER_HASH} of another recovery; waiting for c-1, which may have committed the reset of plan ${OTHER_HASH}: it will restart automatically, or list it in acceptMissing`,
+      `c-0 is prepared for plan ${OTHER_HASH} of another recovery; waiting for c-1, which may have committed the reset of plan ${OTHER_HASH}: it will restart automatically. To give up a missing member and the data that only it holds, list it in spec.acceptMissing`,
     );
     const accepted = spec({ acceptMissing: ['c-1'] });
     const after = recoveryStep(
@@ -145,7 +145,7 @@ describe('a reset left unfinished by another recovery', () => {
     const step = recoveryStep(observationOf({ status: {}, inventory }));
     expect(step).toMatchObject({ state: 'Incomplete', call: undefined });
     expect(step.message).toBe(
-      `c-0 has committed the reset of plan ${OTHER_HASH} from another recovery; continue that recovery, or create one with approvedPlanHash ${OTHER_HASH} (and resolution RollBack to roll back)`,
+      `c-0 has committed the reset of plan ${OTHER_HASH} from another recovery. Continue that recovery, or create a recovery with spec.approvedPlanHash: ${OTHER_HASH}. To undo the reset, also set spec.resolution: RollBack`,
     );
   });
 
@@ -229,7 +229,7 @@ describe('an approval', () => {
       const step = recoveryStep(observationOf({ spec: approved(), status, assessment }));
       expect(step).toMatchObject({ state: 'Failed', rejected: 'FactsChanged', call: undefined });
       expect(step.message).toBe(
-        `the observed state no longer matches plan ${HASH}: it now yields plan ${OTHER_HASH}; nothing was changed; an approval can be used only once, so create a new recovery`,
+        `the observed state no longer matches plan ${HASH}: the current plan would be ${OTHER_HASH}; nothing was changed; an approval can be used only once, so create a new recovery`,
       );
     },
   );
@@ -240,7 +240,9 @@ describe('an approval', () => {
       observationOf({ spec: approved({ resolution: 'Abort' }), inventory }),
     );
     expect(step).toMatchObject({ state: 'Planned', call: undefined, finished: false });
-    expect(step.message).toContain(`waiting for c-1, which may be closed by plan ${HASH}`);
+    expect(step.message).toContain(
+      `waiting for c-1, which plan ${HASH} may have taken out of service`,
+    );
   });
 
   it.each<{ what: string; more: Partial<RecoveryObservation>; message: string }>([

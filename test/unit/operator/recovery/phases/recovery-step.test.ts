@@ -79,7 +79,7 @@ describe('prepared survivors', () => {
     const repeated = recoveryStep({ ...observation, lastCall: lastCallOf('prepare', failure) });
     expect(repeated).toMatchObject({ state: 'SafetyCopy', call: { members: [0, 1] } });
     expect(repeated.message).toBe(
-      'preparing reset_peers: closing and copying c-0, c-1; c-1: disk full',
+      'taking c-0, c-1 out of service and making a safety copy of the data; c-1: disk full',
     );
     const on = recoveryStep({ ...observation, lastCall: lastCallOf('prepare') });
     expect(on).toMatchObject({ state: 'Resetting', call: { type: 'commit', members: [0, 1] } });
@@ -89,7 +89,9 @@ describe('prepared survivors', () => {
     const lastCall = lastCallOf('prepare');
     const step = recoveryStep(running('SafetyCopy', [prepared(0), undefined], { lastCall }));
     expect(step).toMatchObject({ state: 'SafetyCopy', call: undefined });
-    expect(step.message).toBe('c-0 stays closed until c-1 responds: it will restart automatically');
+    expect(step.message).toBe(
+      'c-0 stays out of service until c-1 responds: it will restart automatically',
+    );
   });
 
   it.each<{ what: string; more: Partial<RecoveryObservation>; state: string; message: string }>([
@@ -134,13 +136,13 @@ describe('prepared survivors', () => {
       what: 'another member has a newer log',
       more: { assessment: planned(planOf(2, { hash: OTHER_HASH, leader: 'c-1' })) },
       state: 'Stale',
-      message: `the observed state no longer matches plan ${HASH}: it now yields plan ${OTHER_HASH}`,
+      message: `the observed state no longer matches plan ${HASH}: the current plan would be ${OTHER_HASH}`,
     },
     {
       what: 'another acceptance is needed',
       more: { assessment: planned(planOf(2, { hash: OTHER_HASH, needsAcceptUnfenced: ['c-2'] })) },
       state: 'Stale',
-      message: `the observed state no longer matches plan ${HASH}: it now yields plan ${OTHER_HASH}`,
+      message: `the observed state no longer matches plan ${HASH}: the current plan would be ${OTHER_HASH}`,
     },
   ])('are reverted when $what', ({ more, state, message }) => {
     const disks = [prepared(0), prepared(1)];
@@ -214,7 +216,7 @@ describe('survivors of which some have committed the reset', () => {
     const observation = running('Resetting', [committed(0), undefined]);
     const step = recoveryStep({ ...observation, spec: approved({ resolution: 'Abort' }) });
     expect(step.message).toMatch(
-      /; too late for Abort because survivors have committed the reset; use RollBack$/,
+      /too late for Abort, because survivors have committed the reset: set spec.resolution to RollBack instead$/,
     );
   });
 
@@ -238,7 +240,8 @@ describe('survivors of which some have committed the reset', () => {
     const step = recoveryStep(running('Resetting', [committed(0), disk]));
     expect(step).toMatchObject({ state: 'Resetting', call: undefined, finished: false });
     expect(step.message).toBe(
-      `${message}: plan ${HASH} cannot be completed; resolution RollBack restores lineage ${LINEAGE} without data loss`,
+      `${message}: plan ${HASH} cannot be completed. You can roll back without data loss. ` +
+        'To return to the data from before the recovery, set spec.resolution: RollBack',
     );
   });
 
@@ -300,7 +303,7 @@ describe('a group in its new lineage', () => {
       what: 'the state hashes differ',
       seen: hashes('a', 'b'),
       message:
-        'c-0 and c-1 hold different counters at index 100; set resolution RollBack, then create a new recovery with only one of them in survivors',
+        'c-0 and c-1 hold different counters at index 100. Set spec.resolution to RollBack. Then create a new recovery with only one of these members in spec.survivors',
     },
   ])('is neither verified nor reopened while $what', ({ seen, message }) => {
     const both = { group: seen, spec: approved({ resolution: 'Reopen', reopen: 'Automatic' }) };
@@ -317,7 +320,9 @@ describe('a group in its new lineage', () => {
     const step = recoveryStep(running('Verifying', disks, { group: hashes('a', 'a') }));
     expect(step).toMatchObject({ state: 'ReadOnly', call: undefined, requeueAfterMs: 2_000 });
     expect(step.message).toBe(
-      `c-0, c-1 can serve reads in lineage ${SHORT_LINEAGE}; set resolution Reopen to enable writes, or RollBack to undo the reset`,
+      'c-0, c-1 can serve reads, but writes are disabled. Check the data. Then run ' +
+        'kubectl atomic recover reopen c -n ns to enable writes, which is final, or ' +
+        'kubectl atomic recover rollback c -n ns to undo the recovery',
     );
     expect(recoveryStep(running('ReadOnly', disks, { group }))).toMatchObject({ call: undefined });
   });
@@ -325,7 +330,7 @@ describe('a group in its new lineage', () => {
   it('reports members that returned with data that the plan gave up', () => {
     const inventory = inventoryOf([...disks, diskReport(2), undefined]);
     const step = recoveryStep(running('ReadOnly', disks, { group, inventory }));
-    expect(step.message).toContain('c-2 came back with all their data, which RollBack keeps');
+    expect(step.message).toContain('c-2 came back with all their data. A rollback keeps that data');
   });
 
   it.each([{ resolution: 'Reopen' }, { reopen: 'Automatic' }])('enables writes: %j', (more) => {
@@ -353,7 +358,7 @@ describe('a rollback', () => {
     const close = { type: 'close', planHash: HASH, members: [0] };
     expect(one).toMatchObject({
       state: 'ReadOnly',
-      message: 'rolling back: closing c-0',
+      message: 'rolling back: taking c-0 out of service',
       call: close,
     });
     const other = recoveryStep(running('ReadOnly', [closed(0), closed(1)], back));
@@ -364,7 +369,9 @@ describe('a rollback', () => {
   it('waits for an unresponsive survivor', () => {
     const step = recoveryStep(running('ReadOnly', [committed(0), undefined], back));
     expect(step).toMatchObject({ state: 'ReadOnly', call: undefined });
-    expect(step.message).toMatch(/^rolling back: waiting for c-1, which must be closed too/);
+    expect(step.message).toMatch(
+      /^rolling back: waiting for c-1, which must be taken out of service too/,
+    );
   });
 
   it('reverts a prepared survivor first, while the closed one still marks the rollback', () => {
@@ -395,7 +402,8 @@ describe('a rollback', () => {
       const step = recoveryStep(running(state, [diskReport(0), diskReport(1)], back));
       expect(step).toMatchObject({ state: 'RolledBack', call: undefined, finished: true });
       expect(step.message).toBe(
-        `lineage ${LINEAGE} is active again on c-0, c-1, as it was before plan ${HASH}; if the majority is still missing, create a new recovery`,
+        `plan ${HASH} was rolled back, and the previous history (lineage ${LINEAGE}) is active ` +
+          `again on c-0, c-1; if the majority is still missing, create a new recovery`,
       );
     },
   );
@@ -447,6 +455,8 @@ describe('a reopened group', () => {
   it('reports the remedy for a survivor that was closed in the meantime', () => {
     const step = recoveryStep(running('Reopened', [reopened(0), closed(1)]));
     expect(step).toMatchObject({ state: 'Failed', call: undefined });
-    expect(step.message).toMatch(/^c-1 was closed while other survivors may have accepted writes/);
+    expect(step.message).toMatch(
+      /^c-1 began a rollback while other survivors may have accepted writes/,
+    );
   });
 });

@@ -144,7 +144,7 @@ describe('a plan', () => {
     expect(assess(more, specOf()).outcome).toMatchObject({
       type: 'incomplete',
       message: expect.stringContaining(
-        'the log of c-1 ends at 3/120, 20 entries ahead of that of c-0',
+        'the log of c-1 ends at index 120 (term 3), 20 entries ahead of that of c-0',
       ),
     });
     const plan = planFrom(assess(more, specOf({ acceptMissing: ['c-1'] })));
@@ -159,7 +159,9 @@ describe('a plan', () => {
     const inventory = withOthers(offline(), LOST);
     expect(assess(inventory, specOf()).outcome).toMatchObject({
       type: 'incomplete',
-      message: expect.stringContaining('the log of c-1 ends at 3/100, not ahead of that of c-0'),
+      message: expect.stringContaining(
+        'the log of c-1 ends at index 100 (term 3), not ahead of that of c-0',
+      ),
     });
     const plan = planFrom(assess(inventory, specOf({ acceptMissing: ['c-1'] })));
     expect(plan).toMatchObject({ survivors: ['c-0'], needsAcceptMissing: ['c-1'] });
@@ -172,7 +174,7 @@ describe('a plan', () => {
 
   it('reports how far an offline volume is ahead, before and after it is given up', () => {
     const inventory = withOthers(offline({ lastLog: { term: 3, index: 120 } }), LOST);
-    const more = 'the log of c-1 ends at 3/120, 20 entries ahead of that of c-0';
+    const more = 'the log of c-1 ends at index 120 (term 3), 20 entries ahead of that of c-0';
     const { outcome, replicas } = assess(inventory, specOf());
     expect(outcome).toMatchObject({ type: 'incomplete', message: expect.stringContaining(more) });
     expect(replicas[1]?.lastLog).toEqual({ term: 3, index: 120 });
@@ -237,7 +239,9 @@ describe('a plan', () => {
     const plan = planFrom(
       assess({ ...seen, configurationIndex: 1, members }, specOf({ acceptMissing: ['c-3'] })),
     );
-    expect(plan.loss).toContain('the log of c-3 ends at 3/150, 50 entries ahead of that of c-0');
+    expect(plan.loss).toContain(
+      'the log of c-3 ends at index 150 (term 3), 50 entries ahead of that of c-0',
+    );
   });
 
   it('does not use a member that had been removed when the cluster was last healthy', () => {
