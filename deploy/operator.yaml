@@ -119,7 +119,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 22
+          title: Schema revision 23
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -1243,7 +1243,7 @@ spec:
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     caLifetime:
-                      description: "Lifetime of the issued CA. Its successor is trusted after a third of it, and signs after two thirds. Default: 87600h."
+                      description: "Lifetime of the issued CA. The next CA is trusted after a third of this time, and signs certificates after two thirds. Default: 87600h."
                       x-kubernetes-validations:
                         - rule: self.matches("^[0-9]{1,6}[smh]$") && duration(self) >= duration("10m") && duration(self) <= duration("175200h")
                           message: must be between 10m and 175200h, in s, m or h; 90 days are 2160h
@@ -1725,7 +1725,7 @@ spec:
                         - rule: has(self.s3) != has(self.volume)
                           message: set exactly one of s3 and volume
                     takeOverFrom:
-                      description: Takes over another cluster's destination, once. Copy its claim, NAMESPACE/NAME@ID, from the message of DestinationOwned. That cluster can then no longer write there.
+                      description: Takes over a destination that belongs to another cluster, once. Copy the value, NAMESPACE/NAME@ID, from the condition with the reason DestinationOwned. The other cluster can then no longer write there.
                       type: string
                       maxLength: 128
                       pattern: ^[A-Za-z0-9_./-]+@[0-9a-f]{8}$
@@ -1757,12 +1757,12 @@ spec:
                           minimum: 1
                           maximum: 10000
                         hourly:
-                          description: Also keep the last backup of this many hours that have one.
+                          description: Also keep the last backup of each hour, for this many hours. Hours without a backup do not count.
                           type: integer
                           minimum: 0
                           maximum: 72
                         daily:
-                          description: Also keep the last backup of this many days (UTC) that have one.
+                          description: Also keep the last backup of each day (UTC), for this many days. Days without a backup do not count.
                           type: integer
                           minimum: 0
                           maximum: 180
@@ -1773,7 +1773,7 @@ spec:
                   type: object
                   properties:
                     policy:
-                      description: "What a new cluster without restoreFrom does if spec.backup.destination holds backups: wait for a decision, or restore the newest, which requires S3. Default: StallIfPresent."
+                      description: What a new cluster without restoreFrom does if spec.backup.destination holds backups. StallIfPresent, the default, waits for your decision. RestoreIfPresent restores the newest backup, and requires S3.
                       type: string
                       enum:
                         - StallIfPresent
@@ -1792,7 +1792,7 @@ spec:
                           prefix:
                             type: string
                             maxLength: 256
-                            description: Start of their keys. An empty string selects every key.
+                            description: Prefix of the counters' keys. An empty string selects every key.
                           amount:
                             description: Added to each counter. Choose more than the lost writes can have added. Above 10^15, write a string of up to 18 digits.
                             minimum: 1
@@ -1803,10 +1803,10 @@ spec:
                           - keyspace
                           - prefix
                           - amount
-                      description: Counters that a restore raises by an estimate. They can still repeat numbers; use spec.sequences for numbers that must be unique. The raised state is backed up before any server starts. Keys that the backup lacks are not raised.
+                      description: Amounts that a restore adds to counters, to skip numbers that lost writes may have issued. The counters can still repeat numbers; use spec.sequences for numbers that must be unique. The raised state is backed up before any server starts. Keys that the backup lacks are not raised.
                       x-kubernetes-list-type: atomic
                     ignoreBackupsFor:
-                      description: The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever backups spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.
+                      description: Set this to the metadata.uid of this AtomicCluster to ignore the backups in spec.backup.destination. The cluster then starts empty, or from restoreFrom, and can repeat an earlier cluster's numbers. A recreated AtomicCluster has another UID, so it checks for backups again.
                       type: string
                       maxLength: 64
                     restoreFrom:
@@ -1885,7 +1885,7 @@ spec:
                           type: object
                           properties:
                             clusterName:
-                              description: "NAME in the claims' names. Default: the name of this cluster."
+                              description: "Name of the cluster whose claims were copied: NAME in data-NAME-N. Default: the name of this cluster."
                               type: string
                               maxLength: 40
                               pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
@@ -1911,12 +1911,12 @@ spec:
                       prefix:
                         type: string
                         maxLength: 128
-                        description: Start of their keys, measured in bytes. An empty string selects every key.
+                        description: Prefix of the sequences' keys. Its length limit is in bytes. An empty string selects every key.
                       step:
                         type: integer
                         minimum: 2
                         maximum: 1000000000000
-                        description: Size of a range. Half of it must outlast an outage of the bucket or the operator, and a loss skips numbers in proportion to it.
+                        description: How many numbers the operator reserves in S3 at a time. Choose twice the numbers that the busiest key issues during the longest outage of S3 or the operator. A larger step skips more numbers after a data loss.
                     required:
                       - keyspace
                       - prefix
@@ -1928,11 +1928,11 @@ spec:
                       message: "two prefixes of one keyspace overlap: remove the longer one, which the shorter one covers"
                 hibernate:
                   default: false
-                  description: Stop all pods; disks and membership are kept. Sequences then need a new range.
+                  description: Stop all pods; disks and membership are kept. After the pods start again, sequences wait until the operator has reserved a new range of numbers.
                   type: boolean
                 paused:
                   default: false
-                  description: Stop making changes; the operator only updates the status and takes ranges for sequences.
+                  description: Stop making changes. The operator only updates the status and reserves ranges of numbers for sequences.
                   type: boolean
               description: Desired state of the cluster.
               x-kubernetes-validations:
@@ -2013,7 +2013,7 @@ spec:
                   type: string
                   maxLength: 64
                 lineage:
-                  description: The lineage that the members belong to.
+                  description: The history that the members belong to. Each recovery starts a new lineage.
                   type: object
                   properties:
                     id:
@@ -2060,7 +2060,7 @@ spec:
                   type: string
                   maxLength: 64
                 moveAttempts:
-                  description: Evictions after which voters still share a node; each delays the next one.
+                  description: Number of times that the operator evicted a member and voters still shared a node. Each attempt delays the next.
                   type: integer
                 configurationIndex:
                   description: Log index of the current configuration.
@@ -2133,7 +2133,7 @@ spec:
                       description: Time of the first evidence.
                       format: date-time
                     regression:
-                      description: Describes the loss of the entry at the watermark, if the group lost it.
+                      description: Set if the group lost the committed entry that status.watermark records. Describes that loss.
                       type: string
                       maxLength: 1024
                     backup:
@@ -2324,11 +2324,11 @@ spec:
                             - Empty
                             - Ignored
                             - Source
-                          description: It held no backups, ignoreBackupsFor skipped the check, or restoreFrom selects its newest backup.
+                          description: "Empty: the destination held no backups. Ignored: ignoreBackupsFor skipped the check. Source: restoreFrom selects the destination's newest backup."
                       required:
                         - destination
                         - result
-                      description: Why spec.backup.destination did not keep the new cluster from starting.
+                      description: Result of the check for earlier backups in spec.backup.destination, which a new cluster must pass before it starts.
                     sourceClaim:
                       description: The most up-to-date of the copied volumes, which is the one that is restored.
                       type: string
@@ -2380,7 +2380,7 @@ spec:
                           prefix:
                             type: string
                             maxLength: 128
-                            description: Start of their keys, measured in bytes. An empty string selects every key.
+                            description: Prefix of the sequences' keys. Its length limit is in bytes. An empty string selects every key.
                           state:
                             type: string
                             enum:
@@ -2389,7 +2389,7 @@ spec:
                               - Open
                               - Low
                               - Exhausted
-                            description: "Pending: its keys work, unprotected until the first grant. Closed: it issues nothing until the next grant. Low: less than a quarter of a step is left. Exhausted: nothing is."
+                            description: "Pending: the keys work, but are unprotected until the first range is reserved. Closed: no numbers are issued until the next range is reserved. Low: less than a quarter of a step is left. Exhausted: no numbers are left."
                           protected:
                             type: boolean
                             description: Whether a Job has recorded all its ranges in the present destination.
@@ -2690,7 +2690,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 22
+          title: Schema revision 23
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2720,7 +2720,7 @@ spec:
                     - rule: self == oldSelf
                       message: "clusterName is immutable: create another recovery"
                 fromBackup:
-                  description: "Replaces all data with a backup: the name of an AtomicBackup or of a stored backup, latest, or the newest one at an RFC 3339 time. Default: latest if all volumes are empty."
+                  description: "Replaces all data with a backup. Give the name of an AtomicBackup or of a stored backup, or latest. An RFC 3339 time selects the newest backup at that time. Default: latest if all volumes are empty."
                   type: string
                   maxLength: 253
                   pattern: ^[A-Za-z0-9][A-Za-z0-9.:+-]*$
@@ -2783,7 +2783,7 @@ spec:
                       prefix:
                         type: string
                         maxLength: 256
-                        description: Start of their keys. An empty string selects every key.
+                        description: Prefix of the counters' keys. An empty string selects every key.
                       amount:
                         description: Added to each counter. Choose more than the lost writes can have added. Above 10^15, write a string of up to 18 digits.
                         minimum: 1
@@ -2794,11 +2794,11 @@ spec:
                       - keyspace
                       - prefix
                       - amount
-                  description: Counters that are raised at the reopening, before any application writes. Keys that the survivors lack are not raised. Numbers can still repeat, except those of the cluster's spec.sequences. Requires the approve verb.
+                  description: Amounts to add to counters before writes are enabled, to skip numbers that lost writes may have issued. Keys that the survivors lack are not raised. Numbers can still repeat, except those of the cluster's spec.sequences. Requires the approve verb.
                   x-kubernetes-list-type: atomic
                 resolution:
                   default: None
-                  description: "Reopen: accept writes again. RollBack: return to the old lineage; possible while the group is read-only. Abort: cancel the recovery before any reset."
+                  description: "Reopen: accept writes again, which is final. RollBack: return to the data from before the recovery; possible while the group is read-only. Abort: cancel the recovery before any reset."
                   type: string
                   enum:
                     - None
@@ -3005,11 +3005,11 @@ spec:
                       description: "The plan needs no approval: all volumes are empty, and the policy is RestoreIfPresent."
                       type: boolean
                     newerBackup:
-                      description: Names a backup that has writes which all survivors lack, or says that the destination was not checked. Not in the hash.
+                      description: A warning that a backup has writes which all survivors lack, or that the backup destination was not checked. It does not affect the plan's hash.
                       type: string
                       maxLength: 2048
                     sequences:
-                      description: Names the protected sequences, or says that numbers may repeat. Not in the hash.
+                      description: Names the protected sequences, or says that numbers may repeat. It does not affect the plan's hash.
                       type: string
                       maxLength: 4096
                     needsAcceptMissing:
@@ -3174,7 +3174,7 @@ spec:
                     - counters
                   description: The backup that a Job has selected and verified. Later backups do not replace it.
                 choiceRequested:
-                  description: The backup destination may record the new lineage as the cluster's history.
+                  description: True once the operator may have recorded in the backup destination that the cluster continues from this recovery's backup.
                   type: boolean
                 backupAlternative:
                   description: "Until a plan is approved: the newest backup, and what restoring it would lose."
@@ -3281,7 +3281,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 22
+          title: Schema revision 23
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

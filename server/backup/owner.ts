@@ -109,9 +109,10 @@ function checkPermitted(
   const remedy =
     owner === undefined
       ? `if this is that cluster, give --owner=${record.owner}; otherwise use another destination`
-      : `give ${owner} a destination of its own, which a new cluster can fill from this one with ` +
-        "spec.bootstrap.restoreFrom, or take this one over, which stops the owner's backups and " +
-        `ranges: set spec.backup.takeOverFrom (--take-over-from) to ${record.claim}`;
+      : `give ${owner} a destination of its own. A new cluster can still restore these backups with ` +
+        "spec.bootstrap.restoreFrom. Taking over this destination instead stops the owner's backups, " +
+        'and its sequences get no new ranges. ' +
+        `To take it over, set spec.backup.takeOverFrom (--take-over-from) to ${record.claim}`;
   const text = `${destination.location} belongs to the cluster ${record.owner}; ${remedy}`;
   throw new BackupError('DestinationOwned', text);
 }

@@ -96,7 +96,6 @@ function foreignDisks({ claims, name, namespace, status, spec }: Observed, repor
     ...(first === undefined ? [] : [`${adopt}, run ${command}`]),
   ];
   const message =
-    `volumes data-${name}-* ${found} exist, so this cluster does not start. ` +
-    `${remedies.join('. ')}`;
+    `volumes data-${name}-* ${found} exist, so this cluster does not start. ` + remedies.join('. ');
   return { stalled: { reason: 'ForeignDisks', message }, requeueAfterMs: 10_000 };
 }

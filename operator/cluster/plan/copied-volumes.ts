@@ -19,7 +19,7 @@ export function planCopiedVolumes(observed: Observed): Plan | undefined {
       : '';
   const message =
     `${found.cause}. ${retain}Delete the AtomicCluster, which keeps the claims. Then ` +
-    `${found.remedy}`;
+    found.remedy;
   const stalled = { reason: 'CopiedVolumes', message } as const;
   // A copied StatefulSet would crash-loop. Pods that are the only evidence have to stay.
   const stops = copiedClaim(observed) !== undefined && (observed.statefulSet?.replicas ?? 0) > 0;

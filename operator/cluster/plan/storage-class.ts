@@ -158,7 +158,7 @@ function planPreviousData({ name }: Observed, claim: ClaimView): Plan | undefine
     `changing the storage class would delete ${claimName(name, claim.ordinal)}, which ` +
       'still holds data from before a restore. If you need that data, save ' +
       `${claim.previousData} first. To continue, remove the claim's annotation ` +
-      `${ANNOTATIONS.previousData}`,
+      ANNOTATIONS.previousData,
   );
 }
 

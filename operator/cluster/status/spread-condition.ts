@@ -32,8 +32,7 @@ function domainFailure(observed: Observed, voters: number): ConditionState {
   }
   const margin = marginText(observed, quorumOf(voters));
   const failure = (domain: Domain, { place, names }: Crowd): string =>
-    `${margin}. The failure of ${domain} ${place} would break the quorum, because it runs ` +
-    `${names}`;
+    `${margin}. The failure of ${domain} ${place} would break the quorum, because it runs ` + names;
   const node = crowdOf(observed, 'node', tolerated);
   if (node !== undefined)
     return yes('OneNode', `${failure('node', node)}; ${nodeRemedy(observed)}`);
@@ -96,7 +95,7 @@ export function sharedNodeText(observed: Observed): string | undefined {
   return (
     `spec.disruption.spread.hosts: Required is not applied, because ${shared.names} share ` +
     `node ${shared.place} and might not be scheduled again. Reduce spec.replicas, or ` +
-    `${MOVE}`
+    MOVE
   );
 }
 

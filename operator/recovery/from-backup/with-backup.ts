@@ -158,7 +158,7 @@ async function pendingCopy(
   return (
     `cannot copy the backup to the members: ${failure}. Nothing was changed, and the ` +
     `operator keeps retrying. To cancel, run kubectl atomic recover abort ${name} -n ` +
-    `${namespace}`
+    namespace
   );
 }
 

@@ -43,7 +43,7 @@ function unresponsiveStep(
   const closed = namesOf(inPhase(survivors, 'prepared'));
   const wait =
     `${closed} stays out of service until ${namesOf(unresponsive)} responds: ` +
-    `${howToBringBack(observation.inventory, unresponsive)}`;
+    howToBringBack(observation.inventory, unresponsive);
   // Keep the reason why the plan became stale unchanged.
   if (abortReason?.state === 'Stale') return { ...abortReason, plan };
   const message = abortReason === undefined ? wait : `${abortReason.message}; ${wait}`;

@@ -175,7 +175,7 @@ describe('a recovery', () => {
       const { check } = await setUp();
       const why = await check.unguarded(aged(creationTimestamp));
       expect(why).toContain(
-        'c-recovery-1 (2026-01-01T00:00:00Z) is not newer than the approval guard policy',
+        `c-recovery-1 (${creationTimestamp}) is not newer than the approval guard policy`,
       );
       expect(why).toContain('create a new recovery');
     },
