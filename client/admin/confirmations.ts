@@ -66,7 +66,7 @@ export async function addAndConfirm(
   throw new Error(`${cause}; start it, or run remove_peer first if it has a new disk`);
 }
 
-/** Removes a voter. Throws if `peer` is a learner, which remains a member. */
+/** Removes a voter. Throws if `peer` was not a voter. */
 export async function removeAndConfirm(
   client: MembershipClient,
   peer: string,
@@ -74,19 +74,29 @@ export async function removeAndConfirm(
   const change = await client.removePeer(peer);
   const id = toPeerId(peer);
   if (change.oldPeers.includes(id)) return change;
-  if (!(await client.listPeers()).learners.includes(id)) return change;
+  if (!(await client.listPeers()).learners.includes(id)) throw notAMember(id);
   throw new Error(`${id} is a learner and was not removed; use remove_learner`);
 }
 
-/** Removes a learner. Throws if `peer` is a voter, which remains a member. */
+/** Removes a learner. Throws if `peer` was not a learner. */
 export async function removeLearnerAndConfirm(
   client: MembershipClient,
   peer: string,
 ): Promise<void> {
-  await client.removeLearner(peer);
   const id = toPeerId(peer);
-  if (!(await client.listPeers()).peers.includes(id)) return;
-  throw new Error(`${id} is a voter and was not removed; use remove_peer`);
+  // The response does not say whether the learner existed.
+  const { learners } = await client.listPeers();
+  await client.removeLearner(peer);
+  if ((await client.listPeers()).peers.includes(id))
+    throw new Error(`${id} is a voter and was not removed; use remove_peer`);
+  if (!learners.includes(id)) throw notAMember(id);
+}
+
+function notAMember(id: string): Error {
+  return new Error(
+    `${id} is not a member, so nothing was removed; unless an earlier attempt has removed it, ` +
+      'compare its spelling with the output of list_peers',
+  );
 }
 
 /** Waits until a quorum confirms `candidate` as a leader that is not transferring; returns its ID. */

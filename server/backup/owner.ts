@@ -3,10 +3,13 @@ import { randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { messageOf } from '../../common/model/error.ts';
 import { BackupError } from './backup-error.ts';
+import { readRangeEnds } from './ranges/range-records.ts';
 import { RecordSeries, type SeriesFormat } from './record-series.ts';
 import type { BackupFolder } from './store.ts';
 
 const FOLDER = 'owner';
+/** A retired destination has this owner, so that older versions stay out of it too. */
+const RETIRED = 'retired';
 const WRITERS_MAX = 8;
 /** Two clusters with one schedule write in any order, so one of them can write twice in a row. */
 const REPORTS_PER_WRITE = 2;
@@ -31,6 +34,8 @@ const recordSchema = z.object({
 
 type OwnerRecord = z.output<typeof recordSchema>;
 
+type Ownership = Pick<OwnerRecord, 'owner' | 'claim'>;
+
 const FORMAT: SeriesFormat<OwnerRecord> = {
   digits: 1,
   recordsKept: 4,
@@ -41,6 +46,34 @@ const FORMAT: SeriesFormat<OwnerRecord> = {
   },
 };
 
+/** Returns undefined if the destination has no owner. */
+export async function readOwner(destination: BackupFolder): Promise<Ownership | undefined> {
+  const record = await new RecordSeries(destination.child(FOLDER), FORMAT).last();
+  return record && { owner: record.owner, claim: record.claim };
+}
+
+/**
+ * Keeps every cluster from writing to a destination, until one takes it over.
+ *
+ * @throws Error unless its owner is `expectedOwner`, or it is retired already. Without an owner it
+ * must have ranges, because success for a mistyped location would leave the real one in use.
+ */
+export async function retireDestination(
+  destination: BackupFolder,
+  expectedOwner: string | undefined,
+): Promise<void> {
+  const { location } = destination;
+  const { owner, claim } = (await readOwner(destination)) ?? {};
+  if (owner === undefined && (await readRangeEnds(destination)).ends.length === 0) {
+    throw new Error(`${location} has neither an owner nor ranges of sequences; check --from`);
+  }
+  if (owner !== expectedOwner && owner !== RETIRED) {
+    const found = owner === undefined ? 'has no owner' : `belongs to the cluster ${owner}`;
+    throw new Error(`${location} ${found}, and was not retired; check --from and --owner`);
+  }
+  await claimDestination(destination, { owner: RETIRED, takeOverFrom: claim });
+}
+
 /**
  * Checks that a writer could claim a destination, without changing it. Returns whether that would
  * change the owner.
@@ -48,7 +81,7 @@ const FORMAT: SeriesFormat<OwnerRecord> = {
  * @throws BackupError DestinationOwned with the choices, or the failure of the storage.
  */
 export async function checkOwner(destination: BackupFolder, writer: Writer): Promise<boolean> {
-  const record = await new RecordSeries(destination.child(FOLDER), FORMAT).last();
+  const record = await readOwner(destination);
   checkPermitted(destination, writer, record);
   return record?.owner !== writer.owner;
 }
@@ -101,11 +134,18 @@ function afterWrite(writers: OwnerRecord['writers'], id: string | undefined, has
 function checkPermitted(
   destination: BackupFolder,
   { owner, takeOverFrom }: Writer,
-  record: OwnerRecord | undefined,
+  record: Ownership | undefined,
 ): void {
   if (record === undefined) return;
   const isTakeover = owner !== undefined && record.claim === takeOverFrom;
   if (record.owner === owner || isTakeover) return;
+  if (record.owner === RETIRED) {
+    throw new BackupError(
+      'DestinationOwned',
+      `${destination.location} is retired, and using it again can repeat the numbers of ` +
+        'sequences; use the destination that has replaced it',
+    );
+  }
   const remedy =
     owner === undefined
       ? `if this is that cluster, give --owner=${record.owner}; otherwise use another destination`

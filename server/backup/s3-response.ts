@@ -4,6 +4,7 @@ import { messageOf } from '../../common/model/error.ts';
 
 /** The result of a Job, which holds the text, is limited. */
 const TEXT_LENGTH_MAX = 600;
+const WEB_PAGE = /<(!doctype )?html/i;
 
 const statusSchema = z.object({ $metadata: z.object({ httpStatusCode: z.int() }) });
 /** The SDK keeps a body that it cannot parse. */
@@ -31,7 +32,9 @@ export function failureText(error: unknown): string {
   // The SDK adds lines of advice for programmers to some messages.
   const [message = ''] = messageOf(error).split('\n');
   const body = bodySchema.safeParse(error).data?.$responseBodyText;
-  const text = body ?? (code === 'Error' ? message : `${code}: ${message}`);
+  const quote =
+    body !== undefined && WEB_PAGE.test(body) ? 'a web page instead of an S3 response' : body;
+  const text = quote ?? (code === 'Error' ? message : `${code}: ${message}`);
   const line = text
     .slice(0, TEXT_LENGTH_MAX)
     .replaceAll(/[\s\p{Cc}]+/gu, ' ')

@@ -11,6 +11,7 @@ export const EXIT = {
   unknownOutcome: 4,
   mismatch: 5,
   outOfBounds: 7,
+  diskDamaged: 74,
   timedOut: 110,
   lockLost: 123,
   lockNotGranted: 124,
@@ -31,6 +32,7 @@ Exit codes:
        test), exists (exchange --if-absent) or does not exist (expire, ttl), or the
        reservation does not exist (settle, extend, unlock)
   7    a bound or a rate would be exceeded, and nothing changed (add, decr, reserve, throttle)
+  74   the disk is corrupt, or may lack the end of its log (admin inspect, admin get_replica)
   110  timed out (test)
   123  the lock was lost (lock, which otherwise exits with its command's code)
   124  the lock was not granted within --wait (lock)

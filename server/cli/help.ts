@@ -47,7 +47,8 @@ export const ADMIN_HELP: Overview = {
     Membership: ['bootstrap', 'add_peer', 'remove_peer', 'change_peers'],
     Learners: ['add_learner', 'promote_learner', 'remove_learner'],
     Maintenance: ['transfer_leader', 'vote', 'snapshot', 'readonly'],
-    Backups: ['backup', 'restore', 'list_backups', 'find_backup', 'check_destination'],
+    Backups: ['backup', 'restore', 'list_backups', 'find_backup'],
+    'Backup destinations': ['check_destination', 'get_owner', 'retire_destination'],
     Recovery: ['reset_peer', 'join_fresh', 'move_aside', 'stage_backup'],
     'Users and their data': [
       'hash_password',

@@ -57,6 +57,23 @@ describe('admin commands exit with 0 only if they had their effect', () => {
     expect(end).toMatch(/^exit 255 .*is a voter/);
   });
 
+  it.each([
+    ['remove_peer', 'removePeer'],
+    ['remove_learner', 'removeLearner'],
+  ] as const)(
+    '%s fails for a misspelled address, although the RPC succeeds',
+    async (command, call) => {
+      const peer = 'misspelled:8100';
+      await members[call](peer);
+      const flags = [`--conf=${cluster.conf}`, `--peer=${peer}`, '--max_retry=20'];
+      expect(await cluster.atomic('admin', command, ...flags)).toMatchObject({
+        code: 255,
+        stdout: '',
+        stderr: expect.stringContaining('is not a member'),
+      });
+    },
+  );
+
   it('add_peer fails for a voter whose disk was wiped', async () => {
     await cluster.until('every member is bound to its disk', async () => {
       const { followers } = await members.getStatus(await members.getLeader());

@@ -63,7 +63,9 @@ it('names the backup that an older volume lacks, after it has passed that index 
     stderr: expect.stringContaining('diverged'),
   });
 
-  const chosen = await backUp('--keep=1', `--abandon=${basename(lost.location)}`);
+  const abandon = `--abandon=${basename(lost.location)}`;
+  expect(disputed.warnings[0]?.split(' ').at(-1)).toBe(abandon);
+  const chosen = await backUp('--keep=1', abandon);
   expect(chosen.warnings).toEqual([]);
   expect(remaining()).toEqual([lost]);
   expect((await findNewest()).stdout.trim()).toBe(chosen.location);

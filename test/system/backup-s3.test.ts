@@ -342,6 +342,10 @@ describe('a store with other rules', () => {
         [400, errorOf('BadDigest', 'Wrong MD5')],
         '(HTTP 400, BadDigest: Wrong MD5); the service rejected',
       ],
+      [
+        [404, `<!DOCTYPE html><html><meta charset=utf-8>${'<p>Not found'.repeat(99)}`],
+        '(HTTP 404, a web page instead of an S3 response)',
+      ],
       [[507, 'no space\nleft\n'], '(HTTP 507, no space left); check the health'],
       [[400, errorOf('Long', 'x'.repeat(9_000))], /Long: x{1,600}\)/],
     ] as const;
@@ -617,6 +621,8 @@ describe('the commands', () => {
     expect(await run(...asShop, '--writer-id=1')).toMatchObject({ destinationShared: true });
 
     const [claim = ''] = /shop\/c@\w+/.exec(JSON.stringify(rejected)) ?? [];
+    const { code, stdout } = await cluster.atomic('admin', 'get_owner', `--from=${destination}`);
+    expect([code, stdout.trim()]).toEqual([0, `owner  shop/c\nclaim  ${claim}`]);
     const takeover = await run(...restore('d'), '--if-present', `--take-over-from=${claim}`);
     expect(takeover).toMatchObject({ ok: true });
     expect(await run(...asShop)).toMatchObject(owned);
@@ -633,11 +639,12 @@ describe('the commands', () => {
     await write('take_ranges', first, old);
     await write('backup', first, old);
 
-    const retire = ['check_destination', `--from=${old}`, '--owner=retired', '--claim-in-use'];
-    const [claim = ''] = /shop\/c@\w+/.exec(JSON.stringify(await run(...retire))) ?? [];
-    expect(await run(...retire, `--take-over-from=${claim}`)).toMatchObject({
-      reason: 'TargetNotEmpty',
+    const retire = ['admin', 'retire_destination', `--from=${old}`, '--owner=shop/c'];
+    expect(await first.atomic(...retire)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining(`${old} is retired`),
     });
+    expect(await write('backup', first, old)).toMatchObject({ reason: 'DestinationOwned' });
     for (const key of await keysIn('old/sequences')) {
       await s3.copyObject({
         Bucket,

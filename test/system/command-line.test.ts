@@ -392,7 +392,7 @@ describe('admin', () => {
 
   it.each([
     ['add_peer', [`--peer=127.0.0.1:${NEW_PEER_PORT}`], { peerId: PEER }],
-    ['remove-peer', [`--peer=127.0.0.1:${NEW_PEER_PORT}`], { peerId: PEER }],
+    ['remove-peer', ['--peer=a:1'], { peerId: 'a:1:0:0' }],
     [
       'change_peers',
       ['--new_peers', `${PEER},127.0.0.1:${PORT}`],
@@ -453,7 +453,6 @@ describe('admin', () => {
     ],
     ['snapshot', [`--peer=127.0.0.1:${PORT}`], {}],
     ['add_learner', [`--peer=127.0.0.1:${NEW_PEER_PORT}`, CONF], { peerId: PEER }],
-    ['remove_learner', [`--peer=127.0.0.1:${NEW_PEER_PORT}`, CONF], { peerId: PEER }],
     ['promote_learner', [`--peer=127.0.0.1:${NEW_PEER_PORT}`, CONF], { peerId: PEER }],
     ['vote', [`--peer=127.0.0.1:${PORT}`], {}],
     ['readonly', [`--peer=127.0.0.1:${PORT}`, '--mode=on'], { readonly: true }],
@@ -468,7 +467,7 @@ describe('admin', () => {
     expect(exit).toMatchObject({ code: 255, stderr: expect.stringContaining('did not complete') });
   });
 
-  it('remove_peer fails for a learner', async () => {
+  it('remove_peer fails for a learner, which remove_learner removes', async () => {
     const response = {
       peers: [server.peerId],
       outgoingPeers: [],
@@ -479,6 +478,10 @@ describe('admin', () => {
     server.adminReplies.set('listPeers', () => ({ response }));
     const exit = await atomic('admin', 'remove_peer', '--group=G', CONF, `--peer=${PEER}`);
     expect(exit).toMatchObject({ code: 255, stderr: expect.stringContaining('remove_learner') });
+    const removed = await atomic('admin', 'remove_learner', '--group=G', CONF, `--peer=${PEER}`);
+    expect(removed).toEqual({ code: 0, stdout: '', stderr: '' });
+    const call = server.adminCalls.find(({ method }) => method === 'removeLearner');
+    expect(call?.request).toMatchObject({ groupId: 'G', peerId: PEER });
   });
 
   it('get_leader, list_peers and get_status print their results', async () => {

@@ -60,9 +60,15 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-async function inspect(path: string): Promise<Report> {
-  const { code, stdout, stderr } = await cluster.atomic('admin', 'inspect', path, '--json');
-  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+async function inspect(path: string, exitCode = 0, ...flags: string[]): Promise<Report> {
+  const { code, stdout, stderr } = await cluster.atomic(
+    'admin',
+    'inspect',
+    path,
+    '--json',
+    ...flags,
+  );
+  expect({ code, stderr }).toEqual({ code: exitCode, stderr: '' });
   const [report] = JSON.parse(stdout) as readonly [Report];
   return report;
 }
@@ -150,6 +156,13 @@ describe('offline inspection of a data directory', () => {
     await cluster.kill(target);
   });
 
+  it('exits with 74 if the end of the log cannot be verified', async () => {
+    const copy = join(cluster.folder, 'unverified');
+    cpSync(intact, copy, { recursive: true });
+    rmSync(join(copy, 'log/durable'));
+    expect(await inspect(copy, 74)).toMatchObject({ corruption: '' });
+  });
+
   it.each([
     ['a missing directory', () => join(cluster.folder, 'absent'), /there is no folder/],
     ['a file', () => target.log, /is not a folder/],
@@ -177,7 +190,9 @@ describe.each(Object.keys(CORRUPTIONS))('a disk with %s', (name) => {
   });
 
   it('is reported as corrupt, with the location', async () => {
-    const { corruption, lastLog, snapshot } = await inspect(target.dataPath);
+    const { corruption, lastLog, snapshot } = await inspect(target.dataPath, 74);
+    const asJob = `--termination-log=${join(cluster.folder, 'termination-log')}`;
+    expect(await inspect(target.dataPath, 0, asJob)).toMatchObject({ corruption });
     expect(corruption).toContain(file);
     if (name.includes('segment')) expect(corruption).toContain('corrupt at offset');
     else expect(lastLog.index).toBeGreaterThan(snapshot.index);
@@ -193,6 +208,7 @@ describe.each(Object.keys(CORRUPTIONS))('a disk with %s', (name) => {
   it('keeps the server alive but not ready with --inspect_on_corruption, serving only the report', async () => {
     cluster.restart(target, ['--inspect_on_corruption']);
     await inspecting();
+    expect((await cluster.atomic('admin', 'get_replica', `--peer=${target.peer}`)).code).toBe(74);
     expect(await health('liveness')).toBe('SERVING');
     expect(await health('readiness')).toBe('NOT_SERVING');
     expect((await cluster.http(target, '/healthz'))?.status).toBe(200);

@@ -24,11 +24,12 @@ import { backupCommand } from './backup/backup.ts';
 import { hashPasswordCommand } from './members/hash-password.ts';
 import { inspectCommand } from './members/inspect.ts';
 import { deleteKeyspaceCommand, listKeyspacesCommand } from './members/keyspaces.ts';
-import { replicaText } from './members/replica-text.ts';
+import { exitCodeOf, replicaText } from './members/replica-text.ts';
 import { checkDestinationCommand } from './backup/check-destination.ts';
 import { findBackupCommand } from './backup/find-backup.ts';
 import { listBackupsCommand } from './backup/list-backups.ts';
 import { moveAsideCommand } from './backup/move-aside.ts';
+import { getOwnerCommand, retireDestinationCommand } from './backup/owner.ts';
 import { listReservationsCommand } from './counters/reservations.ts';
 import { restoreCommand } from './backup/restore.ts';
 import { sequenceCommands } from './backup/sequences.ts';
@@ -58,7 +59,12 @@ type AdminCommand = {
   readonly run: (client: MembershipClient, flags: AdminFlags) => Promise<Report>;
 };
 
-type Report = { readonly text?: string; readonly warning?: string; readonly json: object };
+type Report = {
+  readonly text?: string;
+  readonly warning?: string;
+  readonly json: object;
+  readonly exitCode?: number;
+};
 
 const silent = (): Report => ({ json: { done: true } });
 
@@ -182,7 +188,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     needs: ['group', 'peer'],
     run: async (client, { peer }) => {
       const replica = await client.getReplica(peer);
-      return { text: replicaText(replica), json: replica };
+      return { text: replicaText(replica), json: replica, exitCode: exitCodeOf([replica]) };
     },
   },
   add_learner: {
@@ -275,6 +281,8 @@ export function adminCommand(terminal: Terminal): Command {
     listBackupsCommand(terminal),
     findBackupCommand(terminal),
     checkDestinationCommand(terminal),
+    getOwnerCommand(terminal),
+    retireDestinationCommand(terminal),
     restoreCommand(terminal),
     stageBackupCommand(terminal),
     moveAsideCommand(terminal),
@@ -325,6 +333,7 @@ function commandOf(
     if (report.warning !== undefined) terminal.warn(`atomic: warning: ${report.warning}`);
     if (flags.json === true) terminal.print(jsonOf(report.json));
     else if (report.text !== undefined) terminal.print(report.text);
+    terminal.setExitCode(report.exitCode ?? EXIT.done);
   });
 }
 

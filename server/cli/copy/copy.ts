@@ -42,8 +42,9 @@ const PROGRESS_INTERVAL_MS = 2_000;
 /** V8's default would double the memory of a copy, which may share the limit of a member's pod. */
 const SEMI_SPACE_GROWTH_BYTES_MAX = 12 * (1 << 20);
 const DIFFERENT_KEYS =
-  'some keys are different at the target; add --replace to overwrite them, unless applications ' +
-  'have moved there already: a lowered counter repeats numbers';
+  'some keys have different values at the target; add --replace to overwrite them. Do not ' +
+  'add it if applications already use the target, because a lowered counter repeats ' +
+  'numbers';
 
 /**
  * Copies and verifies the selected keys, or only reports on them in a dry run.
@@ -150,7 +151,10 @@ class Copy {
     this.#options.signal.throwIfAborted();
     for (const rule of (await this.#targetRules(tally)).values()) {
       if (rule.highest <= rule.ceiling) continue;
-      this.#warn(`keys under ${ruleText(rule)} wait for its next range; see list_sequences`);
+      this.#warn(
+        `a sequence with ${ruleText(rule)} is above the target's range, and issues no numbers ` +
+          'until the next range is granted; without Kubernetes, run atomic admin take_ranges',
+      );
     }
     this.#terminal.print(summaryOf(plan, tally));
   }
@@ -161,8 +165,9 @@ class Copy {
     for (const rule of (await this.#sourceRules()).values()) {
       if (rule.floor === 0n) continue;
       this.#warn(
-        `keys under ${ruleText(rule)} continue above ${rule.floor}; if a restore or a recovery ` +
-          'has lost one that the target lacks too, set it to that number there',
+        `sequences with ${ruleText(rule)} must continue above ${rule.floor}. The copy cannot ensure ` +
+          'that for a key that a restore or a recovery has lost, and that the target lacks too. ' +
+          `Set each such key to ${rule.floor} at the target, or it will repeat numbers`,
       );
     }
   }
@@ -190,7 +195,9 @@ class Copy {
       );
     if (counts.unsupported > 0 && !this.#options.skipUnsupported)
       problems.push(
-        'some keys cannot be copied; wait for any that are held, and leave the others behind with --match or --skip-unsupported',
+        'some keys cannot be copied, for the reasons above; wait until their locks and ' +
+          'reservations have ended, and exclude the remaining keys with --match or ' +
+          '--skip-unsupported',
       );
     if (counts.different > 0 && !this.#options.replace) problems.push(DIFFERENT_KEYS);
     if (neededBytes > freeBytes)
@@ -278,7 +285,7 @@ function summaryOf(plan: Tally, last: Tally): string {
   const { equal, higher, unsupported } = last.counts;
   const counts = `${plan.pending} copied, ${unsupported} skipped, ${equal + higher} verified`;
   const hasExpired = equal + higher + unsupported < plan.keys;
-  return `Done: ${counts}${hasExpired ? '; the others have expired' : ''}`;
+  return `Done: ${counts}${hasExpired ? '; the other keys have expired' : ''}`;
 }
 
 async function surveyAgain({ store, survey }: Side, role: Endpoint['role']): Promise<Survey> {
@@ -287,6 +294,6 @@ async function surveyAgain({ store, survey }: Side, role: Endpoint['role']): Pro
   const [event, remedy] =
     survey.keyspace === undefined
       ? ['evicted keys or restarted', 'check that it has all its keys, and raise its maxmemory']
-      : ['changed or closed its rules', 'wait until it is stable'];
+      : ['changed or closed its sequence rules', 'wait until it is stable'];
   throw new Error(`the ${role} has ${event} during the copy; ${remedy}`);
 }

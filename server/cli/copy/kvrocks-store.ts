@@ -54,7 +54,7 @@ export class KvrocksStore extends RedisStore {
     const node = this.nodeOf('');
     const warnings = (await otherNamespaces(node)).map(
       (name) =>
-        `the namespace ${printableName(name)} is not copied; run another copy with its token as the password`,
+        `the namespace ${printableName(name)} is not copied; to copy it, repeat the command with that namespace's token as the password in --from`,
     );
     if (this.endpoint.database === undefined && (await ignoresSelect(node))) {
       warnings.push(

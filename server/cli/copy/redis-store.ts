@@ -59,7 +59,9 @@ export class RedisStore implements Store {
       topology += `${info.get('run_id') ?? ''} `;
       if (this.endpoint.role === 'source' && number('evicted_keys') > 0) {
         topology += `${number('evicted_keys')} `;
-        warnings.push(`${node.name} has evicted keys before; check that no counter is missing`);
+        warnings.push(
+          `${node.name} has evicted keys to free memory; check that it still has all your counters`,
+        );
       }
       if (this.endpoint.role === 'target' && info.get('maxmemory_policy') !== 'noeviction')
         warnings.push(`${node.name} may evict keys; set its maxmemory-policy to noeviction`);

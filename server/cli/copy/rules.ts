@@ -94,7 +94,7 @@ export class RuleAdmin {
 
   async #call<T>(call: (client: MembershipClient) => Promise<T>): Promise<T> {
     const client = this.#client;
-    const need = "keys under a rule of sequences need the administrator's connection";
+    const need = "sequences need the administrator's connection";
     const remedy = "give --conf and --auth-secret-file, or run this in a member's pod";
     if (client === undefined) throw new Error(`${need}; ${remedy}`);
     const isTransient = (error: unknown): boolean =>

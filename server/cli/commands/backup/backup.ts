@@ -211,8 +211,10 @@ function withMissingBackup(saved: SavedBackup, earlier: Earlier): SavedBackup {
   if (missing === undefined)
     return { ...saved, warnings: [...saved.warnings, ...earlier.warnings] };
   const warning =
-    `the group lacks writes of the backup ${missing.folder.location}, so retention waits and no ` +
-    'backup is the newest until you choose a history (docs/runbooks/history-conflict.md)';
+    `the group lacks writes of the backup ${missing.folder.location}. Until you choose between ` +
+    'that backup and the present data, old backups are kept, and restoring the newest backup fails ' +
+    '(docs/runbooks/history-conflict.md). Without Kubernetes, restore that backup, or give up ' +
+    `its writes by repeating this command with --abandon=${missing.name}`;
   return { ...saved, missingBackup: missing.name, warnings: [warning, ...saved.warnings] };
 }
 

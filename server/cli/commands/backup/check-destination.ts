@@ -21,7 +21,8 @@ type CheckFlags = StorageFlags &
 
 /** Creates `atomic admin check_destination`. */
 export function checkDestinationCommand(terminal: Terminal): Command {
-  const inUse = new Option('--claim-in-use', 'with --owner: claim it even if it holds backups');
+  // For the operator, which decides from the failure whether the backups permit a start.
+  const inUse = new Option('--claim-in-use').hideHelp();
   const command = withOwnerFlags(withStorageFlags(new Command('check_destination')))
     .description(
       'Fail unless a destination can be read, has no other owner and holds no backups, ' +

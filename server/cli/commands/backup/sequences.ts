@@ -229,11 +229,17 @@ function setProblem({ outcome, value }: SetResult, requested: bigint): string | 
     case 'unchanged':
       return value > requested ? `the key is already at ${value}, and is never lowered` : undefined;
     case 'noRule':
-      return 'no rule of the keyspace covers the key; see list_sequences';
+      return (
+        'the key does not start with the prefix of a sequence rule of this keyspace; see ' +
+        'list_sequences'
+      );
     case 'notOpen':
       return 'the rule of the key is waiting for a range; without Kubernetes, run take_ranges; try again once list_sequences shows it as open';
     case 'notASequence':
-      return 'the key holds a text, a bucket or a value above 2^62; delete it first';
+      return (
+        'the key holds a text, a hash, a rate limit or an integer above 2^62, so it cannot ' +
+        'become a sequence; check it with atomic describe, and delete it if it is not needed'
+      );
     case 'memoryFull':
       return 'there is no room for the key or its keyspace; see list_keyspaces, and raise the limit or delete data';
   }

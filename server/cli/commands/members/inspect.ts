@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import type { InspectedGroup } from '../../../data-dir/inspect-disk.ts';
 import { withCommandError } from '../../exit-code.ts';
 import { jsonOf, type Terminal } from '../../terminal.ts';
-import { replicaText } from './replica-text.ts';
+import { exitCodeOf, replicaText } from './replica-text.ts';
 
 type InspectFlags = {
   readonly json?: boolean;
@@ -25,14 +25,15 @@ export function inspectCommand(terminal: Terminal, inspect = inspectDataPath): C
     .option('--json', 'print JSON: an array with the get_replica output of each group')
     .option(
       '--termination-log <file>',
-      `also write the JSON to this file, in at most ${TERMINATION_BYTES_MAX} bytes (the ` +
-        'Kubernetes limit)',
+      "for the operator's Jobs: also write the JSON to this file, and exit with 0 for a damaged disk",
     );
   return command.action(async (dataPath: string) => {
     const { json = false, terminationLog } = command.opts<InspectFlags>();
     await withCommandError('inspect', async () => {
       const groups = await inspect(dataPath);
-      if (terminationLog !== undefined) await writeFile(terminationLog, terminationMessage(groups));
+      // The operator reads the report only from a Job that has succeeded.
+      if (terminationLog === undefined) terminal.setExitCode(exitCodeOf(groups));
+      else await writeFile(terminationLog, terminationMessage(groups));
       terminal.print(json ? jsonOf(groups) : groups.map(textOf).join('\n\n'));
     });
   });

@@ -1,4 +1,10 @@
 import type { GetReplicaResponse, ReplicaLogId } from '../../../../proto/gen/raft/v1/cli.ts';
+import { EXIT } from '../../exit-code.ts';
+
+/** Returns the exit code of a command that has verified these disks. */
+export function exitCodeOf(replicas: readonly GetReplicaResponse[]): number {
+  return replicas.some((one) => damageOf(one) !== undefined) ? EXIT.diskDamaged : EXIT.done;
+}
 
 /** Formats the summary of a member's disk with one line for each non-empty field. */
 export function replicaText(replica: GetReplicaResponse): string {
@@ -41,9 +47,13 @@ function conflictOf({ problems }: GetReplicaResponse): string {
   return problems.find(({ kind, active }) => kind === 'HistoryConflict' && active)?.message ?? '';
 }
 
-function verdictOf({ corruption, verified, problems }: GetReplicaResponse): string {
+function verdictOf(replica: GetReplicaResponse): string {
+  const undamaged = replica.verified ? 'intact: log and snapshot were verified' : 'not verified';
+  return damageOf(replica) ?? undamaged;
+}
+
+function damageOf({ corruption, problems }: GetReplicaResponse): string | undefined {
   if (corruption !== '') return `CORRUPT: ${corruption}`;
   const unverified = problems.find(({ kind }) => kind === 'LogEndUnverified');
-  if (unverified !== undefined) return `NOT FULLY VERIFIED: ${unverified.message}`;
-  return verified ? 'intact: log and snapshot were verified' : 'not verified';
+  return unverified && `NOT FULLY VERIFIED: ${unverified.message}`;
 }

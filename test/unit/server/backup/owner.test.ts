@@ -4,7 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../../../common/model/error.ts';
 import { directoryFolder } from '../../../../server/backup/directory-store.ts';
-import { checkOwner, claimDestination, type Writer } from '../../../../server/backup/owner.ts';
+import {
+  checkOwner,
+  claimDestination,
+  readOwner,
+  retireDestination,
+  type Writer,
+} from '../../../../server/backup/owner.ts';
+import { RangeRecords } from '../../../../server/backup/ranges/range-records.ts';
 import { describeContent } from '../../../../server/backup/selection.ts';
 import type { BackupFolder } from '../../../../server/backup/store.ts';
 
@@ -89,5 +96,37 @@ describe('a destination', () => {
       reports += isShared ? writerId.toUpperCase() : writerId;
     }
     expect(reports).toBe(writes);
+  });
+});
+
+describe('retiring a destination', () => {
+  it('keeps out every writer, also with an earlier claim, until a new takeover', async () => {
+    await claim({ owner: 'a' });
+    const takeOverFrom = await currentClaim();
+    await retireDestination(destination, 'a');
+    const retired = await readOwner(destination);
+    await retireDestination(destination, 'a');
+    for (const writer of [{}, { owner: 'a' }, { owner: 'b', takeOverFrom }]) {
+      const message = expect.stringContaining('is retired');
+      await expect(claim(writer)).rejects.toMatchObject({ ...OWNED, message });
+    }
+    await claim({ owner: 'a', takeOverFrom: retired?.claim });
+  });
+
+  it.each(['b', undefined])('changes nothing if the owner is not %s', async (expected) => {
+    await claim({ owner: 'a' });
+    await expect(retireDestination(destination, expected)).rejects.toThrow('the cluster a,');
+    expect(await readOwner(destination)).toMatchObject({ owner: 'a' });
+  });
+
+  it('needs ranges if there is no owner, so that a mistyped location fails', async () => {
+    await expect(retireDestination(destination, undefined)).rejects.toThrow('check --from');
+    expect(await destination.list()).toEqual({ files: [], folders: [] });
+    const rule = { keyspace: 'shop', prefix: 'orders', step: 10n, token: 't', isRecorded: false };
+    const numbers = { floor: 0n, ceiling: 0n, highest: 0n };
+    await new RangeRecords(destination, 'shop').take({ ...rule, ...numbers, state: 'closed' });
+    await expect(retireDestination(destination, 'a')).rejects.toThrow('has no owner');
+    await retireDestination(destination, undefined);
+    await expect(claim({})).rejects.toMatchObject(OWNED);
   });
 });
