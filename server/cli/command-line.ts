@@ -56,7 +56,10 @@ function programOf(terminal: Terminal, argv: readonly string[]): Command {
     .description('Read, write and benchmark replicated counters, and administer their servers.')
     .version(packageVersion(), '-V, --version', 'Print the version and exit.')
     .addHelpText('afterAll', EXIT_CODES_HELP)
-    .addHelpText('afterAll', 'Flags may be written with hyphens or underscores, as -x=y or --x y.');
+    .addHelpText(
+      'afterAll',
+      'Flags may have hyphens or underscores: --timeout-ms=500 equals --timeout_ms 500.',
+    );
   const commands = [
     ...dataCommands(terminal),
     ...reservationCommands(terminal),

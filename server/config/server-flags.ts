@@ -18,13 +18,14 @@ const ADDRESSING_FLAGS = section('Addresses and members', {
   ),
   port: integer(
     { min: 0, max: 65_535, fallback: 8100 },
-    'Port of the gRPC services: counters, peers, administration. 0 starts a group of one server on ' +
-      'free ports, for tests; without --data_path, its data is deleted on exit.',
+    'Port for gRPC, which clients, administrators and the other members use. 0 starts a ' +
+      'group of one server on free ports, for tests; without --data_path, its data is deleted ' +
+      'on exit.',
   ),
   respPort: text(
     { fallback: '0', placeholder: 'number', check: checkPortOrAuto },
-    'Port for Redis clients (RESP), which serves the first group. 0 disables it, and auto selects ' +
-      'a free port.',
+    'Port for Redis clients (RESP). With several groups, it serves the first. 0 disables ' +
+      'the port, and "auto" selects a free one.',
   ),
   listenAddress: text(
     {
@@ -33,7 +34,7 @@ const ADDRESSING_FLAGS = section('Addresses and members', {
       shownDefault: 'the address of --peer if it is a loopback address, otherwise all interfaces',
       check: checkListenAddress,
     },
-    'IP address or host name to listen on; :: for all, 0.0.0.0 for all of IPv4.',
+    'IP address or host name to listen on. Use :: for all interfaces, or 0.0.0.0 for IPv4 only.',
   ),
   peer: text(
     {
@@ -42,18 +43,19 @@ const ADDRESSING_FLAGS = section('Addresses and members', {
       shownDefault: '127.0.0.1:<port>:0',
       check: checkPeer,
     },
-    'Peer id of this server as listed in --conf: the address at which the other members ' +
-      'reach it. The host may be a DNS name.',
+    'The address at which the other members reach this server, as listed in --conf. The ' +
+      'host may be a DNS name.',
   ),
   conf: text(
     { fallback: '', placeholder: 'peer,peer,...', check: checkConf },
-    'Initial voters of a new group. Ignored once the data directory holds a configuration.',
+    'Addresses of the initial voters of a new group. Ignored once the data directory has a ' +
+      'list of members.',
   ),
   initialState: choice(
     ['existing', 'new'],
     'existing',
-    'How to treat an empty data directory. new: create the group with the voters in --conf. ' +
-      'existing: wait, without voting, until a leader adds this server or it is bootstrapped.',
+    'What to do if the data directory is empty. "new" creates the group with the voters in ' +
+      '--conf. "existing" waits, without voting, for atomic admin add_peer or bootstrap.',
   ),
   group: list(
     { fallback: ['Atomic'], placeholder: 'name', check: checkGroups },
@@ -73,9 +75,10 @@ const ADDRESSING_FLAGS = section('Addresses and members', {
   ),
   usersFile: text(
     { fallback: '', placeholder: 'file' },
-    'JSON file with the users, their keyspaces and their password hashes, for both ports. Needs ' +
-      '--auth_secret_file or --tls_mode=require. Reloaded when it changes. Without this flag, ' +
-      'every client uses the keyspace default without a password.',
+    'JSON file with the users of the gRPC and Redis ports, their keyspaces and their ' +
+      'password hashes. Needs --auth_secret_file or --tls_mode=require. Reloaded when it ' +
+      'changes. Without this flag, every client uses the keyspace "default" without a ' +
+      'password.',
   ),
   config: text(
     { fallback: '', placeholder: 'file' },
@@ -92,16 +95,17 @@ const TLS_FLAGS = section('Encryption', {
   ),
   tlsPublicPath: text(
     { fallback: '', placeholder: 'folder' },
-    'Folder with tls.crt and tls.key of a second certificate, such as one of a public CA, for ' +
-      'clients that dial one of its DNS names, and Redis clients that send no name. Reloaded when ' +
-      'the files change. It grants no role, and the server also runs without these files.',
+    'Folder with tls.crt and tls.key of a second certificate, for example from a public CA. ' +
+      'The server presents it to clients that ask for one of its DNS names, and to Redis ' +
+      'clients that ask for no name. It grants no permissions. Reloaded when the files ' +
+      'change; the server also runs while they are missing.',
   ),
   tlsMode: choice(
     ['require', 'prefer', 'off'],
     'require',
-    'require: every caller must use TLS, and present a certificate unless it has a password ' +
-      'of --users_file. prefer: also accept plaintext connections, which only passwords and the ' +
-      'secret restrict; use it only while migrating a cluster. off: no ' +
+    'With "require", every caller must use TLS, and present a certificate or a password of ' +
+      '--users_file. "prefer" also accepts plaintext connections, which only passwords and ' +
+      'the shared secret restrict; use it only while migrating a cluster. "off" disables ' +
       'encryption, for trusted networks.',
   ),
   tlsPeerNames: text(
@@ -128,7 +132,7 @@ const STORAGE_FLAGS = section('Data and log', {
       placeholder: 'folder',
       check: (value) => (value === '' ? 'expected a folder, got nothing' : undefined),
     },
-    'Folder for the log, raft_meta and snapshots.',
+    "The data directory, which holds the Raft log, the snapshots and this member's vote.",
   ),
   raftMaxSegmentSize: integer(
     { min: 4096, max: GIB, fallback: 8 * MIB },
@@ -147,14 +151,14 @@ const STORAGE_FLAGS = section('Data and log', {
   ),
   acceptLostVote: boolean(
     false,
-    'Start even if raft_meta is missing or older than the log. A member that has lost its ' +
-      'vote can help elect two leaders in one term, so use this only once, and only if the ' +
-      'member can be neither restored nor replaced.',
+    "Start even if raft_meta, which records this member's vote, is missing or older than " +
+      'the log. A member that has lost its vote can help elect two leaders in one term, so ' +
+      'use this only once, and only if the member can be neither restored nor replaced.',
   ),
   snapshotInterval: integer(
     { min: 0, max: 1_000_000, fallback: 30 },
-    'Seconds between snapshots, if the state has changed. A large state that changes little ' +
-      'skips some. 0 disables periodic snapshots.',
+    'Seconds between snapshots, if the data has changed. Snapshots are less frequent if ' +
+      'there is much data and little of it changes. 0 disables periodic snapshots.',
   ),
   snapshotLogBytes: integer(
     { min: 0, max: 1024 * GIB, fallback: 64 * MIB },
@@ -182,16 +186,19 @@ const TIMING_FLAGS = section('Timing', {
   ),
   catchUpTimeoutMs: integer(
     { min: 0, max: DAY_MS, fallback: 5000 },
-    'Time without a response from a new member after which adding it fails. 0 means the ' +
-      'election timeout.',
+    'Adding a member fails if it does not respond for this long. 0 means the election timeout.',
   ),
   raftEnableLeaderLease: boolean(
     false,
-    'Allow reads under the leader lease, and use it for all reads on the Redis port. Needs clocks that drift less than --max_clock_drift_ms per lease; unsafe if machines are suspended.',
+    'Let the leader serve reads without asking the other members, for a short time after a ' +
+      'majority has confirmed it (a lease). All reads on the Redis port then use the lease. ' +
+      'Needs clocks that drift less than --max_clock_drift_ms per lease; unsafe if machines ' +
+      'are suspended.',
   ),
   maxClockDriftMs: integer(
     { min: 0, max: DAY_MS, fallback: 1000 },
-    'Maximum drift between two clocks during one lease.',
+    'With --raft_enable_leader_lease: how far the clocks of two members may drift apart ' +
+      'during one lease.',
   ),
 });
 
@@ -199,15 +206,18 @@ const SERVICE_FLAGS = section('Counter service', {
   disableCli: boolean(false, 'Reject administration calls, except the leader lookup.'),
   checkTerm: boolean(
     true,
-    'Attach the term of the leader to each proposal, so that it is rejected after a leader change.',
+    "Reject a write if the leader's term has changed between receiving the write and " +
+      'appending it to the log. Always on in a group with sequences.',
   ),
   logAppliedTask: boolean(
     false,
-    'Log every operation in the Raft log, which rejected ones may skip.',
+    'Log each operation that is applied from the Raft log. Rejected operations may be ' +
+      'missing, because they need not enter the Raft log.',
   ),
   allowAbsentKey: boolean(
     false,
-    'Has no effect, as in braft: a compare-exchange always treats an absent id as 0.',
+    'Has no effect, and exists for compatibility with braft. A compare-exchange always ' +
+      'treats an absent key as 0.',
   ),
   mapCapacity: integer(
     { min: 1, max: 1 << 27, fallback: 1024 },
@@ -223,8 +233,8 @@ const LIMIT_FLAGS = section('Limits', {
   ),
   requestWindowS: integer(
     { min: 1, max: 86_400, fallback: 120 },
-    'Seconds for which a request_id is remembered. The group uses the largest value among ' +
-      'its members.',
+    'Seconds for which a request ID is remembered, so that a retry is not applied twice. ' +
+      'The group uses the largest value among its members.',
   ),
   requestCapacityMib: integer(
     { min: 0, max: 1_000_000, fallback: 0 },
@@ -234,9 +244,10 @@ const LIMIT_FLAGS = section('Limits', {
   ),
   sequences: text(
     { fallback: '', placeholder: 'json' },
-    'Keys that never repeat a number, as [{"keyspace":"shop","prefix":"orders","step":1000000}]. ' +
-      'They issue only the ranges of atomic admin take_ranges. A change takes effect once every ' +
-      'member has it.',
+    'Rules for keys that never repeat a number, such as ' +
+      '[{"keyspace":"shop","prefix":"orders","step":1000000}]. Run atomic admin take_ranges ' +
+      'regularly to supply their numbers. A change takes effect once every member runs with ' +
+      'it.',
   ),
   messageBytesMax: integer(
     { min: 65_536, max: 8 * MIB, fallback: 4 * MIB },
@@ -261,11 +272,13 @@ const LIMIT_FLAGS = section('Limits', {
   ),
   pendingTasksMax: integer(
     { min: 1, max: 10_000_000, fallback: 100_000 },
-    'Maximum proposals that are not yet applied. Further proposals are rejected as busy.',
+    'Maximum log entries that are submitted but not yet applied. Further writes are ' +
+      'rejected as busy.',
   ),
   pendingBytesMax: integer(
     { min: 65_536, max: 4 * GIB, fallback: FIXED_BYTES.pendingEntries },
-    'Maximum bytes of proposals that are not yet applied. Further proposals are rejected as busy.',
+    'Maximum bytes of log entries that are submitted but not yet applied. Further writes ' +
+      'are rejected as busy.',
   ),
   raftMaxBodySize: integer(
     { min: 4096, max: 8 * MIB, fallback: 512 * 1024 },
@@ -315,7 +328,7 @@ const OBSERVING_FLAGS = section('Logs and monitoring', {
   logFormat: choice(
     ['auto', 'human', 'json'],
     'auto',
-    'auto selects human on a terminal and json otherwise.',
+    'Format of log lines. "auto" selects "human" on a terminal, and "json" otherwise.',
   ),
 });
 

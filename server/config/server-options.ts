@@ -61,14 +61,18 @@ export type ServerCommandLine =
 
 const HTTP_PORT_OFFSET = 100;
 
-const EPILOGUE = `Flags may be written -flag=value, --flag value or --flag; booleans also --noflag; "-" and "_" in names
-mean the same. A YAML file given by --config holds the same names.
+const EPILOGUE = `Write a flag as --flag=value, --flag value or -flag=value, with hyphens or underscores.
+Turn a boolean on with --flag, and off with --noflag. The file of --config uses the same names.
 
-Exit codes: 0 stopped on request; 1 failed while running; 64 wrong flags, config, secret or
-certificates; 69 a port cannot be listened on; 74 the disk fails, is corrupt or is full (with
---inspect_on_corruption only when it is full); 77 the data directory is read-only or denies access;
-78 the data directory is in use, or belongs to another group, peer or cluster,
-   or the group needs another version of this program.`;
+Exit codes:
+  0   stopped on request
+  1   failed while running
+  64  invalid flags, config file, secret or certificates
+  69  cannot listen on a port
+  74  the disk fails, is corrupt or is full (with --inspect_on_corruption: only if it is full)
+  77  the data directory is read-only or denies access
+  78  the data directory is in use, or belongs to another group, peer or cluster,
+      or the group needs another version of this program`;
 
 /**
  * Reads the server's command line and config file, and reserves the free ports that they ask for.
@@ -82,7 +86,8 @@ export async function parseServerFlags(
 ): Promise<ServerCommandLine> {
   const program = {
     name: 'atomic-server',
-    description: 'One server of a replicated map of counters: a member of one or more Raft groups.',
+    description:
+      'Run one Atomicraft server, which stores counters and replicates them within a Raft group.',
     version,
     schema: serverFlagsSchema,
     epilogue: EPILOGUE,

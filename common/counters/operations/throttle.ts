@@ -65,13 +65,16 @@ export const throttle = defineOperation({
   change: (_, value) => [undefined, value],
   command: {
     summary:
-      'Take tokens from a bucket that gains <count> in each <period>, and print how many remain.',
+      'Apply a rate limit: take tokens from a token bucket that gains <count> in each ' +
+      '<period>, and print how many remain.',
     help: {
       count: 'the tokens for each period',
       periodMs: 'such as 1s, 1h or 7d',
-      cost: 'the tokens to take, 0 to read, or less to refund; change nothing if fewer remain (exit code 7)',
+      cost:
+        'the tokens to take; 0 only reads, and a negative cost refunds; nothing changes if too ' +
+        'few remain (exit code 7)',
       burst: 'the capacity of the bucket (default: <count>)',
-      allowDebt: 'take the cost even if fewer remain, and make later calls wait',
+      allowDebt: 'take the tokens even if too few remain, which makes later calls wait',
     },
     explain: ({ cost }, remaining) => `has ${remaining} tokens, but the cost is ${cost}`,
     failsAtBound: true,

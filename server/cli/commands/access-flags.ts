@@ -27,7 +27,10 @@ export function withAccessFlags(command: Command, defaultConf?: string): Command
     'atomicraft://USER:PASSWORD@HOST:PORT, or atomicrafts:// for TLS; prefer the environment, ' +
       'because other users of the host can see arguments',
   );
-  const conf = new Option('--conf <peers>', 'comma-separated servers of the group');
+  const conf = new Option(
+    '--conf <peers>',
+    'one or more servers of the group, as HOST:PORT,HOST:PORT',
+  );
   const secret = new Option(
     '--auth-secret-file <file>',
     "file with the cluster's shared secret, which identifies the administrator",
@@ -49,7 +52,7 @@ export const KEYSPACE_ADVICE =
 export function withKeyspaceFlag(command: Command): Command {
   return command.option(
     '--keyspace <name>',
-    'the keyspace in which an administrator acts (default: default)',
+    'for an administrator: the keyspace to use, instead of the one named "default"',
     keyspaceName,
   );
 }
@@ -80,12 +83,18 @@ export function userAccessOptionsOf(flags: AccessFlags): AccessOptions {
 
 function withTlsFlags(command: Command): Command {
   const path = new Option('--tls-path <folder>', 'directory with tls.crt, tls.key and ca.crt');
-  const ca = new Option('--tls-ca-file <file>', 'CAs to trust, for TLS without a certificate');
+  const ca = new Option(
+    '--tls-ca-file <file>',
+    'file with the CA certificates to trust, for TLS without a client certificate',
+  );
   const names = new Option(
     '--tls-server-names <names>',
     "names expected in the servers' certificates",
   );
-  const mode = new Option('--tls-mode <mode>', 'prefer also accepts servers without TLS');
+  const mode = new Option(
+    '--tls-mode <mode>',
+    '"require" accepts only servers with TLS, and "prefer" also those without',
+  );
   return command
     .addOption(path.env('ATOMIC_TLS_PATH').default('', 'none'))
     .addOption(ca.env('ATOMIC_TLS_CA_FILE').default('', 'none'))

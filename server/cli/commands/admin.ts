@@ -112,12 +112,12 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       changed(group, await addAndConfirm(client, peer), ALREADY_VOTER),
   },
   remove_peer: {
-    description: 'Remove a voter.',
+    description: 'Remove a voter. Fails if --peer is not a voter.',
     needs: ['group', 'peer', 'conf'],
     run: async (client, { group, peer }) => changed(group, await removeAndConfirm(client, peer)),
   },
   change_peers: {
-    description: 'Replace the voters with --new_peers, using joint consensus.',
+    description: 'Replace the voters with --new-peers, in one change.',
     needs: ['group', 'conf', 'newPeers'],
     run: async (client, { group, newPeers }) => changed(group, await client.changePeers(newPeers)),
   },
@@ -125,7 +125,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     // braft_cli uses the singular, and braft's API the plural.
     aliases: ['reset_peers'],
     description:
-      'Force a new configuration on one member without consensus, after a loss of quorum. ' +
+      'Force a new list of voters on one member, after the group has lost its majority. ' +
       'Acknowledged writes that the member has not received are lost.',
     needs: ['group', 'peer', 'newPeers'],
     switches: [['--allow-empty', 'also reset an empty disk, which may start a group without data']],
@@ -148,7 +148,8 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   },
   transfer_leader: {
     description:
-      'Transfer leadership to --peer and wait until it leads; 0.0.0.0:0 lets the leader choose.',
+      'Make --peer the leader, and wait until it leads. With --peer=0.0.0.0:0, the present ' +
+      'leader chooses its successor.',
     needs: ['group', 'peer', 'conf'],
     run: (client, flags) =>
       transferAndConfirm(client, flags.peer, clientOptionsOf(flags)).then(silent),
@@ -208,8 +209,8 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   },
   bootstrap: {
     description:
-      'Make a server with an empty disk the only voter of the new cluster --cluster_id. With ' +
-      '--new_peers, create a group of those servers if all of them respond and are empty.',
+      'Create a group whose only voter is --peer, a server with an empty disk. With ' +
+      '--new-peers, all listed servers become voters; each must be running and empty.',
     needs: ['group', 'peer', 'clusterId'],
     run: async (client, flags) => {
       const { peer, clusterId } = flags;
@@ -253,11 +254,14 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
 
 /** Flags that are declared only on the commands that require them. */
 const EXTRA_FLAGS = {
-  mode: ['--mode <on|off>', 'on or off'],
-  clusterId: ['--cluster-id <id>', 'ID of the new cluster, stored on its disks'],
+  mode: ['--mode <on|off>', 'on rejects new log entries, and off accepts them again (required)'],
+  clusterId: [
+    '--cluster-id <id>',
+    'ID of the new cluster, which is stored on its disks (required)',
+  ],
   incarnation: [
     '--incarnation <id>',
-    'incarnation of the disk to quarantine, as printed by get_status',
+    'ID of the disk whose data is moved: the "disk" line of get_replica (required)',
   ],
 } as const;
 
@@ -266,9 +270,9 @@ export function adminCommand(terminal: Terminal): Command {
   const admin = new Command('admin')
     .summary('Change members, take backups and recover a group.')
     .description(
-      'Administer a group with the commands and flags of braft_cli (--group --conf --peer ' +
-        '--new_peers --timeout_ms --max_retry). Exit code 255 on failure. ' +
-        'Commands may also be written with hyphens, such as add-peer.',
+      'Change the members of a group, take backups and recover from failures. A peer is the ' +
+        'address of a server, as HOST:PORT. Commands may also be written with hyphens, such as ' +
+        'add-peer. The commands and flags of braft_cli work too.',
     );
   const commands = [
     ...Object.entries(COMMANDS).map(([name, command]) => commandOf(name, command, terminal)),
@@ -304,12 +308,16 @@ function commandOf(
     .aliases(aliases)
     .description(description)
     .addOption(groupOption())
-    .option('--peer <peer>', `the target member${needs.includes('peer') ? ' (required)' : ''}`)
-    // As in braft_cli, every command accepts it.
+    // As in braft_cli, every command accepts these two flags.
+    .addOption(
+      new Option('--peer <peer>', 'HOST:PORT of the target member (required)').hideHelp(
+        !needs.includes('peer'),
+      ),
+    )
     .addOption(
       new Option(
         '--new-peers <peers>',
-        `comma-separated peers of the new configuration${needs.includes('newPeers') ? ' (required)' : ''}`,
+        `all new voters, as HOST:PORT,HOST:PORT${needs.includes('newPeers') ? ' (required)' : ''}`,
       ).hideHelp(!needs.includes('newPeers') && name !== 'bootstrap'),
     )
     .option('--timeout-ms <ms>', 'timeout of each call; -1 disables it', wholeNumber(-1), -1)

@@ -116,7 +116,9 @@ export type GroupFlags = AccessFlags & {
 
 /** Creates `--group`, which defaults to `DEFAULT_GROUP`. */
 export function groupOption(): Option {
-  return new Option('--group <name>', 'name of the group').default(DEFAULT_GROUP);
+  return new Option('--group <name>', "name of the Raft group, as in the servers' --group").default(
+    DEFAULT_GROUP,
+  );
 }
 
 /** Declares the access flags, `--group`, `--timeout-ms` and `--json`. */

@@ -17,9 +17,11 @@ type CopyFlags = Omit<GroupFlags, 'conf'> &
 const TIMEOUT_MS = 60_000;
 
 const HELP = `
-A URL is redis[s]://[USER:PASSWORD@]HOST[:PORT][/DATABASE]. Without a database, all are copied.
+--from and --to take redis[s]://[USER:PASSWORD@]HOST[:PORT][/DATABASE].
+Without DATABASE, all databases are copied.
 ATOMIC_FROM_PASSWORD and ATOMIC_TO_PASSWORD supply a password that the URL lacks.
---url, --conf and the flags beside them are the administrator's connection, which sequences need.`;
+To copy sequences, also connect to Atomicraft's gRPC port as the administrator:
+give --conf or --url, with --auth-secret-file and the --tls flags as needed.`;
 
 /** Creates `atomic copy`. */
 export function copyCommand(terminal: Terminal): Command {
@@ -32,9 +34,17 @@ export function copyCommand(terminal: Terminal): Command {
   addSideFlags(command, 'from', 'source');
   addSideFlags(command, 'to', 'target');
   command
-    .option('--match <pattern>', 'copy only these keys, as in SCAN (default: all)', once('match'))
+    .option(
+      '--match <pattern>',
+      'copy only keys that match this pattern, such as "orders:*" (default: all)',
+      once('match'),
+    )
     .option('--dry-run', 'report what would happen, and write nothing', false)
-    .option('--replace', 'replace different values at the target, but lower no sequence', false)
+    .option(
+      '--replace',
+      'overwrite keys that have another value at the target; a sequence is never lowered',
+      false,
+    )
     .option('--skip-unsupported', 'leave out the keys that cannot be copied', false)
     .option('--timeout-ms <ms>', 'how long to retry each request', wholeNumber(1), TIMEOUT_MS);
   withAccessFlags(command).addOption(groupOption());
@@ -52,11 +62,17 @@ export function copyCommand(terminal: Terminal): Command {
 }
 
 function addSideFlags(command: Command, side: Side, role: string): void {
-  const url = new Option(`--${side} <url>`, `the Redis port of the ${role}`);
+  const url = new Option(`--${side} <url>`, `URL of the Redis port of the ${role}`);
   command
     .addOption(url.env(`ATOMIC_${side.toUpperCase()}`).argParser(once(side)).makeOptionMandatory())
-    .option(`--${side}-tls-ca-file <file>`, `CAs to trust for the ${role}`)
-    .option(`--${side}-tls-path <folder>`, 'directory with tls.crt, tls.key and ca.crt');
+    .option(
+      `--${side}-tls-ca-file <file>`,
+      `file with the CA certificates to trust for the ${role}`,
+    )
+    .option(
+      `--${side}-tls-path <folder>`,
+      `directory with tls.crt, tls.key and ca.crt for the ${role}`,
+    );
 }
 
 /** The last value would win, and the copy would succeed without the keys that the others select. */

@@ -106,21 +106,28 @@ export function backupCommand(terminal: Terminal): Command {
 function withBackupFlags(command: Command): Command {
   const into = new Option(
     '--into <location>',
-    'a destination, in which CLUSTER_ID/NAME is created',
+    'a destination that collects backups, as a directory or s3://BUCKET/PREFIX; each backup ' +
+      'gets a folder CLUSTER_ID/NAME in it',
   );
-  const clusterId = new Option('--cluster-id <id>', 'with --into: fail for any other cluster');
+  const clusterId = new Option(
+    '--cluster-id <id>',
+    'with --into: fail unless the group has this cluster ID',
+  );
   const keep = new Option(
     '--keep <n>',
-    "with --into: then delete all but n of the cluster's backups",
+    "with --into: keep the cluster's newest n backups, and delete older ones",
   ).env('ATOMIC_KEEP');
   const periods = (flag: string, unit: string, max: number): Option =>
-    new Option(flag, `with --keep: also keep the last backup of n ${unit}`).argParser(
+    new Option(flag, `with --keep: also keep the last backup of each of n ${unit}`).argParser(
       wholeNumber(0, max),
     );
   const offline = new Option('--data-path <folder>', 'back up the directory of a stopped server');
   return (
     withOwnerFlags(withStorageFlags(withGroupFlags(command, 600_000)))
-      .option('--to <location>', 'a new or empty directory, or s3://BUCKET/PREFIX')
+      .option(
+        '--to <location>',
+        'where to save a single backup: a new or empty directory, or s3://BUCKET/PREFIX',
+      )
       .addOption(into.conflicts('to'))
       .addOption(clusterId.conflicts('to'))
       // A backup that may lack acknowledged writes must not displace those that have them.
@@ -129,9 +136,21 @@ function withBackupFlags(command: Command): Command {
       .addOption(periods('--keep-daily <n>', 'days (UTC)', DAILY_MAX).env('ATOMIC_KEEP_DAILY'))
       .option('--peer <peer>', 'the member to back up; default: the leader')
       .addOption(offline.conflicts('peer'))
-      .option('--allow-stale', 'accept a backup that may lack acknowledged writes, and mark it')
-      .option('--max-retry <n>', 'maximum retries while unavailable', wholeNumber(0, 1_000), 3)
-      .option('--mib-per-second <n>', 'limit the transfer and the reading back', wholeNumber(1))
+      .option(
+        '--allow-stale',
+        'accept a backup that may lack acknowledged writes, and mark it as stale',
+      )
+      .option(
+        '--max-retry <n>',
+        'maximum retries while the group is unavailable',
+        wholeNumber(0, 1_000),
+        3,
+      )
+      .option(
+        '--mib-per-second <n>',
+        'limit the speed of the download and of the verification',
+        wholeNumber(1),
+      )
       .addOption(terminationLogOption())
   );
 }
@@ -139,11 +158,34 @@ function withBackupFlags(command: Command): Command {
 /** Declares the `HistoryFlags`. The operator sets the variables, which 0.3.0 ignores. */
 function withHistoryFlags(command: Command): Command {
   const flags = [
-    ['--abandon <name>', 'ATOMIC_ABANDON', 'give up the backup whose writes the group lacks'],
-    ['--choose-lineage <id>', 'ATOMIC_CHOOSE_LINEAGE', 'let this lineage replace all histories'],
-    ['--keep-backup <name>', 'ATOMIC_KEEP_BACKUP', 'with --choose-lineage: exempt it from --keep'],
-    ['--pending-raises <json>', 'ATOMIC_PENDING_RAISES', 'include the raises of the reopening'],
-    ['--provisional', 'ATOMIC_PROVISIONAL', 'a recovery can still be rolled back'],
+    [
+      '--abandon <name>',
+      'ATOMIC_ABANDON',
+      'after a warning that the group lacks writes of this backup: keep the present data, and ' +
+        'give up those writes',
+    ],
+    [
+      '--choose-lineage <id>',
+      'ATOMIC_CHOOSE_LINEAGE',
+      'for the operator: make restores prefer this lineage of the group to all other ' +
+        'histories in the destination',
+    ],
+    [
+      '--keep-backup <name>',
+      'ATOMIC_KEEP_BACKUP',
+      'for the operator, with --choose-lineage: a backup that --keep must not delete',
+    ],
+    [
+      '--pending-raises <json>',
+      'ATOMIC_PENDING_RAISES',
+      'for the operator, with --choose-lineage: the amounts that a recovery will add to ' +
+        'counters; the backup includes them',
+    ],
+    [
+      '--provisional',
+      'ATOMIC_PROVISIONAL',
+      'for the operator: mark the backup as taken during a recovery that can still be rolled back',
+    ],
   ] as const;
   for (const [flag, variable, description] of flags) {
     const option = new Option(flag, description).env(variable);

@@ -25,8 +25,8 @@ export function checkDestinationCommand(terminal: Terminal): Command {
   const inUse = new Option('--claim-in-use').hideHelp();
   const command = withOwnerFlags(withStorageFlags(new Command('check_destination')))
     .description(
-      'Fail unless a destination can be read, has no other owner and holds no backups, ' +
-        'complete or not. Run it before a new group starts empty.',
+      'Check that a destination is unused, before a new group starts empty. Fails if it ' +
+        'cannot be read, has another owner, or holds a backup, even an incomplete one.',
     )
     .requiredOption('--from <location>', 'a directory or s3://BUCKET/PREFIX')
     .addOption(inUse.env('ATOMIC_CLAIM_IN_USE'))

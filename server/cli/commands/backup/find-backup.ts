@@ -22,9 +22,18 @@ type FindFlags = StorageFlags & {
 export function findBackupCommand(terminal: Terminal): Command {
   const command = withStorageFlags(new Command('find_backup'))
     .description('Select one backup, verify all its files and print its location.')
-    .requiredOption('--from <location>', "a destination, a cluster's folder or a backup")
-    .option('--select <backup>', 'latest, a name, or the latest start time (RFC 3339)', 'latest')
-    .option('--if-present', 'succeed without a location if --from holds no backups')
+    .requiredOption(
+      '--from <location>',
+      "a destination, one cluster's folder in it, or one backup: a directory or " +
+        's3://BUCKET/PREFIX',
+    )
+    .option(
+      '--select <backup>',
+      '"latest", the name of a backup, or a time such as 2026-03-14T10:00:00Z for the newest ' +
+        'backup that had begun by then',
+      'latest',
+    )
+    .option('--if-present', 'exit with 0 if --from holds no backups')
     .addOption(terminationLogOption());
   return command.action(async () => {
     const flags = command.opts<FindFlags>();

@@ -12,8 +12,8 @@ type ListFlags = StorageFlags & { readonly from: string; readonly json?: boolean
 export function listBackupsCommand(terminal: Terminal): Command {
   const command = withStorageFlags(new Command('list_backups'))
     .description(
-      'List the complete backups that were made with --into, by start time. Reads only their ' +
-        'manifests.',
+      'List the complete backups that were made with backup --into, by start time. Does not ' +
+        'verify their data.',
     )
     .requiredOption('--from <location>', 'a destination, or the folder of one cluster in it')
     .option('--json', 'print JSON');

@@ -18,7 +18,10 @@ export function moveAsideCommand(terminal: Terminal): Command {
     )
     .requiredOption('--data-path <folder>', 'the --data_path of the server')
     .requiredOption('--to <folder>', 'the new name, on the same volume')
-    .option('--termination-log <file>', 'also write the result there');
+    .option(
+      '--termination-log <file>',
+      "for the operator's Jobs: also write the result to this file",
+    );
   return command.action(() =>
     withCommandError('move_aside', async () => {
       const { dataPath, to, terminationLog } = command.opts<MoveFlags>();

@@ -93,29 +93,46 @@ const RAISE_EXAMPLE = '[{"keyspace":"default","prefix":"orders","amount":1000}]'
  * startup.
  */
 export function restoreCommand(terminal: Terminal): Command {
-  const offline = new Option('--from-data-path <folder>', 'the directory of a stopped server');
-  const stale = new Option('--allow-stale', 'accept a data directory that is known to be outdated');
+  const offline = new Option(
+    '--from-data-path <folder>',
+    'restore from the data directory of a stopped server, instead of a backup',
+  );
+  const stale = new Option(
+    '--allow-stale',
+    'with --from-data-path: accept a directory that is known to be outdated',
+  );
   const ifPresent = new Option(
     '--if-present',
     'succeed without restoring if --from holds no backups',
   );
   const command = withOwnerFlags(withStorageFlags(new Command('restore')))
     .description(
-      'Verify a backup and copy it into an empty data directory, offline. A server started ' +
-        'on that directory begins a new lineage with the values of the backup. Repeating the ' +
-        'command with the same restore ID is safe, also after a server has started.',
+      'Verify a backup and copy it into an empty data directory. Run it for each member of a ' +
+        'new group, before you start the servers. Repeating the command with the same restore ' +
+        'ID is safe, also after a server has started.',
     )
     .option(
       '--from <location>',
-      "a backup, or a destination or a cluster's folder for the newest; a directory or s3://BUCKET/PREFIX",
+      "the backup, as a directory or s3://BUCKET/PREFIX; a destination, or one cluster's " +
+        'folder in it, selects its newest backup',
     )
     .addOption(offline.conflicts('from'))
     .addOption(stale.conflicts('from'))
     .addOption(ifPresent.conflicts('fromDataPath'))
-    .option('--raise <json>', `counters to raise, once: ${RAISE_EXAMPLE}`)
-    .option('--into <location>', 'with --raise: the destination that first gets the raised state')
+    .option(
+      '--raise <json>',
+      `add an amount to the restored counters with a prefix, such as ${RAISE_EXAMPLE}`,
+    )
+    .option(
+      '--into <location>',
+      'with --raise: the destination that receives a backup of the raised counters before ' +
+        'they are restored',
+    )
     .requiredOption('--data-path <folder>', 'data directory of the new server')
-    .option('--restore-id <id>', 'required: the same on all members, and new for every restore')
+    .option(
+      '--restore-id <id>',
+      'a name that you choose: the same on all members, and new for every restore (required)',
+    )
     .option('--conf <peers>', "the new voters; default: the server's --conf")
     .option('--cluster-id <id>', "the new cluster ID; default: the server's --cluster_id")
     .option('--group <name>', "name of the group; default: the backup's")

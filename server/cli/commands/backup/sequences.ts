@@ -66,7 +66,7 @@ function commandOf(name: string, description: string): Command {
 function listCommand(terminal: Terminal): Command {
   const command = commandOf(
     'list_sequences',
-    'Print the state and the range of each rule of sequences.',
+    'Print each sequence rule, with its state and how many numbers it has left.',
   );
   return command.action(async () => {
     const flags = command.opts<GroupFlags>();
@@ -85,11 +85,12 @@ function listCommand(terminal: Terminal): Command {
 
 function takeCommand(terminal: Terminal): Command {
   const description =
-    'Record the next range of each sequence that needs one in the backup destination, and grant ' +
-    'it. Run it regularly. It is safe to run several at once.';
+    'Give a new range of numbers to each sequence rule that needs one, after recording the ' +
+    'range in the backup destination. Without Kubernetes, run it regularly. It is safe to ' +
+    'run several at once.';
   const command = withOwnerFlags(withStorageFlags(commandOf('take_ranges', description)))
     .requiredOption('--into <location>', "the group's backup destination, as s3://BUCKET/PREFIX")
-    .option('--cluster-id <id>', 'fail for any other cluster')
+    .option('--cluster-id <id>', 'fail unless the group has this cluster ID')
     .addOption(terminationLogOption());
   return command.action(async () => {
     const flags = command.opts<TakeFlags>();
@@ -128,14 +129,15 @@ async function take(
 
 function grantCommand(terminal: Terminal): Command {
   const description =
-    'Grant a range by hand while the backup destination is down. Its numbers can repeat after a ' +
-    'loss, until take_ranges has recorded it.';
+    'Give a sequence rule a range of numbers while the backup destination is down. Until ' +
+    'take_ranges has recorded the range, a loss of data can repeat its numbers.';
   const command = commandOf('grant_range', description)
     .requiredOption('--keyspace <name>', 'the keyspace of the rule', keyspaceName)
     .requiredOption('--prefix <text>', 'the prefix of the rule')
     .option(
       '--from <n>',
-      'required for a closed rule: at least every number that was ever issued',
+      'the range starts above this number, which must not be below any number that was ever ' +
+        'issued; required for a closed rule',
       int64,
     )
     .requiredOption('--to <n>', 'the last number of the range', int64);
@@ -174,8 +176,8 @@ function grantText(grant: RangeGrant): string {
 
 function closeCommand(terminal: Terminal): Command {
   const description =
-    'Stop all sequences until take_ranges has run. Use it after a history conflict; a restore and ' +
-    'a reset close them without it.';
+    'Stop all sequences until take_ranges has run. Use it after a history conflict. It is ' +
+    'not needed after restore or reset_peer.';
   const command = commandOf('close_sequences', description);
   return command.action(async () => {
     const flags = command.opts<GroupFlags>();
@@ -189,18 +191,13 @@ function keyCommandOf(name: string, description: string): Command {
   return commandOf(name, description)
     .requiredOption('--keyspace <name>', 'the keyspace of the key', keyspaceName)
     .requiredOption('--key <name>', 'the key of the sequence')
-    .option(
-      '--database <number>',
-      'its database on the Redis port',
-      wholeNumber(0, DATABASES - 1),
-      0,
-    );
+    .option('--database <number>', "the key's Redis database", wholeNumber(0, DATABASES - 1), 0);
 }
 
 function setCommand(terminal: Terminal): Command {
   const description =
-    'Raise one key of an open rule, for a migration. This cannot be undone, and after a loss all ' +
-    'keys of the rule continue above the value.';
+    'Make a sequence continue above --value, for example after a migration. This cannot be ' +
+    'undone. After a loss of data, all keys of the same rule continue above that value.';
   const command = keyCommandOf('set_sequence', description).requiredOption(
     '--value <n>',
     'the last number that was issued, up to 2^53',
@@ -248,7 +245,7 @@ function setProblem({ outcome, value }: SetResult, requested: bigint): string | 
 function deleteCommand(terminal: Terminal): Command {
   const command = keyCommandOf(
     'delete_sequence',
-    'Delete one key of a sequence, which users cannot.',
+    'Delete the key of a sequence. Only the administrator can do that.',
   ).option('--yes', 'confirm that the key repeats its numbers if it is used again');
   return command.action(async () => {
     const flags = command.opts<KeyFlags & { readonly yes?: boolean }>();

@@ -32,7 +32,8 @@ type StageFlags = GroupFlags &
 export function stageBackupCommand(terminal: Terminal): Command {
   const command = withStorageFlags(withGroupFlags(new Command('stage_backup'), CALL_TIMEOUT_MS))
     .description(
-      "Copy a backup to running members for the operator's recovery. It changes no counter.",
+      'Copy a backup to running members, without changing any counter. The operator runs this ' +
+        'command during a recovery.',
     )
     .requiredOption('--from <location>', 'one backup: a directory or s3://BUCKET/PREFIX')
     .requiredOption('--digest <hex>', 'the digest that find_backup has reported')

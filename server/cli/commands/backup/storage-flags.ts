@@ -17,7 +17,10 @@ export function withStorageFlags(command: Command): Command {
     .option('--s3-endpoint <url>', 'S3-compatible service; default: AWS_ENDPOINT_URL, or Amazon S3')
     .option('--s3-region <name>', 'region of the bucket; default: AWS_REGION, or us-east-1')
     .addOption(encryption.choices(['AES256', 'aws:kms']))
-    .option('--s3-kms-key-id <id>', 'with aws:kms: the ID, ARN or alias of the key');
+    .option(
+      '--s3-kms-key-id <id>',
+      'with --s3-encryption=aws:kms: the ID, ARN or alias of the key',
+    );
 }
 
 /** Declares the fields of a `Writer`. The operator sets the variables, which 0.2.0 ignores. */
@@ -25,9 +28,27 @@ export function withOwnerFlags(command: Command): Command {
   const option = (flag: string, variable: string, description: string): Option =>
     new Option(flag, description).env(variable).argParser(ownerText);
   return command
-    .addOption(option('--owner <name>', 'ATOMIC_OWNER', 'claim the destination under this name'))
-    .addOption(option('--writer-id <id>', 'ATOMIC_WRITER_ID', 'tells apart clusters of one name'))
-    .addOption(option('--take-over-from <claim>', 'ATOMIC_TAKE_OVER_FROM', 'replace this owner'));
+    .addOption(
+      option(
+        '--owner <name>',
+        'ATOMIC_OWNER',
+        "this cluster's name; a destination records its first owner, and then rejects other names",
+      ),
+    )
+    .addOption(
+      option(
+        '--writer-id <id>',
+        'ATOMIC_WRITER_ID',
+        'a unique ID of this cluster, to detect another cluster that uses the same --owner',
+      ),
+    )
+    .addOption(
+      option(
+        '--take-over-from <claim>',
+        'ATOMIC_TAKE_OVER_FROM',
+        "with --owner: replace the destination's present owner, whose claim get_owner prints",
+      ),
+    );
 }
 
 function ownerText(text: string): string {

@@ -33,7 +33,10 @@ type Outcome = BackupOutcome | EmptyOutcome | (TakenRanges & { readonly location
 
 /** Creates `--termination-log`. */
 export function terminationLogOption(): Option {
-  return new Option('--termination-log <file>', 'write the result or the failure there, as JSON');
+  return new Option(
+    '--termination-log <file>',
+    "for the operator's Jobs: write the result or the failure to this file, as JSON",
+  );
 }
 
 /** Runs a command and writes its `JobResult` to `path`, if there is one. */

@@ -15,7 +15,8 @@ export type CounterFlags = GroupFlags & {
 export function withCounterFlags(command: Command, timeoutMs: number): Command {
   const lineage = new Option(
     '--lineage <path>',
-    'newest known lineage of the group; servers with an older or unrelated one are rejected',
+    "the newest lineage that you know, which identifies the group's history and changes " +
+      'with a recovery; servers with an older or unrelated lineage are rejected',
   );
   const cluster = new Option('--cluster-id <id>', 'cluster that the servers must belong to');
   const position = new Option(

@@ -81,7 +81,8 @@ function transactionCommand(terminal: Terminal): Command {
     .description('Run operations in order, all or nothing, and print one value for each.')
     .argument(
       '<operations...>',
-      "each one argument, such as 'add stock -1 --min 0'; names cannot contain spaces",
+      "one quoted argument for each operation, such as 'add stock -1 --min 0'; names cannot " +
+        'contain spaces',
     );
   return withAction(withRequestIdFlag(command), terminal, async (client, options) => {
     const operations = parseTransaction(command.args);

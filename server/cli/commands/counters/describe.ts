@@ -31,7 +31,7 @@ export function describeCommand(terminal: Terminal): Command {
       "Explain any key: its kind, value and TTL, a rate's used tokens, or a lock's holders and waiters. Exit code 5 if it is absent.",
     )
     .argument('<key>', 'name or numeric ID of the key', parseKey)
-    .option('--database <n>', 'database of the Redis port', wholeNumber(0, DATABASES - 1), 0);
+    .option('--database <n>', "the key's Redis database", wholeNumber(0, DATABASES - 1), 0);
   return withAction(command, terminal, async (client) => {
     const [key] = command.processedArgs as [Key];
     const { database } = command.opts<{ readonly database: number }>();

@@ -37,12 +37,16 @@ export function lockCommand(terminal: Terminal, argv: readonly string[]): Comman
     .description('Wait for a lock, and run a command while holding it.')
     .usage('[options] <name> -- <command>')
     .argument('<name>', 'name of the lock', parseName)
-    .argument('[command...]', 'gets ATOMIC_LOCK_FENCE, and is ended if the lock is lost')
+    .argument(
+      '[command...]',
+      'the command to run; it gets the fencing number in ATOMIC_LOCK_FENCE, and is stopped if ' +
+        'the lock is lost',
+    )
     .addOption(ttl.argParser(duration).default(DEFAULT_LOCK_TTL_MS, '30s'))
     .option('--wait <duration>', 'give up after this time; 0 tries once (default: never)', waitOf)
     .option('--permits <n>', 'allow this many holders (default: 1)', wholeNumber(1, PERMITS_MAX))
     .option('--shared', 'allow other shared holders, but no exclusive one')
-    .option('--owner <name>', 'shown in the list of holders (default: HOST:PID)');
+    .option('--owner <name>', 'your name in the list of holders (default: HOST:PID)');
   withCounterFlags(command, DEFAULT_TIMEOUT_MS);
   // The output is the command's.
   command.options.find(({ long }) => long === '--json')?.hideHelp();
@@ -58,8 +62,8 @@ export function lockCommand(terminal: Terminal, argv: readonly string[]): Comman
 /** Creates `atomic unlock`. */
 export function unlockCommand(terminal: Terminal): Command {
   const command = new Command('unlock')
-    .description("Break a holder's lock.")
-    .argument('<token>', 'as listed by `atomic reservations NAME`', parseName);
+    .description('Release a lock that another process holds.')
+    .argument('<token>', "the holder's token, as listed by `atomic reservations NAME`", parseName);
   const run: Run = async (client) => {
     const [token = ''] = command.args;
     const applied = await client.unlock(token);

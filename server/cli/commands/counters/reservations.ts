@@ -24,7 +24,7 @@ type ListFlags = GroupFlags & { readonly prefix?: string };
 
 const HOLD_WORDS = 3;
 const LIST_SUMMARY =
-  'Print the ID, TTL, action at expiry and held amounts of each reservation, in no order.';
+  'List the reservations, unsorted: the ID, the TTL, what happens at expiry, and the amounts.';
 const repeatAdvice = (): string => 'repeating the command is safe';
 
 /** Creates `atomic reserve`, `settle`, `extend` and `reservations`. */
@@ -39,11 +39,29 @@ export function reservationCommands(terminal: Terminal): Command[] {
 
 function reserveCommand(terminal: Terminal): Command {
   const command = new Command('reserve')
-    .description('Hold amounts on all counters or on none, and print the ID of the reservation.')
-    .argument('<holds...>', 'KEY AMOUNT MAX for each of up to 16 counters (exit code 7 above MAX)')
-    .requiredOption('--ttl <duration>', 'the time until it expires, such as 30s', duration)
-    .option('--id <id>', 'repeating the command with it adds nothing (default: a UUID)', parseName)
-    .option('--keep-on-expiry', 'keep the amounts at expiry, instead of returning them')
+    .description(
+      "Reserve amounts on one or more counters, all or nothing, and print the reservation's ID.",
+    )
+    .argument(
+      '<holds...>',
+      'KEY AMOUNT MAX for each of up to 16 counters; nothing is reserved if a counter would ' +
+        'exceed its MAX (exit code 7)',
+    )
+    .requiredOption(
+      '--ttl <duration>',
+      'the time until the reservation expires, such as 30s',
+      duration,
+    )
+    .option(
+      '--id <id>',
+      'ID of the reservation; repeating the command with the same ID reserves nothing more ' +
+        '(default: a UUID)',
+      parseName,
+    )
+    .option(
+      '--keep-on-expiry',
+      'charge the amounts if the reservation expires, instead of returning them',
+    )
     .option('--key-ttl <duration>', 'set a TTL for each key that has none', duration);
   const newId = randomUUID();
   const idOf = (): string => command.opts<ReserveFlags>().id ?? newId;
@@ -69,8 +87,11 @@ function reserveCommand(terminal: Terminal): Command {
 
 function settleCommand(terminal: Terminal): Command {
   const command = idCommand('settle')
-    .description('Replace the held amounts with the actual ones, and end the reservation.')
-    .argument('<amounts...>', 'one for all keys, or one for each; 0 releases the hold');
+    .description('End a reservation, and charge the amounts that were actually used.')
+    .argument(
+      '<amounts...>',
+      'the used amount: one for all keys, or one for each key; 0 charges nothing',
+    );
   const run: Run = async (client, options) => {
     const [id, words] = command.processedArgs as [string, string[]];
     const amounts = words.map((word, index) => parsed(`amounts[${index}]`, word, int64));
@@ -93,7 +114,11 @@ function extendCommand(terminal: Terminal): Command {
 function listCommand(terminal: Terminal): Command {
   const command = new Command('reservations')
     .description(LIST_SUMMARY)
-    .argument('[key]', 'only those that hold this lock, or an amount in this counter', parseKey);
+    .argument(
+      '[key]',
+      'list only the holders of this lock, or the reservations on this counter',
+      parseKey,
+    );
   return withCounterFlags(command, DEFAULT_TIMEOUT_MS).action(async (key: Key | undefined) => {
     const flags = command.opts<CounterFlags>();
     await using client = connect(connectOptionsOf(flags));

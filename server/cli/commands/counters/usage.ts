@@ -21,7 +21,10 @@ export function usageCommand(terminal: Terminal): Command {
     .description(
       "Show what fills a keyspace's memory: the keys of all databases by prefix, and its other data.",
     )
-    .option('--prefix <text>', 'only names that start with this text, grouped by their next part')
+    .option(
+      '--prefix <text>',
+      'only names that start with this text, grouped by the part that follows it',
+    )
     .option('--limit <n>', 'how many of the largest groups to show', wholeNumber(1, 10_000), 20);
   return withAction(command, terminal, async (client) => {
     const { prefix = '', limit } = command.opts<UsageFlags>();

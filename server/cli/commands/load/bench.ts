@@ -49,8 +49,9 @@ export function benchCommand(terminal: Terminal): Command {
     .option('--pace-ms <ms>', 'pause of each worker between operations', wholeNumber(0, 60_000), 0)
     .option(
       '--mix <shares>',
-      'cas, get, exchange, add, varied (bounds, TTLs, deletes and transactions), or weights such ' +
-        'as get=90,cas=10; add and varied first delete the counters named load/ID',
+      'the operations to run: cas, get, exchange, add, varied (bounds, TTLs, deletes and ' +
+        'transactions), or weights such as get=90,cas=10; "add" and "varied" first delete the ' +
+        'counters named load/ID',
       mix,
       mix('cas'),
     )

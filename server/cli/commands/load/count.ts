@@ -36,9 +36,9 @@ export function countCommand(terminal: Terminal): Command {
   const command = withCounterFlags(new Command('count'), 1_000)
     .summary('Increment counters continuously and check each response.')
     .description(
-      'Increment counters 1 to thread_num by compare-exchange and check every response ' +
-        '(braft atomic_client). Ctrl-C prints a summary and exits with 0; an unexpected ' +
-        'counter value exits with 255.',
+      'Increment the counters with the IDs 1 to --thread-num by compare-exchange, and check ' +
+        "every response, as braft's atomic_client does. Ctrl-C prints a summary and exits with " +
+        '0; an unexpected counter value exits with 255.',
     )
     .option(
       '--thread-num <n>',

@@ -17,13 +17,24 @@ const LINE_END_BYTES = 2;
 
 /** Creates `atomic admin hash_password`, which needs no server. */
 export function hashPasswordCommand(terminal: Terminal): Command {
-  const access = new Option('--access <access>', 'with --user: its access (default: ReadWrite)');
+  const access = new Option(
+    '--access <access>',
+    'with --user: what the user may do (default: ReadWrite)',
+  );
   const command = new Command('hash_password')
     .description(
       "Read a password from standard input, and print its hash for the servers' --users_file.",
     )
-    .option('--user <name>', 'print a whole entry of "users" for this user', keyspaceName)
-    .option('--keyspace <name>', 'with --user: its keyspace (default: its name)', keyspaceName)
+    .option(
+      '--user <name>',
+      "print this user's whole entry for the users file, instead of only the hash",
+      keyspaceName,
+    )
+    .option(
+      '--keyspace <name>',
+      "with --user: the user's keyspace (default: the user's name)",
+      keyspaceName,
+    )
     .addOption(access.choices(['ReadWrite', 'ReadOnly']))
     // Commander would quote the arguments in its error.
     .allowExcessArguments();

@@ -46,7 +46,7 @@ With kubectl exec, pass -it or --duration, or the command can outlive kubectl.`;
 /** Declares the prefix, `--duration`, `--keyspace` and the group flags. */
 export function withWatchFlags(command: Command): Command {
   command
-    .argument('[prefix]', 'watch only the keys that start with it', '')
+    .argument('[prefix]', 'watch only the keys that start with this text', '')
     .option('--duration <seconds>', 'stop after this time; 0 runs until Ctrl-C', seconds, 0)
     .addHelpText('after', NOTES);
   return withKeyspaceFlag(withGroupFlags(command, DEFAULT_TIMEOUT_MS));

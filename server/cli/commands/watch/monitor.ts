@@ -24,9 +24,10 @@ export function monitorCommand(terminal: Terminal): Command {
   const command = new Command('monitor')
     .summary('Print the calls on keys with a prefix, and who makes them.')
     .description(
-      'Print the calls in one keyspace as they finish, at all members and on both ports: time, ' +
-        'caller, operation, outcome, duration and key. Above 2,000 matching calls a second at a ' +
-        'member, or fewer if there are other watchers, it prints a sample and marks its lines.',
+      'Print the calls in one keyspace as they finish: time, caller, operation, outcome, ' +
+        'duration and key. It covers the gRPC and Redis ports of all members. If a member has ' +
+        'more than 2,000 matching calls a second, the command prints a sample and marks those ' +
+        'lines. Other watchers lower that limit.',
     );
   return withWatchFlags(command).action(async (prefix: string) => {
     const flags = command.opts<WatchFlags>();

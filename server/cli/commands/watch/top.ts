@@ -28,9 +28,10 @@ export function topCommand(terminal: Terminal): Command {
   const command = new Command('top')
     .summary('Show the hottest and the most rejected keys, and their callers.')
     .description(
-      'Show the keys of one keyspace that get the most calls and the most rejections (denials by a ' +
-        'limit, and errors), and their callers, at all members and on both ports. It prints every ' +
-        '3 seconds, or one summary of the whole --duration. Under load, rates are estimated from a sample.',
+      'Show the keys of one keyspace that get the most calls and the most rejections, with ' +
+        'their callers. A rejection is an error or a denial by a limit. The command covers the ' +
+        'gRPC and Redis ports of all members. It prints every 3 seconds, or one summary of the ' +
+        'whole --duration. Under load, rates are estimated from a sample.',
     )
     .option('--limit <keys>', 'number of keys in each table', wholeNumber(1, 1_000), 10);
   return withWatchFlags(command).action(async (prefix: string) => {

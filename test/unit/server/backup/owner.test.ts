@@ -122,7 +122,7 @@ describe('retiring a destination', () => {
   it('needs ranges if there is no owner, so that a mistyped location fails', async () => {
     await expect(retireDestination(destination, undefined)).rejects.toThrow('check --from');
     expect(await destination.list()).toEqual({ files: [], folders: [] });
-    const rule = { keyspace: 'shop', prefix: 'orders', step: 10n, token: 't', isRecorded: false };
+    const rule = { keyspace: 'shop', prefix: 'orders', step: 10, token: 't', isRecorded: false };
     const numbers = { floor: 0n, ceiling: 0n, highest: 0n };
     await new RangeRecords(destination, 'shop').take({ ...rule, ...numbers, state: 'closed' });
     await expect(retireDestination(destination, 'a')).rejects.toThrow('has no owner');
