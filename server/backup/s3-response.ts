@@ -1,6 +1,6 @@
 // Reads what a store has responded from an error of the SDK.
 import * as z from 'zod';
-import { messageOf } from '../../common/model/error.ts';
+import { messageOf, systemErrorCode } from '../../common/model/error.ts';
 
 /** The result of a Job, which holds the text, is limited. */
 const TEXT_LENGTH_MAX = 600;
@@ -27,6 +27,8 @@ export function isNotImplemented(error: unknown): boolean {
 
 /** Returns the status, the code and the message of a failure, as far as it has them, in one line. */
 export function failureText(error: unknown): string {
+  if (systemErrorCode(error) === 'EPROTO' && messageOf(error).includes('wrong version number'))
+    return 'the URL has https://, but that port does not use TLS';
   const code = s3ErrorCode(error);
   const status = httpStatusOf(error);
   // The SDK adds lines of advice for programmers to some messages.

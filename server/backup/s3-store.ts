@@ -70,9 +70,12 @@ class S3Folder implements BackupFolder {
    */
   async checkBucket(): Promise<void> {
     const { s3, bucket: Bucket } = this.#connection;
-    await this.#request(`list ${this.location}`, (options) =>
-      s3.listObjectsV2({ Bucket, Prefix: this.#prefix, Delimiter: '/', MaxKeys: 1 }, options),
-    );
+    const input = { Bucket, Prefix: this.#prefix, Delimiter: '/', MaxKeys: 1 };
+    await this.#request(`list ${this.location}`, async (options) => {
+      const { Name, IsTruncated } = await s3.listObjectsV2(input, options);
+      // The SDK takes any well-formed page of a web server for an empty listing.
+      if (Name === undefined && IsTruncated === undefined) throw new Error('not an S3 response');
+    });
   }
 
   child(name: string): BackupFolder {

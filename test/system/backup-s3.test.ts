@@ -332,6 +332,13 @@ describe('a store with other rules', () => {
     });
   }
 
+  it('is told apart from a web server at a wrong endpoint', async () => {
+    const endpoint = await rejecting(() => [200, '<html><body>Welcome</body></html>']);
+    await expect(open('wrong', { endpoint })).rejects.toThrow('(not an S3 response); check the');
+    const withTls = open('wrong', { endpoint: endpoint.replace('http:', 'https:') });
+    await expect(withTls).rejects.toThrow('does not use TLS); check the endpoint');
+  });
+
   it('is quoted in errors, and keeps getting conditions after an unrelated 501', async () => {
     let response: ReturnType<Rejection>;
     const folder = await open('quoted', { endpoint: await rejecting(() => response) });
