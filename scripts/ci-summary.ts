@@ -19,8 +19,9 @@ type JestReport = {
     readonly numPassingTests: number;
     /** In milliseconds. */
     readonly perfStats: { readonly runtime: number };
-    /** A string if a module of the suite cannot be linked. */
-    readonly testExecError?: string | { readonly message: string };
+    /** Set if the suite could not run. JSON omits an Error's message, so use `failureMessage`. */
+    readonly testExecError?: unknown;
+    readonly failureMessage?: string | null;
     readonly testResults: readonly {
       readonly fullName: string;
       readonly status: string;
@@ -104,14 +105,17 @@ function durations(all: readonly JestReport[]): string[] {
 }
 
 function failures(report: JestReport): string[] {
-  return report.testResults.flatMap(({ testFilePath, testExecError, testResults }) => {
-    const messages = testResults
-      .filter(({ status }) => status === 'failed')
-      .map(({ fullName, failureMessages }) => `${fullName}: ${excerpt(failureMessages.join(' '))}`);
-    const error = typeof testExecError === 'string' ? testExecError : testExecError?.message;
-    if (error !== undefined) messages.push(excerpt(error));
-    return messages.map((message) => `failed: ${relative('.', testFilePath)}: ${message}`);
-  });
+  return report.testResults.flatMap(
+    ({ testFilePath, testExecError, failureMessage, testResults }) => {
+      const messages = testResults
+        .filter(({ status }) => status === 'failed')
+        .map(
+          ({ fullName, failureMessages }) => `${fullName}: ${excerpt(failureMessages.join(' '))}`,
+        );
+      if (testExecError !== undefined) messages.push(excerpt(failureMessage ?? 'it could not run'));
+      return messages.map((message) => `failed: ${relative('.', testFilePath)}: ${message}`);
+    },
+  );
 }
 
 function excerpt(message: string): string {
