@@ -1,5 +1,6 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
+import { isUint8Array } from 'node:util/types';
 import { toPeerId } from '../../common/model/peer-id.ts';
 import { NameRule } from '../../common/security/name-rule.ts';
 import { ServerCertificates } from '../config/certificates.ts';
@@ -16,19 +17,24 @@ import {
   silentLogger,
   systemClock,
   type Logger,
+  type LogId,
   type NodeOptions,
   type PeerId,
   type StateMachine,
+  type Task,
 } from '../raft/index.ts';
 import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { openStorage } from '../raft/storage/open-storage.ts';
+import { PEER_MESSAGE_BYTES_MAX } from '../raft/transport/member-channels.ts';
 import { NetworkTransport } from '../raft/transport/peer/network-transport.ts';
 import { RAFT_SERVICE, raftService } from '../raft/transport/raft-service.ts';
 import { fetchSnapshot } from '../raft/transport/snapshot/copier.ts';
 
 /** How long a shutdown waits for open calls before it closes their connections. */
 const SHUTDOWN_GRACE_MS = 1_000;
+/** An entry that fits in no message would block all later ones. This leaves room for the rest of one. */
+const TASK_BYTES_MAX = PEER_MESSAGE_BYTES_MAX - 2 ** 20;
 
 /** Mutual TLS between the members of a group. */
 export type StartNodeTls = {
@@ -159,6 +165,14 @@ class ListeningNode<Context> extends Node<Context> {
   constructor(group: string, peer: PeerId, closeNetwork: () => Promise<void>) {
     super(group, peer);
     this.#closeNetwork = closeNetwork;
+  }
+
+  override apply(task: Task<Context>): Promise<LogId> {
+    if (isUint8Array(task.data) && task.data.length > TASK_BYTES_MAX) {
+      const text = `the task's data exceeds ${TASK_BYTES_MAX} bytes; split it into several tasks`;
+      return Promise.reject(new RaftError('EINVAL', text));
+    }
+    return super.apply(task);
   }
 
   override shutdown(): Promise<void> {

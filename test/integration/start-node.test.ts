@@ -116,6 +116,23 @@ describe('startNode', () => {
     },
   );
 
+  it('replicates a task of 15 MiB, and rejects one that fits in no message', async () => {
+    const stateMachine: StateMachine = {
+      onApply(entries) {
+        while (entries.valid()) entries.next();
+      },
+    };
+    const options = { stateMachine, electionTimeoutMs: 5_000 };
+    const { node } = await startLeader(options);
+    await start(B, options);
+    await node.addPeer(B);
+    await expect(node.apply({ data: new Uint8Array(16 << 20) })).rejects.toMatchObject({
+      code: 'EINVAL',
+      outcome: 'notProposed',
+    });
+    await node.apply({ data: new Uint8Array(15 << 20) });
+  });
+
   it('releases the data directory when the port is in use', async () => {
     await start(A);
     const dataPath = join(folder, 'other');
