@@ -262,6 +262,18 @@ it.each(['top', 'monitor'])('%s tells an administrator about other keyspaces', a
   expect(stdout + stderr).toContain('--keyspace; atomic admin list_keyspaces');
 });
 
+it.each(['top', 'monitor'])('%s warns of a misspelled keyspace', async (command) => {
+  await redis(0, 'shop', 'INCR present');
+  const flags = [`--conf=${address(0)}`, `--auth-secret-file=${secretFile}`, '--duration=0.1'];
+  expect(await cluster.atomic(command, ...flags, '--keyspace=shpo')).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('the keyspace shpo held no data'),
+  });
+  expect((await cluster.atomic(command, ...flags, '--keyspace=shop')).stderr).not.toContain(
+    'no data',
+  );
+});
+
 it('a member stops although its watcher is frozen, and monitor continues at another', async () => {
   const monitor = start('monitor', 'm:', urlFlag(2, 1));
   await monitor.shows(`watching the keyspace shop at ${address(0)}`);

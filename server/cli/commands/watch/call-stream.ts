@@ -3,6 +3,7 @@ import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import type { Command } from 'commander';
+import { MembershipClient } from '../../../../client/admin/membership-client.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../../client/api/connect-options.ts';
 import { accessOf, type Access } from '../../../../client/connection/access.ts';
 import { noConnectionText } from '../../../../client/errors/failure.ts';
@@ -26,6 +27,7 @@ import { seconds, withGroupFlags, type GroupFlags } from '../arguments.ts';
 export type WatchFlags = GroupFlags & { readonly duration: number };
 
 const PAUSE_MS = 100;
+const KEYSPACES_TIMEOUT_MS = 2_000;
 const FIRST_RESPONSE_TIMEOUT_MS = 5_000;
 /** Another member would give the same answer, or would multiply the limit on watchers. */
 const FINAL_CODES: ReadonlySet<status> = new Set([
@@ -161,6 +163,24 @@ function checkedAccess(flags: WatchFlags): Access {
   } catch (error) {
     throw new ExitError(messageOf(error), EXIT.badInput);
   }
+}
+
+/**
+ * Returns a warning if `--keyspace` may be misspelled. That is no error, because a keyspace exists
+ * only after its first write.
+ */
+export async function checkKeyspace(flags: WatchFlags): Promise<string | undefined> {
+  const { keyspace = DEFAULT_KEYSPACE, group, conf } = flags;
+  if (keyspace === DEFAULT_KEYSPACE) return undefined;
+  const options = { group, conf, timeoutMs: KEYSPACES_TIMEOUT_MS, maxRetry: 0 };
+  try {
+    await using client = new MembershipClient({ ...options, ...userAccessOptionsOf(flags) });
+    if ((await client.listKeyspaces()).some(({ name }) => name === keyspace)) return undefined;
+  } catch {
+    // Watching must work without the list, and reports wrong flags and credentials itself.
+    return undefined;
+  }
+  return `atomic: warning: the keyspace ${keyspace} held no data when this command started; check its name with atomic admin list_keyspaces`;
 }
 
 /** Returns a hint if an administrator watches the default keyspace without having chosen it. */

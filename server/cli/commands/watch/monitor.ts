@@ -3,6 +3,7 @@ import type { WatchCallsResponse, WatchedCall } from '../../../../proto/gen/atom
 import { jsonOf, printableName, type Terminal } from '../../terminal.ts';
 import {
   callerText,
+  checkKeyspace,
   droppedText,
   keyspaceHint,
   keyText,
@@ -31,6 +32,8 @@ export function monitorCommand(terminal: Terminal): Command {
     );
   return withWatchFlags(command).action(async (prefix: string) => {
     const flags = command.opts<WatchFlags>();
+    const warning = await checkKeyspace(flags);
+    if (warning !== undefined) terminal.warn(warning);
     const notify = notifier(terminal, flags);
     let waiting: Line[] = [];
     const printUntil = (timeMs: number): void => {

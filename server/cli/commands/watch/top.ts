@@ -5,6 +5,7 @@ import { jsonOf, printableName, tableText, type Terminal } from '../../terminal.
 import { wholeNumber } from '../arguments.ts';
 import {
   callerText,
+  checkKeyspace,
   droppedText,
   keyspaceHint,
   keyText,
@@ -36,6 +37,8 @@ export function topCommand(terminal: Terminal): Command {
     .option('--limit <keys>', 'number of keys in each table', wholeNumber(1, 1_000), 10);
   return withWatchFlags(command).action(async (prefix: string) => {
     const flags = command.opts<TopFlags>();
+    const warning = await checkKeyspace(flags);
+    if (warning !== undefined) terminal.warn(warning);
     const redraws = process.stdout.isTTY && flags.json !== true;
     const isEndless = flags.duration === 0;
     let period = new Period();
@@ -44,6 +47,7 @@ export function topCommand(terminal: Terminal): Command {
       if (summary.members.length === 0) return;
       if (flags.json === true) terminal.print(jsonOf(summary));
       else terminal.print(`${redraws ? CLEAR_SCREEN : ''}${textOf(summary, flags)}\n`);
+      if (redraws && warning !== undefined) terminal.warn(warning);
       if (isEndless) period = new Period();
     };
     const receive = (response: WatchCallsResponse): void => {
