@@ -8,7 +8,7 @@ import type {
   DescribeResponse,
   Reservation,
 } from '../../proto/gen/atomic/v1/atomic.ts';
-import type { Duration } from '../../proto/gen/google/protobuf/duration.ts';
+import { millisecondsOf } from '../grpc/duration.ts';
 
 export const SERVER_TOO_OLD = notProposed({
   code: 'precondition',
@@ -79,8 +79,4 @@ export function descriptionOf({
 
 function isKind(text: string | undefined): text is KeyKind {
   return KEY_KINDS.some((kind) => kind === text);
-}
-
-function millisecondsOf({ seconds, nanos }: Duration = { seconds: 0n, nanos: 0 }): number {
-  return Number(seconds) * 1_000 + Math.ceil(nanos / 1_000_000);
 }

@@ -204,13 +204,14 @@ export async function endLingeringPods(
   pods: readonly PodObject[],
   context: JobContext,
 ): Promise<void> {
-  for (const pod of pods.filter(lingers)) {
-    const kind = JOB_KINDS.find((one) => one === pod.metadata.labels?.[COMPONENT]);
-    if (kind === undefined) continue;
+  for (const kind of JOB_KINDS) {
+    const owners = pods
+      .filter((pod) => pod.metadata.labels?.[COMPONENT] === kind && lingers(pod))
+      .map((pod) => controllerOf(pod)?.uid);
+    if (owners.length === 0) continue;
     const runner = new JobRunner(kind, context);
-    const job = (await runner.list()).find(
-      ({ metadata }) => metadata.uid === controllerOf(pod)?.uid,
-    );
-    if (job !== undefined) await runner.track(job);
+    for (const job of await runner.list()) {
+      if (owners.includes(job.metadata.uid)) await runner.track(job);
+    }
   }
 }

@@ -166,6 +166,12 @@ export function podConditionOf({ status }: PodObject, type: string): ObjectCondi
   return status?.conditions?.find((condition) => condition.type === type);
 }
 
+/** Returns the condition that says why Kubernetes is evicting or preempting a pod, if it is. */
+export function disruptionOf(pod: PodObject): ObjectCondition | undefined {
+  const condition = podConditionOf(pod, 'DisruptionTarget');
+  return condition?.status === 'True' ? condition : undefined;
+}
+
 /** Returns the server container of a pod or a pod template. */
 export function serverContainerOf(spec: PodSpec | undefined): Container | undefined {
   return spec?.containers?.find(({ name }) => name === CONTAINERS.server);

@@ -12,6 +12,7 @@ import {
   type ObjectMeta,
 } from '../../controller/kubernetes-object.ts';
 import {
+  disruptionOf,
   podConditionOf,
   type ContainerExit,
   type ObjectCondition,
@@ -129,7 +130,7 @@ function scheduledState(pod: PodObject, before: JobFailure | undefined): JobStat
   if (wait !== undefined) return { phase: 'starting', failure: cannotStart(wait) };
   const phase = commandOf(pod)?.state?.running === undefined ? 'starting' : 'running';
   // Kubernetes may delete an evicted pod before the operator has seen it end.
-  const disruption = disruptionOf(pod);
+  const disruption = disruptionOf(pod)?.message;
   if (disruption !== undefined) return { phase, failure: killed(disruption) };
   return { phase, failure: before?.reason === 'CannotStart' ? undefined : before };
 }
@@ -201,12 +202,7 @@ function exitText(pod: PodObject): string {
   // An eviction explains the exit code. The deadline that ends a lingering pod does not.
   const { reason, message = reason } = pod.status ?? {};
   const cause = reason === 'DeadlineExceeded' ? undefined : message;
-  return `the pod ended without a result: ${disruptionOf(pod) ?? cause ?? logText(exit)}`;
-}
-
-function disruptionOf(pod: PodObject): string | undefined {
-  const { status, message } = podConditionOf(pod, 'DisruptionTarget') ?? {};
-  return status === 'True' ? message : undefined;
+  return `the pod ended without a result: ${disruptionOf(pod)?.message ?? cause ?? logText(exit)}`;
 }
 
 function logText(exit: ContainerExit | undefined): string {

@@ -6,6 +6,7 @@ import {
   type ClusterObjects,
   type ContainerStatus,
   type PodObject,
+  disruptionOf,
   podConditionOf,
 } from '../kubernetes-objects.ts';
 import type { PodView } from '../observed.ts';
@@ -155,9 +156,4 @@ function outOfMemoryText({ spec }: PodObject, container: string): string {
 /** Returns how a container last ended, also if it runs again. */
 export function lastExitOf(container: ContainerStatus | undefined) {
   return container?.state?.terminated ?? container?.lastState?.terminated;
-}
-
-function disruptionOf(pod: PodObject) {
-  const condition = podConditionOf(pod, 'DisruptionTarget');
-  return condition?.status === 'True' ? condition : undefined;
 }

@@ -5,10 +5,11 @@ import {
   type CounterPage,
   type ListQuery,
 } from '../../../../common/counters/service.ts';
+import { durationOf } from '../../../../common/grpc/duration.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { fail } from '../../../raft/index.ts';
 import { ArgumentError } from './arguments.ts';
-import { durationOf, requestedOperation } from './messages.ts';
+import { requestedOperation } from './messages.ts';
 
 /** @throws ArgumentError */
 export function describeQueryOf(request: api.DescribeRequest): ListQuery {

@@ -13,7 +13,7 @@ import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { LockWait } from '../../resources/lock-wait.ts';
 import type { Reply } from './groups.ts';
-import { DIALECT, millisecondsOf } from './messages.ts';
+import { DIALECT, checkedMilliseconds } from './messages.ts';
 import { ttlOf } from './reservations.ts';
 
 type Call = Reply<api.LockResponse> & {
@@ -55,5 +55,5 @@ export function unlockOperationsOf({ token }: api.UnlockRequest): RowOperation[]
 
 function waitMsOf({ wait }: api.LockRequest): number {
   const isZero = wait === undefined || (wait.seconds === 0n && wait.nanos === 0);
-  return isZero ? 0 : millisecondsOf(wait, 'wait');
+  return isZero ? 0 : checkedMilliseconds(wait, 'wait');
 }

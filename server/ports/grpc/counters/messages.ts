@@ -19,11 +19,11 @@ import {
   type Dialect,
   type UncheckedOperation,
 } from '../../../../common/counters/validation.ts';
+import { durationOf, millisecondsOf } from '../../../../common/grpc/duration.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
 import { ArgumentError } from './arguments.ts';
 
-const NANOS_PER_MS = 1_000_000;
 const NANOS_MAX = 999_999_999;
 
 const NAMES: Readonly<Record<string, string>> = { key: 'name', id: 'reservation_id' };
@@ -77,11 +77,6 @@ export function listResponseOf({ counters, nextPosition, usage }: CounterPage): 
   };
 }
 
-export function durationOf(ttlMs: number | undefined): Duration | undefined {
-  if (ttlMs === undefined) return undefined;
-  return { seconds: BigInt(Math.floor(ttlMs / 1_000)), nanos: (ttlMs % 1_000) * NANOS_PER_MS };
-}
-
 export function keyOf({ id, name }: OperationRequest): Key {
   if (id !== undefined) {
     if (name === '') return id;
@@ -97,7 +92,7 @@ export function keyOf({ id, name }: OperationRequest): Key {
 function valueOf({ name, kind }: Field, request: Readonly<Record<string, unknown>>): unknown {
   if (kind !== 'duration') return request[name];
   const duration = request[withoutUnit(name)] as Duration | undefined;
-  return duration && millisecondsOf(duration, name);
+  return duration && checkedMilliseconds(duration, name);
 }
 
 function withoutUnit(name: string): string {
@@ -105,8 +100,8 @@ function withoutUnit(name: string): string {
 }
 
 /** Rounds a duration up to whole milliseconds. @throws ArgumentError */
-export function millisecondsOf({ seconds, nanos }: Duration, field: string): number {
-  const ms = Number(seconds) * 1_000 + Math.ceil(nanos / NANOS_PER_MS);
+export function checkedMilliseconds({ seconds, nanos }: Duration, field: string): number {
+  const ms = millisecondsOf({ seconds, nanos });
   const isWellFormed = seconds >= 0n && nanos >= 0 && nanos <= NANOS_MAX;
   if (isWellFormed && ms > 0 && ms <= TTL_MS_MAX) return ms;
   throw new ArgumentError(

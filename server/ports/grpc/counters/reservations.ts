@@ -6,10 +6,11 @@ import {
   settleOperations,
 } from '../../../../common/counters/reservations.ts';
 import type { CounterPage } from '../../../../common/counters/service.ts';
+import { durationOf } from '../../../../common/grpc/duration.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
 import { ArgumentError } from './arguments.ts';
-import { DIALECT, durationOf, keyOf, millisecondsOf } from './messages.ts';
+import { DIALECT, keyOf, checkedMilliseconds } from './messages.ts';
 
 // These functions throw ArgumentError.
 
@@ -18,7 +19,7 @@ export function reserveOperationsOf(request: api.ReserveRequest): RowOperation[]
   const holds = request.holds.map((hold, index) => {
     try {
       const key = keyOf(hold);
-      const ttlMs = hold.ttl && millisecondsOf(hold.ttl, 'ttl');
+      const ttlMs = hold.ttl && checkedMilliseconds(hold.ttl, 'ttl');
       return {
         key,
         amount: required(hold.amount, 'amount'),
@@ -55,7 +56,7 @@ export function reservationsResponseOf(page: CounterPage): api.ListReservationsR
 }
 
 export function ttlOf({ ttl }: { readonly ttl?: Duration | undefined }): number {
-  return millisecondsOf(required(ttl, 'ttl'), 'ttl');
+  return checkedMilliseconds(required(ttl, 'ttl'), 'ttl');
 }
 
 function required<Value>(value: Value | undefined, field: string): Value {

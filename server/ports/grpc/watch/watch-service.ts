@@ -121,6 +121,7 @@ export class WatchService {
     const write = droppingWriter(call);
     const send = (response: WatchCallsResponse): void => {
       if (!this.#watchers.has(watcher)) return;
+      // `identity.seesCallers` does not suffice: a member may be watching for an anonymous caller.
       const hidesCallers = request.anonymous && this.#options.users.hasFile;
       write({ ...(hidesCallers ? withoutCallers(response) : response), missing: others.missing() });
     };
