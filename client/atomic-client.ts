@@ -216,8 +216,9 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   /**
-   * Newest lineage that this client has seen, or undefined if none is known yet. Pass it as the
-   * `lineage` option of another client to protect that client from superseded servers.
+   * Identifies the group's history, and changes when the group recovers from a lost majority. It is
+   * undefined until a server has reported it. Pass it as the `lineage` option of another client, so
+   * that this other client rejects servers that still have the history from before the recovery.
    */
   get lineage(): string | undefined {
     return this.#guard.seen.lineage || undefined;
@@ -391,7 +392,7 @@ export class AtomicClient implements AsyncDisposable {
    *
    * @param amounts - one for all keys, or one for each. Each is at least 0, and 0 releases the hold.
    * @returns false if the reservation is unknown, or has expired or ended. Nothing has changed then.
-   * A call that repeats a settlement of the request window with equal amounts returns true again.
+   * Repeating a successful call with equal amounts returns true again, for 2 minutes by default.
    * @throws AtomicError `invalidArgument` if the reservation has another number of keys.
    */
   settle(id: string, amounts: Amounts, options: WriteOptions = NO_OPTIONS): Promise<boolean> {
@@ -444,7 +445,8 @@ export class AtomicClient implements AsyncDisposable {
    * Breaks the lock of a holder, who notices that at its next renewal. `reservations({ key: name })`
    * lists the holders, whose IDs are their tokens.
    *
-   * @returns false if the token holds no lock. A repeat within the request window returns true again.
+   * @returns false if the token holds no lock. Repeating a successful call returns true again, for
+   * 2 minutes by default.
    */
   unlock(token: string, options: WriteOptions = NO_OPTIONS): Promise<boolean> {
     return this.#change(() => unlockOperations(token, DIALECT), options);
@@ -569,7 +571,7 @@ export class AtomicClient implements AsyncDisposable {
   /**
    * Returns a source of unique, increasing numbers that reserves them from a counter in blocks.
    * Equal arguments return the same sequence, so it is cheap to call this for each request. The
-   * client remembers at least the 10,000 latest ones; one that it has forgotten leaves a gap.
+   * client keeps at least the 10,000 latest sequences. The unused numbers of older ones may be skipped.
    *
    * @throws AtomicError `invalidArgument` if the key or an option is invalid.
    */

@@ -125,8 +125,8 @@ export class Reservation implements AsyncDisposable {
    * @param amounts - one for all keys, or one for each. Each is at least 0.
    * @returns false if the reservation had expired or ended, so that this call charged nothing.
    * A repeated call with equal amounts returns true again.
-   * @throws AtomicError. `release` then repeats the call, or keeps the reserved amounts if these
-   * were invalid.
+   * @throws AtomicError. A later `release` then tries to settle these amounts again. If they were
+   * invalid, it charges the reserved amounts.
    */
   settle(amounts: Amounts, options?: CallOptions): Promise<boolean> {
     const settled = this.#settle(amounts, options);
@@ -149,7 +149,7 @@ export class Reservation implements AsyncDisposable {
   /**
    * Sets a new TTL in milliseconds, which counts from now. Later renewals use it too. After an
    * extension with an unknown outcome, which may still be applied, `signal` assumes that
-   * the TTL is at most that one's.
+   * the shorter of the possible TTLs applies.
    *
    * @returns false if the reservation had expired or ended.
    * @throws AtomicError

@@ -66,15 +66,17 @@ export type MembershipChange = {
   readonly newPeers: readonly string[];
 };
 
-/** Preconditions of a membership change; see ChangeGuard in cli.proto. */
+/** Optional preconditions of a membership change. */
 export type Guard = {
+  /** Rejects the change unless the last committed set of members has this log index. */
   readonly expectedConfigurationIndex?: number;
+  /** Rejects the change if the group has accepted a higher number; see `claimOperator`. */
   readonly fence?: number;
   /** A retry with the same ID returns the first result and changes nothing. */
   readonly operationId?: string;
 };
 
-/** The usage of a keyspace; see KeyspaceUsage in atomic.proto. */
+/** How many keys and reservations a keyspace holds, and how much memory it uses. */
 export type KeyspaceInfo = {
   readonly name: string;
   readonly keys: number;
@@ -139,10 +141,12 @@ export class MembershipClient implements AsyncDisposable {
     return this.#withRetries(() => this.#findLeader());
   }
 
+  /** Adds a running server as a voter, after it has caught up with the leader. */
   async addPeer(peer: string, guard?: Guard): Promise<MembershipChange> {
     return this.#callLeader(CLI.addPeer, { peerId: peerOf('peer', peer), guard });
   }
 
+  /** Removes a voter from the group. */
   async removePeer(peer: string, guard?: Guard): Promise<MembershipChange> {
     return this.#callLeader(CLI.removePeer, { peerId: peerOf('peer', peer), guard });
   }
@@ -153,14 +157,17 @@ export class MembershipClient implements AsyncDisposable {
     return this.#callLeader(CLI.changePeers, { newPeers: peers, guard });
   }
 
+  /** Adds a learner: a member that receives all writes, but does not count towards a majority. */
   async addLearner(peer: string, guard?: Guard): Promise<void> {
     await this.#callLeader(CLI.addLearner, { peerId: peerOf('peer', peer), guard });
   }
 
+  /** Removes a learner from the group. */
   async removeLearner(peer: string, guard?: Guard): Promise<void> {
     await this.#callLeader(CLI.removeLearner, { peerId: peerOf('peer', peer), guard });
   }
 
+  /** Makes a learner a voter. */
   async promoteLearner(peer: string, guard?: Guard): Promise<void> {
     await this.#callLeader(CLI.promoteLearner, { peerId: peerOf('peer', peer), guard });
   }
@@ -202,6 +209,7 @@ export class MembershipClient implements AsyncDisposable {
     await this.#callAt(peer, CLI.campaign, { electionTimeoutMs });
   }
 
+  /** Sets one member's read-only mode. Writes fail while the leader or a majority is read-only. */
   async setReadonly(peer: string, readonly: boolean): Promise<void> {
     await this.#callAt(peer, CLI.setReadonly, { readonly });
   }
@@ -345,13 +353,16 @@ export class MembershipClient implements AsyncDisposable {
     return listedRules(await this.#callMaintenance(MAINTENANCE.listSequences, request));
   }
 
-  /** Returns false if the rule is gone, has another token, or has a ceiling above `from`. */
+  /**
+   * Lets the keys of a sequence rule issue a range of numbers. Returns false if the rule no longer
+   * exists, its `token` has changed, or its `ceiling` is already above `from`.
+   */
   async grantRange(grant: RangeGrant): Promise<boolean> {
     const request = { ...grant, group: this.#group };
     return (await this.#callMaintenance(MAINTENANCE.grantRange, request)).applied;
   }
 
-  /** Stops all sequences until their next grants. */
+  /** Stops the keys of every sequence rule until the rule gets a new range from `grantRange`. */
   async closeSequences(): Promise<void> {
     await this.#callMaintenance(MAINTENANCE.closeSequences, { group: this.#group });
   }
@@ -395,6 +406,7 @@ export class MembershipClient implements AsyncDisposable {
     await this.#callOnce(peerOf('peer', peer), MAINTENANCE.stageBackup, request);
   }
 
+  /** Closes the client's connections. */
   close(): Promise<void> {
     this.#pool[Symbol.dispose]();
     return Promise.resolve();

@@ -121,7 +121,7 @@ export class ReplicaClient implements Disposable {
     await this.#call(CLI[`${step}Reset`], target, timeoutMs);
   }
 
-  /** Stores the raises on a survivor, between the steps `commit` and `reopen`. */
+  /** Stores which counters to raise before writes resume. Call it between `commit` and `reopen`. */
   async prepareReopening(reopening: Reopening, timeoutMs: number): Promise<void> {
     await this.#call(
       MAINTENANCE.prepareReopening,

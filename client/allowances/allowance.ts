@@ -32,7 +32,8 @@ export class Allowance implements AsyncDisposable {
    *
    * @param amount - a positive integer.
    * @param options - end this call's wait for a slice, without affecting other calls.
-   * @throws AtomicError if the held slices are used up and the group gives no other; nothing is taken then.
+   * @throws AtomicError if this client has used up its slices and its request for another fails.
+   * Nothing is taken then.
    */
   take(amount: Int64 = 1, options: CallOptions = NO_OPTIONS): Promise<boolean> {
     const rejection = rejectionOf(options);

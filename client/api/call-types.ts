@@ -27,6 +27,7 @@ export type Int64 = bigint | number;
  */
 export type ReadConsistency = 'linearizable' | 'lease' | 'member';
 
+/** The time limit and the cancellation of one call. */
 export type CallOptions = {
   /** Timeout in milliseconds, including retries. Default: that of the client. */
   readonly timeoutMs?: number | undefined;
@@ -34,6 +35,7 @@ export type CallOptions = {
   readonly signal?: AbortSignal | undefined;
 };
 
+/** The options of `get` and `lookup`. The default consistency is `linearizable`. */
 export type GetOptions = CallOptions & { readonly consistency?: ReadConsistency | undefined };
 
 export type WriteOptions = CallOptions & {
@@ -50,12 +52,24 @@ export type OperationArguments<Type extends OperationType> = Arguments<
   (typeof CLIENT_OPERATIONS)[Type]['fields']
 >;
 
+/**
+ * Besides the options of any write: `min`, `max`, `ttlMs` and `saturate`. See `AtomicClient.add`.
+ */
 export type AddOptions = WriteOptions & Omit<OperationArguments<'add'>, 'delta'>;
+/** Besides the options of any write: `ttlMs`, and `ifAbsent` to leave an existing key unchanged. */
 export type ExchangeOptions = WriteOptions & Omit<OperationArguments<'exchange'>, 'value'>;
+/** Besides the options of any write: `ttlMs`, the new key's time to live in milliseconds. */
 export type CreateOptions = Omit<ExchangeOptions, 'ifAbsent'>;
+/**
+ * Besides the options of any write: `expectedValue`, to delete the key only if it has that value.
+ */
 export type DeleteOptions = WriteOptions & OperationArguments<'delete'>;
+/** `{ expectedValue, newValue }`, both signed 64-bit integers. */
 export type CompareExchangeValues = OperationArguments<'compareExchange'>;
-/** A rate, and the cost of one call. */
+/**
+ * `{ count, periodMs }`, and optionally `burst`, `cost` and `allowDebt`. See
+ * `AtomicClient.throttle`.
+ */
 export type ThrottleRate = OperationArguments<'throttle'>;
 
 export type ThrottleOptions = WriteOptions & {
@@ -92,9 +106,9 @@ export type LockOptions = {
    * takes up to the client's `timeoutMs` longer. Default: no limit.
    */
   readonly waitMs?: number | undefined;
-  /** The most holders at a time, up to 1,000,000. Default: 1, which is an exclusive lock. */
+  /** How many callers may hold the lock at once, up to 1,000,000. Default: 1, an exclusive lock. */
   readonly permits?: number | undefined;
-  /** In place of `permits`: any number of shared holders, but no exclusive one. */
+  /** Takes a read lock, which excludes only exclusive holders. Do not combine it with `permits`. */
   readonly shared?: boolean | undefined;
   /**
    * The start of the token, which tells people who holds the lock. It has 1 to 128 ASCII letters,
@@ -162,8 +176,9 @@ export type TransactionResult<
   readonly results: { readonly [At in keyof Operations]: OperationResults[Operations[At]['type']] };
 };
 
+/** One key in the result of `list` or `listPage`. */
 export type Counter = {
-  /** For an ID, its decimal form. */
+  /** The key. A numeric key appears as decimal text. */
   readonly name: string;
   readonly value: bigint;
   /** Remaining time to live in milliseconds. It may be up to about a second too long. */

@@ -14,8 +14,9 @@ export type ConnectOptions = AccessOptions & {
   /** Name of the Raft group. Default: `Atomic`. */
   readonly group?: string;
   /**
-   * Newest known lineage of the group. The client rejects servers with an older or unrelated
-   * lineage. Default: the lineage of the first server that knows a leader.
+   * The `lineage` of another client, which identifies the group's history. The client rejects
+   * servers with an older or unrelated lineage. Default: the lineage of the first server that knows
+   * a leader.
    */
   readonly lineage?: string;
   /** The `position` of another client, as for `advancePosition`. Default: none. */

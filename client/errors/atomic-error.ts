@@ -1,26 +1,49 @@
-/** Cause of a failed call. Branch on `code` and `outcome`, not on the message. */
+/**
+ * Cause of a failed call. Branch on `code` and `outcome`, not on the message.
+ * - `invalidArgument`: An argument or option is invalid; nothing has changed.
+ * - `unauthenticated`: The credentials are missing or wrong, or the user was removed.
+ * - `permissionDenied`: The caller may not make this call, such as a write of a read-only user.
+ * - `timeout`: The deadline passed.
+ * - `cancelled`: The caller's AbortSignal fired.
+ * - `connectionLost`: The stream broke while the call was in progress.
+ * - `lostLeadership`: The server proposed the write but does not know if it will commit.
+ * - `overflow`: The result of an add would be outside int64.
+ * - `memoryFull`: A new key or reservation does not fit in the keyspace's memory.
+ * - `rangeExhausted`: A sequence has no numbers left until it gets its next range; retry later.
+ * - `requestIdReused`: The request ID was used with other arguments within the request window.
+ * - `upgradePending`: The call needs a version that not all members run yet.
+ * - `busy`: The client's queue, or the group's storage for request IDs or waiters, is full.
+ * - `sessionExpired`: The exactly-once session of this write no longer exists.
+ * - `lineageMismatch`: All servers belong to an unexpected cluster or lineage.
+ * - `historyLost`: The group lacks a commit that this client has seen.
+ * - `reservationLost`: Only as the reason of a reservation's signal.
+ * - `lockNotGranted`: The wait for a lock ended without a grant.
+ * - `lockLost`: A lock may have another holder. Also the reason of its signal.
+ * - `rejected`: The server rejected the call permanently; a retry will not help.
+ * - `closed`: The client was closed.
+ */
 export type AtomicErrorCode =
-  | 'invalidArgument' // An argument or option is invalid; nothing has changed.
-  | 'unauthenticated' // The credentials are missing or wrong, or the user was removed.
-  | 'permissionDenied' // The caller may not make this call, such as a write of a read-only user.
-  | 'timeout' // The deadline passed.
-  | 'cancelled' // The caller's AbortSignal fired.
-  | 'connectionLost' // The stream broke while the call was in progress.
-  | 'lostLeadership' // The server proposed the write but does not know if it will commit.
-  | 'overflow' // The result of an add would be outside int64.
-  | 'memoryFull' // A new key or reservation does not fit in the keyspace's memory.
-  | 'rangeExhausted' // A sequence has no numbers left until it gets its next range; retry later.
-  | 'requestIdReused' // The request ID was used with other arguments within the request window.
-  | 'upgradePending' // The call needs a version that not all members run yet.
-  | 'busy' // The client's queue, or the group's storage for request IDs or waiters, is full.
-  | 'sessionExpired' // The exactly-once session of this write no longer exists.
-  | 'lineageMismatch' // All servers belong to an unexpected cluster or lineage.
-  | 'historyLost' // The group lacks a commit that this client has seen.
-  | 'reservationLost' // Only as the reason of a reservation's signal.
-  | 'lockNotGranted' // The wait for a lock ended without a grant.
-  | 'lockLost' // A lock may have another holder. Also the reason of its signal.
-  | 'rejected' // The server rejected the call permanently; a retry will not help.
-  | 'closed'; // The client was closed.
+  | 'invalidArgument'
+  | 'unauthenticated'
+  | 'permissionDenied'
+  | 'timeout'
+  | 'cancelled'
+  | 'connectionLost'
+  | 'lostLeadership'
+  | 'overflow'
+  | 'memoryFull'
+  | 'rangeExhausted'
+  | 'requestIdReused'
+  | 'upgradePending'
+  | 'busy'
+  | 'sessionExpired'
+  | 'lineageMismatch'
+  | 'historyLost'
+  | 'reservationLost'
+  | 'lockNotGranted'
+  | 'lockLost'
+  | 'rejected'
+  | 'closed';
 
 /**
  * Whether a failed call had an effect.

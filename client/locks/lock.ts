@@ -28,7 +28,10 @@ export class Lock implements AsyncDisposable {
   readonly name: string;
   /** Identifies this holder, as `OWNER:UUID`. It is the ID in `AtomicClient.reservations`. */
   readonly token: string;
-  /** Higher than that of every earlier grant. Let your storage reject writes with a lower one. */
+  /**
+   * The fencing number, which is higher than that of every earlier holder. Send it with each write
+   * to your storage, and let the storage reject a number below the highest that it has seen.
+   */
   readonly fence: bigint;
 
   readonly #reservation: Reservation;

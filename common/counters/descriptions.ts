@@ -10,12 +10,12 @@ export const DESCRIBED_MAX = 20;
 export type Description = {
   /** `unknown` is a kind of a later version. */
   readonly kind: KeyKind | 'none' | 'unknown';
-  /** Of a counter or a sequence. It includes the held amounts. */
+  /** The value of a counter or a sequence. It includes the amounts that reservations hold. */
   readonly value?: bigint | undefined;
   readonly text?: Uint8Array | undefined;
-  /** Of a hash. */
+  /** The fields of a hash. */
   readonly fields: readonly { readonly name: Uint8Array; readonly value: Uint8Array }[];
-  /** The time until the key expires. A rate is full then. */
+  /** Milliseconds until the key expires. For a rate, that is when all tokens have returned. */
   readonly ttlMs?: number | undefined;
   /** What the key counts towards the memory budget, without its reservations. */
   readonly bytes: number;
@@ -32,10 +32,12 @@ export type Description = {
         readonly remaining?: bigint | undefined;
       }
     | undefined;
-  /** The part of a counter's value that reservations hold, unless any changed during a long search. */
+  /**
+   * The part of the value that reservations hold. Undefined if they changed during a long search.
+   */
   readonly held?: bigint | undefined;
   readonly holderCount: number;
-  /** Up to 20, in no order. */
+  /** Up to 20 of the key's reservations or lock holders, in no order. */
   readonly holders: readonly Holder[];
   readonly waiterCount: number;
   /** The first 20, in order. `permits` is 1 for an exclusive lock, and 1,000,000 for a shared one. */

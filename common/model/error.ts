@@ -8,12 +8,16 @@ export type { RaftErrorCode } from './rejection.ts';
  */
 export class RaftError extends Error {
   override readonly name = 'RaftError';
+  /** The cause, such as EPERM (usually: not the leader), EBUSY or EINVAL. */
   readonly code: RaftErrorCode;
   /** The numeric value of `code`, from braft or from Linux errno. */
   readonly number: number;
-  /** `unknown` means that the entry may still commit, so retry only idempotent operations. */
+  /**
+   * `notProposed`: the call had no effect. `unknown`: it may take effect, so a retry could repeat
+   * it.
+   */
   readonly outcome: 'notProposed' | 'unknown';
-  /** The leader at which to retry, if known. */
+  /** The leader at which to retry, if known, as `host:port:index:role`. */
   readonly leader: string | undefined;
 
   constructor(

@@ -12,7 +12,7 @@ export type MonotonicMs = Brand<number, 'MonotonicMs'>;
 
 /**
  * A member address in canonical form, always with four fields: `host:port:index:role` (braft
- * PeerId). Created only by `parsePeerId` (peer-id.ts), so ids can be compared as strings.
+ * PeerId). Created only by `parsePeerId`, so ids can be compared as strings.
  */
 export type PeerId = Brand<string, 'PeerId'>;
 
@@ -22,7 +22,10 @@ export type PeerId = Brand<string, 'PeerId'>;
  */
 export type Incarnation = Brand<string, 'Incarnation'>;
 
-/** Identifies a group's log between resets. Each reset starts a new lineage (lineage-path.ts). */
+/**
+ * Identifies a group's history. A reset, which recovers from a lost majority and can lose writes,
+ * starts a new lineage.
+ */
 export type Lineage = Brand<string, 'Lineage'>;
 
 export const Term = (n: number): Term => checked(n) as Term;

@@ -35,7 +35,7 @@ export {
 export { crc32c } from '../../common/files/crc32c.ts';
 export { systemClock, type Clock } from './clock/clock.ts';
 export { silentLogger, type LogFields, type Logger } from '../../common/logging/logger.ts';
-export { Node } from './node/node.ts';
+export { Node, type ReadOptions } from './node/node.ts';
 export { faultTolerance, isResponsive } from './node/fault-tolerance.ts';
 export { Problems } from './node/health/problems.ts';
 export type { Problem, ProblemKind } from '../../common/model/problem.ts';

@@ -91,6 +91,7 @@ export type NodeOptions<Context> = {
 
 /** One task to replicate (braft Task). Do not modify `data` after passing it to `apply`. */
 export type Task<Context> = {
+  /** The command, in an encoding of your choice. */
   readonly data: Uint8Array;
   /** Returned by the apply iterator's `context()` on this node. Not replicated. */
   readonly context?: Context;

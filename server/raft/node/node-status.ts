@@ -4,8 +4,9 @@ import type { IndexedConfiguration } from '../core/membership.ts';
 import type { ResetPhase } from '../storage/meta/identity-storage.ts';
 
 /**
- * braft's State, in braft's order: the states before `error` are active. `superseded`, `closed`
- * and `conflict` are additions for a disk that serves no requests (closed-disk.ts).
+ * A node's role, or why it has none (braft State). In three states that braft lacks, the node runs
+ * but serves no requests: `superseded` (the group was reset without it), `closed` (its reset is being
+ * undone) and `conflict` (its committed entries differ from the leader's).
  */
 export type NodeState =
   | 'leader'

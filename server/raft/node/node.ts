@@ -38,13 +38,23 @@ export type MembershipResult = {
   readonly newVoters: readonly PeerId[];
 };
 
-type ReadOptions = {
+/** The options of `Node.readIndex`. */
+export type ReadOptions = {
+  /**
+   * - `linearizable` (default): works on the leader, which confirms its leadership with a majority.
+   * - `member`: gives the same guarantee on any member, which asks the leader.
+   * - `lease`: with the option `leaderLease`, the leader relies on its clock instead of a majority.
+   */
   readonly consistency?: ReadConsistency;
-  /** One item for each call that the read serves: what `evidenceFor` gave its sender, if anything. */
+  /**
+   * Only for reads that followers forward: each sender's result of `evidenceFor`. If it confirms
+   * the leader, no majority is asked, and the state includes the entries committed before it was
+   * given.
+   */
   readonly evidence?: readonly (FollowerEvidence | undefined)[] | undefined;
 };
 
-/** Guards of a membership change (see MembershipChange). */
+/** Optional preconditions of a membership change, and an ID that makes a retry safe. */
 export type ChangeGuard = Omit<MembershipChange, 'target'>;
 
 /**
@@ -53,7 +63,9 @@ export type ChangeGuard = Omit<MembershipChange, 'target'>;
  * one of braft's codes. `shutdown` may be called at any time, also after a failed `init`.
  */
 export class Node<Context = unknown> {
+  /** The name of the group. */
   readonly group: string;
+  /** This member's ID, such as `127.0.0.1:7101:0:0`. `peerAddress` returns its `host:port`. */
   readonly peer: PeerId;
   #engine: NodeEngine<Context> | undefined;
   #options: NodeOptions<Context> | undefined;
@@ -100,19 +112,24 @@ export class Node<Context = unknown> {
       await this.vote(engine.state.timing.electionTimeoutMs);
   }
 
-  /** braft node_id: `group:host:port:index:role`. */
+  /** Returns `group:host:port:index:role` (braft node_id). */
   nodeId(): string {
     return `${this.group}:${this.peer}`;
   }
 
+  /** Returns the leader as far as this node knows, or undefined, as during an election. */
   leaderId(): PeerId | undefined {
     return this.#engine?.state.leader;
   }
 
+  /**
+   * Whether this node believes that it leads. That can be outdated, so use `readIndex` for reads.
+   */
   isLeader(): boolean {
     return this.state() === 'leader';
   }
 
+  /** Returns this node's role, or why it has none. */
   state(): NodeState {
     if (this.#lifecycle === 'uninitialized' || this.#engine === undefined) {
       return this.#lifecycle === 'shutdown' ? 'shutdown' : 'uninitialized';
@@ -134,11 +151,16 @@ export class Node<Context = unknown> {
     this.#engine?.fail({ type: 'stateMachine', error });
   }
 
+  /**
+   * Whether this node holds the lease, during which no other leader is elected. Needs
+   * `leaderLease`.
+   */
   isLeaderLeaseValid(): boolean {
     const engine = this.#engine;
     return engine !== undefined && isLeaseValid(engine.state, engine.now());
   }
 
+  /** Returns the details behind `isLeaderLeaseValid`. */
   leaderLeaseStatus(): LeaderLeaseStatus {
     const engine = this.#runningEngine();
     return leaseStatus(engine.state, engine.now());
@@ -161,7 +183,8 @@ export class Node<Context = unknown> {
    * Replicates a task and resolves with its log ID once this node has applied it.
    *
    * @throws RaftError with the outcome `notProposed`: EPERM (not the leader, wrong `expectedTerm`,
-   * or stopped), EBUSY (transferring leadership, or too many pending tasks), EREADONLY, ENOSPC.
+   * or stopped), EBUSY (transferring leadership, or too many pending tasks), EREADONLY, ENOSPC,
+   * EINVAL (data that is not bytes, or exceeds the 15 MiB that a node from `startNode` can send).
    * With the outcome `unknown`: EPERM if leadership was lost after the proposal; ESTATEMACHINE.
    */
   apply(task: Task<Context>): Promise<LogId> {
@@ -180,13 +203,11 @@ export class Node<Context = unknown> {
   }
 
   /**
-   * Resolves once the state machine reflects every entry committed before this call (ReadIndex,
-   * dissertation §6.4). With `lease`, a valid leader lease replaces the quorum round. With
-   * `member`, any member can serve the read. Sufficient `evidence` also replaces the round, and the
-   * state then reflects every entry committed before that evidence was given.
+   * Waits until the state machine has applied every entry that was committed before this call. A
+   * read of the local state is then linearizable. Resolves with the index that it waited for.
    *
-   * @throws RaftError EPERM if this node is not the leader, or with `member` if the leader is
-   * unknown or has changed.
+   * @throws RaftError EPERM if this node is not the leader. With `consistency: 'member'`, EPERM
+   * means that the leader is unknown or has changed.
    */
   readIndex({ consistency = 'linearizable', evidence }: ReadOptions = {}): Promise<LogIndex> {
     const engine = this.#engine;
@@ -237,36 +258,54 @@ export class Node<Context = unknown> {
     return this.#change({ ...guard, target: { type: 'addVoter', peer: toPeerId(peer) } });
   }
 
+  /** Removes a voter, which may be the leader itself. See `addPeer` for the errors. */
   async removePeer(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
     return this.#change({ ...guard, target: { type: 'removeVoter', peer: toPeerId(peer) } });
   }
 
+  /** Replaces the set of voters in one change. See `addPeer` for the errors. */
   async changePeers(voters: Iterable<string>, guard?: ChangeGuard): Promise<MembershipResult> {
     return this.#change({ ...guard, target: { type: 'changeVoters', voters: toPeerIds(voters) } });
   }
 
+  /** Adds a learner: a member that receives all entries, but does not count towards a majority. */
   async addLearner(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
     return this.#change({ ...guard, target: { type: 'addLearner', peer: toPeerId(peer) } });
   }
 
+  /** Removes a learner. See `addPeer` for the errors. */
   async removeLearner(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
     return this.#change({ ...guard, target: { type: 'removeLearner', peer: toPeerId(peer) } });
   }
 
+  /** Makes a learner a voter. See `addPeer` for the errors. */
   async promoteLearner(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
     return this.#change({ ...guard, target: { type: 'promoteLearner', peer: toPeerId(peer) } });
   }
 
+  /** Commits `guard.fence`, so that later membership changes with a lower `fence` are rejected. */
   claimOperator(guard: ChangeGuard): Promise<MembershipResult> {
     return this.#change({ ...guard, target: { type: 'claimOperator' } });
   }
 
-  /** Sets this node's voters without consensus, to recover a group that lost its majority. */
+  /**
+   * Sets this node's voters without consensus, to recover a group that has lost its majority for
+   * good. **Acknowledged writes can be lost.** If the other members still run, two groups can
+   * result.
+   */
   async resetPeers(voters: Iterable<string>): Promise<void> {
     await resetPeers(this.#healthyEngine(), toPeerIds(voters));
   }
 
-  /** Phase one of a planned reset on this survivor. See planned-reset.ts for the errors. */
+  /**
+   * Starts a planned reset: a recovery from a lost majority that can be undone. Call it on each
+   * surviving member. It isolates the member and copies its data, until `commitReset` or
+   * `undoReset`.
+   *
+   * @throws RaftError EINVAL for an invalid plan; ESTALE if the disk has changed since the plan;
+   * EPERM if the group still has a majority; EBUSY during another reset; EIO or ENOSPC from the
+   * disk.
+   */
   async prepareReset(plan: ResetPlan): Promise<void> {
     const engine = this.#healthyEngine();
     await this.#preparation.run(plan.planHash, () => prepareReset(engine, plan));
@@ -283,19 +322,29 @@ export class Node<Context = unknown> {
     await commitReset(this.#healthyEngine(), planHash);
   }
 
-  /** Makes a committed reset final and accepts writes. See planned-reset-end.ts for the errors. */
+  /**
+   * Makes a committed reset final, and accepts writes again.
+   *
+   * @throws RaftError ENOENT if the plan is not committed here; EPERM if it is being undone.
+   */
   async reopenReset(planHash: string): Promise<void> {
     await reopenReset(this.#healthyEngine(), planHash);
   }
 
-  /** Isolates this member so that its committed reset can be undone. See planned-reset-end.ts. */
+  /**
+   * Isolates this member so that its committed reset can be undone.
+   *
+   * @throws RaftError ENOENT if the plan is not committed here; EPERM after `reopenReset`.
+   */
   async closeReset(planHash: string): Promise<void> {
     await closeReset(this.#healthyEngine(), planHash);
   }
 
   /**
-   * Returns to the previous lineage, immediately (`undone`) or when the caller restarts the node
-   * (`atRestart`). See planned-reset.ts for the errors.
+   * Undoes a planned reset, immediately (`undone`) or when you restart the node (`atRestart`).
+   *
+   * @throws RaftError ENOENT for an unknown plan; EPERM if it needs `closeReset` first, or is
+   * final.
    */
   async undoReset(planHash: string): Promise<'undone' | 'atRestart'> {
     await this.#preparation.ended();
@@ -334,6 +383,7 @@ export class Node<Context = unknown> {
     await this.#servingEngine().saveRequestedSnapshot();
   }
 
+  /** Makes this node start an election now, even if the leader is healthy (braft vote). */
   async vote(electionTimeoutMs: number): Promise<void> {
     const engine = this.#servingEngine();
     await engine.request({ type: 'campaign', electionTimeoutMs });
@@ -382,6 +432,7 @@ export class Node<Context = unknown> {
     throw new RaftError('ENOMOREUSERLOG', `no user log from index ${index} on`);
   }
 
+  /** Returns the node's role, log positions, members and problems, for monitoring. */
   status(): NodeStatus {
     const engine = this.#runningEngine();
     const { storage } = engine;
@@ -451,14 +502,17 @@ export class Node<Context = unknown> {
     return this.#engine && logContinuity(this.#engine.state);
   }
 
+  /** Makes this node read-only. `apply` fails with EREADONLY if the leader or a majority is. */
   enterReadonlyMode(): Promise<void> {
     return this.#setReadonly(true);
   }
 
+  /** Reverses `enterReadonlyMode`. */
   leaveReadonlyMode(): Promise<void> {
     return this.#setReadonly(false);
   }
 
+  /** Whether this node is read-only, or leads a group whose majority is. */
   readonly(): boolean {
     const engine = this.#engine;
     return engine !== undefined && isReadonly(engine.state);

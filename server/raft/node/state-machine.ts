@@ -23,8 +23,8 @@ export type CallbackResult = unknown;
  */
 export type StateMachine<Context = unknown> = {
   /**
-   * Applies a batch of committed data entries (braft on_apply). It must consume the whole
-   * iterator. The tasks of these entries resolve after it returns or its promise resolves.
+   * Applies a batch of committed commands (braft on_apply). It must be deterministic, and must call
+   * `next()` until `valid()` is false. The promises of `Node.apply` resolve after it has finished.
    */
   onApply(iterator: ApplyIterator<Context>): CallbackResult;
   /**
@@ -56,7 +56,7 @@ export type StateMachine<Context = unknown> = {
   onLeaderStart?(term: Term): CallbackResult;
   /** This node is no longer the leader (braft on_leader_stop). */
   onLeaderStop?(reason: RaftError): CallbackResult;
-  /** A non-joint configuration was committed (braft on_configuration_committed). */
+  /** The group has committed this set of members (braft on_configuration_committed). */
   onConfigurationCommitted?(configuration: Configuration, index: LogIndex): CallbackResult;
   /** This node started to follow a leader (braft on_start_following). */
   onStartFollowing?(context: LeaderChangeContext): CallbackResult;
@@ -90,8 +90,11 @@ export type ApplyIterator<Context = unknown> = {
   valid(): boolean;
   /** Advances to the next entry. Has no effect at the end of the batch. */
   next(): void;
+  /** The entry's position in the log. It is the same on all members, and increases with gaps. */
   index(): LogIndex;
+  /** The term of the leader that proposed the entry. */
   term(): Term;
+  /** The bytes that were passed to `Node.apply`. Do not modify them. */
   data(): Uint8Array;
   /** The task's context, if this node proposed the entry and the task is still pending. */
   context(): Context | undefined;

@@ -26,6 +26,7 @@ export type SnapshotWriter = {
 /** Reads one finished snapshot (braft SnapshotReader); it is not deleted while open. */
 export type SnapshotReader = {
   readonly meta: SnapshotMeta;
+  /** The directory with the files that `onSnapshotSave` added. */
   readonly path: string;
   readonly files: readonly SnapshotFile[];
   /**
