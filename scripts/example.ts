@@ -1,11 +1,8 @@
-// Runs examples/NAME/main.ts with the client and library of this clone, which need not be built.
+// Runs examples/NAME/main.ts with the client of this clone, which need not be built.
 import { existsSync, readdirSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 
-const SOURCES = new Map([
-  ['atomicraft/client', '../client/index.ts'],
-  ['atomicraft-raft', '../server/library/index.ts'],
-]);
+const CLIENT = new URL('../client/index.ts', import.meta.url).href;
 const EXIT_USAGE = 64;
 
 const examples = new URL('../examples/', import.meta.url);
@@ -20,9 +17,7 @@ if (!names.includes(chosen)) {
 
 registerHooks({
   resolve(specifier, context, nextResolve) {
-    const source = SOURCES.get(specifier);
-    const target = source === undefined ? specifier : new URL(source, import.meta.url).href;
-    return nextResolve(target, context);
+    return nextResolve(specifier === 'atomicraft/client' ? CLIENT : specifier, context);
   },
 });
 await import(mainOf(chosen).href);

@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { STOPPING, exhausted } from '../../common/counters/failure.ts';
 import { hashPassword } from '../../common/security/users-file.ts';
@@ -7,9 +7,10 @@ import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authori
 import { WRITE_TIMED_OUT, notLeader } from '../../server/atomic/service/failures.ts';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { AtomicGrpc } from '../support/counters/atomic-grpc.ts';
+import { codeBlock } from '../support/documents/readme-commands.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
-import { goPrograms, pythonPrograms, run, type Command } from './programs.ts';
+import { djangoInterpreter, goPrograms, pythonPrograms, run, type Command } from './programs.ts';
 
 const ports = leasePorts();
 const PUBLIC = `127.0.0.1:${ports.at(0)}`;
@@ -25,6 +26,7 @@ const LANGUAGES = [
 const cluster = new ClusterProcess({
   size: 3,
   ports,
+  resp: true,
   flagsOf: (number) => (number === 1 ? ['--reflection'] : []),
 });
 
@@ -109,6 +111,24 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
     };
     await expect(outputOf(example, rig.address)).rejects.toThrow('no space');
     expect(attempts).toBe(1);
+  });
+});
+
+describe('the Python code in the guides', () => {
+  requires('python3')('blocks the second charge of a monthly quota', async () => {
+    const [interpreter, main = ''] = (await pythonPrograms()).example;
+    const code = codeBlock('docs/guides/other-languages.md', 'AddRequest(');
+    const file = join(dirname(main), 'quota.py');
+    writeFileSync(file, code.replace('127.0.0.1:8300', PUBLIC));
+    expect(await outputOf([interpreter, file])).toBe('True\n');
+    expect(await outputOf([interpreter, file])).toBe('False\n');
+  });
+
+  requires('python3')('counts with redis-py', async () => {
+    const code = codeBlock('docs/guides/redis.md', 'from redis import Redis');
+    // The examples count page views in database 0.
+    const onTestPort = code.replace(':6379', `:${cluster.server(0).respPort}/1`);
+    expect(await outputOf([await djangoInterpreter(), '-c', onTestPort])).toBe('1\n');
   });
 });
 

@@ -1,14 +1,16 @@
 // Packs the packages, installs each alone into an empty project, and uses them as documented.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cpSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageVersion } from '../../common/process/version.ts';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { codeBlock } from '../support/documents/readme-commands.ts';
 import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
 import { reflect } from '../support/network/reflection.ts';
 import { requires } from '../support/requires.ts';
 import { oldestNodeVersion, Project } from './project.ts';
+import { followRaftReadme } from './raft-readme.ts';
 import { snippetsOf } from './snippets.ts';
 
 const CLIENT_BYTES_MAX = 20_000_000;
@@ -258,22 +260,41 @@ describe.each([
     });
   });
 
-  test('the key-value example runs, and recovers its data in a second run', async () => {
-    rmSync(join(raft.folder, 'data'), { recursive: true, force: true });
-    const code = readFileSync('examples/key-value/main.ts', 'utf8');
-    const onTestPorts = code.replaceAll(/:710(\d)\b/g, (_, n) => `:${ports.at(Number(n))}`);
-    raft.write('main.ts', onTestPorts);
-    await raft.compile(ONLY_OWN_CODE, '--noEmit', 'main.ts');
-    for (const runs of ['runs=1', 'runs=2']) {
-      const { stdout } = await raft.run(node, 'main.ts');
-      expect(stdout.match(/runs=.*/g)).toEqual([runs, runs, runs]);
-    }
+  test("the program in the Raft library's README counts, restarts and changes its members", async () => {
+    await followRaftReadme(raft, node);
   });
 });
 
 // The rest of the tests use the client on the current Node.
 describe('the oldest Node, with the snippets of the documents,', () => {
   const node = process.platform === 'linux' ? oldNode.bin('node') : process.execPath;
+
+  it('runs the monthly quotas and the nightly job, which are parts of programs', async () => {
+    client.write(
+      'parts.js',
+      `import { mock } from 'node:test';
+      import { connect } from 'atomicraft-client';
+      mock.method(Date.prototype, 'toISOString', () => '2027-01-15T02:00:00.000Z');
+      const client = connect({ servers: process.argv[2], timeoutMs: 60_000 });
+
+      ${codeBlock('docs/guides/counters.md', 'function charge')}
+      console.log(await charge('acme', 600), await charge('acme', 600));
+
+      const tooManyRequests = () => 429;
+      async function call() { ${codeBlock('docs/concepts/choosing.md', 'const month')} return 200; }
+      await client.exchange('quota:acme:2027-01', 9_999);
+      console.log(await call(), await call());
+
+      const writeReport = () => console.log('reported');
+      async function job() { ${codeBlock('docs/guides/locks.md', 'const doneKey')} }
+      await Promise.all(Array.from({ length: 5 }, job));
+      await client.close();`,
+    );
+    await withServers(node, async ({ conf }) => {
+      const { stdout } = await client.run(node, 'parts.js', conf);
+      expect(stdout).toBe('true false\n200 429\nreported\n');
+    });
+  });
 
   for (const { location, packageName, extension, code, expectedLines } of SNIPPETS) {
     it(`runs the one at ${location}`, async () => {

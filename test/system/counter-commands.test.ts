@@ -1,7 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { connect } from '../../client/index.ts';
 import { INT64_MAX } from '../../common/counters/operation.ts';
+import { codeBlock } from '../support/documents/readme-commands.ts';
+import { atomicShell } from '../support/processes/atomic-shell.ts';
 import { ClusterProcess, type ProgramEnd } from '../support/processes/cluster-process.ts';
 
 const cluster = new ClusterProcess({ size: 3 });
@@ -60,6 +63,27 @@ describe('the documents', () => {
       for await (const { name } of client.list()) await client.delete(name);
     },
   );
+
+  const shell = (script: string) =>
+    atomicShell(cluster.folder, { ATOMIC_CONF: cluster.conf })('sh', '-ec', script);
+
+  it('have a monthly quota that blocks the second charge', async () => {
+    const charge = codeBlock('docs/guides/counters.md', '--ttl 62d');
+    expect(await shell(charge)).toBe('600\n');
+    await expect(shell(charge)).rejects.toMatchObject({ code: 7 });
+    expect(await client.delete('quota:acme:2027-01')).toMatchObject({ oldValue: 600n });
+  });
+
+  it('have a nightly job that is repeated after a failure, and then runs once', async () => {
+    const job = `date() { echo today; }\n${codeBlock('docs/guides/locks.md', 'DONE_KEY')}`;
+    const report = join(cluster.folder, 'report.sh');
+    writeFileSync(report, 'exit 9', { mode: 0o755 });
+    await expect(shell(job)).rejects.toMatchObject({ code: 9 });
+    writeFileSync(report, 'echo reported');
+    const outputs = await Promise.all([shell(job), shell(job)]);
+    expect(outputs.join('')).toBe('reported\n1\n');
+    expect(await client.delete('report-done:today')).toMatchObject({ oldValue: 1n });
+  });
 });
 
 describe('the counter commands', () => {

@@ -7,7 +7,9 @@ const PROJECT = resolve(import.meta.dirname, '../../..');
 /** Returns the first code block of a Markdown file that contains `text`. */
 export function codeBlock(page: string, text: string): string {
   const markdown = readFileSync(join(PROJECT, page), 'utf8');
-  const blocks = [...markdown.matchAll(/^ *```\w+\n([^]*?)^ *```$/gm)].map(([, body = '']) => body);
+  const blocks = [...markdown.matchAll(/^( *)```\w+\n([^]*?)^\1```$/gm)].map(
+    ([, indent = '', body = '']) => body.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
+  );
   const block = blocks.find((body) => body.includes(text));
   if (block === undefined) throw new Error(`no code block of ${page} contains "${text}"`);
   return block;
