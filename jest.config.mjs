@@ -14,13 +14,14 @@ const OTHER_SUITES = [
   'simulation',
   'system',
   'packages',
+  'docs',
   'languages',
   'cluster',
   'long',
 ];
 
 /** The test files of these suites share a cluster or a build folder. */
-const SERIAL_SUITES = ['packages', 'languages', 'cluster', 'long'];
+const SERIAL_SUITES = ['packages', 'docs', 'languages', 'cluster', 'long'];
 
 /** These suites mostly drive other processes, so optimizing their own code does not pay. */
 const DRIVING_SUITES = ['system', 'packages', 'languages', 'cluster'];
@@ -114,6 +115,7 @@ export default {
     '<rootDir>/client/dist/',
     '<rootDir>/server/library/dist/',
     '<rootDir>/runtime/',
+    '<rootDir>/site/',
     '<rootDir>/.cache/',
   ],
   globalSetup: '<rootDir>/scripts/jest-setup.mjs',

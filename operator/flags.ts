@@ -30,7 +30,12 @@ const ROLLS_MAX = 10_000;
 
 /** Parses the command line. Prints help or an error and exits the process where appropriate. */
 export function parseOperatorFlags(argv: readonly string[], version: string): OperatorFlags {
-  const program = new Command('atomic-operator')
+  return operatorProgram(version).parse(argv, { from: 'user' }).opts<OperatorFlags>();
+}
+
+/** Defines the flags and the help of the operator. */
+export function operatorProgram(version: string): Command {
+  return new Command('atomic-operator')
     .description('Manages AtomicClusters: creates, scales, updates and repairs them.')
     .version(version)
     .addOption(
@@ -80,8 +85,6 @@ export function parseOperatorFlags(argv: readonly string[], version: string): Op
     )
     .addOption(new Option('--pod-namespace <name>').env('POD_NAMESPACE').hideHelp())
     .addOption(new Option('--pod-name <name>').env('POD_NAME').default('operator').hideHelp());
-  program.parse([...argv], { from: 'user' });
-  return program.opts<OperatorFlags>();
 }
 
 function imageOf(text: string): ImageName {

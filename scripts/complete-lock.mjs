@@ -1,12 +1,13 @@
 // Restores the platform-specific packages of other platforms in package-lock.json.
 //
 // A registry mirror may lack them. `npm install` then omits them from the lock file, and `npm ci`
-// rejects that file. Run this script after `npm install`.
+// rejects that file. Run this script after `npm install`. An argument names another
+// package's folder, such as `site`.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './bootstrap/paths.mjs';
 
-const FILE = join(root, 'package-lock.json');
+const FILE = join(root, process.argv[2] ?? '', 'package-lock.json');
 const SYSTEMS = ['aix', 'android', 'darwin', 'freebsd', 'linux', 'openharmony', 'win32'];
 const PROCESSORS = ['arm64', 'arm', 'ia32', 'loong64', 'ppc64', 'riscv64', 's390x', 'x64'];
 

@@ -1,5 +1,6 @@
 // Generates proto/gen from the .proto files; the CRDs, admission policies and API reference from
-// operator/api; the reference of metrics; the table of memory limits; and Lua's WebAssembly module.
+// operator/api; the references of metrics, commands and gRPC; the table of memory limits; and Lua's
+// WebAssembly module.
 // With --check, only reports the files that are stale.
 import { regenerate, staleFiles } from './generated-code.ts';
 import { staleLuaModule, writeLuaModule } from './generated-lua.ts';

@@ -11,11 +11,14 @@ summary_arguments=()
 background_groups=()
 
 install_test_tools() {
-  local packages=(prometheus=promtool strace e2fsprogs=mkfs.ext4 nginx haproxy zsh fish)
+  scripts/install-packages.sh prometheus=promtool strace e2fsprogs=mkfs.ext4 nginx haproxy zsh fish &&
+    install_chromium && install_s3_server && install_resp_servers
+}
+
+install_chromium() {
   if [ -z "${CHROMIUM_PATH:-}" ] && ! command -v chromium chromium-browser google-chrome >/dev/null; then
-    packages+=(chromium fonts-dejavu-core=chromium)
+    scripts/install-packages.sh chromium fonts-dejavu-core=chromium
   fi
-  scripts/install-packages.sh "${packages[@]}" && install_s3_server && install_resp_servers
 }
 
 # Puts the servers of test/support/resp/reference-programs.ts on the PATH, from conda-forge. Each

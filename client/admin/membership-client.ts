@@ -41,6 +41,7 @@ import { listedRules, reopeningRequest, setResults, type Reopening } from './seq
 import { messageOf } from '../../common/model/error.ts';
 import { reservationOf } from '../../common/session/stream-pages.ts';
 
+/** @interface */
 export type MembershipClientOptions = AccessOptions & {
   readonly group: string;
   /**
@@ -86,7 +87,9 @@ export type KeyspaceInfo = {
   readonly limitBytes: number | undefined;
 };
 
+/** @interface */
 export type MemberStatus = GetStatusResponse;
+/** @interface */
 export type MemberList = ListPeersResponse;
 
 /** The address to call, and the member to which it must relay the call, if any. */

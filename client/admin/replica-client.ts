@@ -34,6 +34,7 @@ export type ReplicaClientOptions = {
   readonly tls?: ReplicaTls | undefined;
 };
 
+/** @interface */
 export type ReplicaStatus = GetStatusResponse;
 
 /** The reset to prepare on one disk; see PrepareResetRequest in cli.proto. */
@@ -41,7 +42,7 @@ export type ReplicaResetPlan = Readonly<Omit<PrepareResetRequest, 'groupId' | 'n
   readonly newPeers: readonly string[];
 };
 
-/** Preconditions of a membership change; see ChangeGuard in cli.proto. */
+/** Preconditions of a membership change; see ChangeGuard in cli.proto. @interface */
 export type ReplicaGuard = Readonly<ChangeGuard>;
 
 /**

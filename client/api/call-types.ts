@@ -54,21 +54,24 @@ export type OperationArguments<Type extends OperationType> = Arguments<
 
 /**
  * Besides the options of any write: `min`, `max`, `ttlMs` and `saturate`. See `AtomicClient.add`.
+ * @interface
  */
 export type AddOptions = WriteOptions & Omit<OperationArguments<'add'>, 'delta'>;
-/** Besides the options of any write: `ttlMs`, and `ifAbsent` to leave an existing key unchanged. */
+/** Besides the options of any write: `ttlMs`, and `ifAbsent` to leave an existing key unchanged. @interface */
 export type ExchangeOptions = WriteOptions & Omit<OperationArguments<'exchange'>, 'value'>;
-/** Besides the options of any write: `ttlMs`, the new key's time to live in milliseconds. */
+/** Besides the options of any write: `ttlMs`, the new key's time to live in milliseconds. @interface */
 export type CreateOptions = Omit<ExchangeOptions, 'ifAbsent'>;
 /**
  * Besides the options of any write: `expectedValue`, to delete the key only if it has that value.
+ * @interface
  */
 export type DeleteOptions = WriteOptions & OperationArguments<'delete'>;
-/** `{ expectedValue, newValue }`, both signed 64-bit integers. */
+/** `{ expectedValue, newValue }`, both signed 64-bit integers. @interface */
 export type CompareExchangeValues = OperationArguments<'compareExchange'>;
 /**
  * `{ count, periodMs }`, and optionally `burst`, `cost` and `allowDebt`. See
  * `AtomicClient.throttle`.
+ * @interface
  */
 export type ThrottleRate = OperationArguments<'throttle'>;
 

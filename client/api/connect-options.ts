@@ -4,6 +4,7 @@ import { URL_VARIABLE } from '../connection/url.ts';
 import { checkLimit, checkType } from './arguments.ts';
 import { checkNames, invalidArgument } from './option-names.ts';
 
+/** @interface */
 export type ConnectOptions = AccessOptions & {
   /**
    * Comma-separated addresses, each `host:port[:index[:role]]`. One is enough: any member, or a

@@ -1,6 +1,7 @@
 // What a key or a keyspace holds, in the terms of its users.
 
 export const KEY_KINDS = ['counter', 'rate', 'lock', 'sequence', 'text', 'hash'] as const;
+/** @useDeclaredType */
 export type KeyKind = (typeof KEY_KINDS)[number];
 
 /** A description lists at most this many holders, and as many waiters. */

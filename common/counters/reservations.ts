@@ -7,7 +7,7 @@ import { NOT_A_BUCKET_TEXT } from './operations/throttle.ts';
 import { DONE, MISMATCH, NOT_APPLIED, type Result } from './results.ts';
 import { operationOf, typeName, type Dialect } from './validation.ts';
 
-/** An amount to hold on one key. */
+/** An amount to hold on one key. @interface */
 export type Hold = { readonly key: Key } & Arguments<typeof hold.fields>;
 
 export type ReserveArguments = {

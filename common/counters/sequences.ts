@@ -27,7 +27,7 @@ export const SEQUENCE_STATES = [
   'closed', // Numbers may have been lost, so its keys issue none until the next grant.
 ] as const;
 
-/** A rule with its replicated state. */
+/** A rule with its replicated state. @interface */
 export type SequenceStatus = SequenceRule & {
   readonly state: (typeof SEQUENCE_STATES)[number];
   /** Random, and new after each possible loss. A grant must have it. */
@@ -44,7 +44,7 @@ export type SequenceStatus = SequenceRule & {
   readonly isOrphaned?: boolean;
 };
 
-/** The numbers above `from`, up to and including `to`, for one rule. */
+/** The numbers above `from`, up to and including `to`, for one rule. @interface */
 export type RangeGrant = KeyPrefix &
   Pick<SequenceStatus, 'token' | 'isRecorded'> & { readonly from: bigint; readonly to: bigint };
 

@@ -41,6 +41,7 @@ export const RAFT_ERROR_NUMBERS = {
   EREADONLY: 10016,
 } as const;
 
+/** @useDeclaredType */
 export type RaftErrorCode = keyof typeof RAFT_ERROR_NUMBERS;
 
 /** The reason for a rejected request or a role change (braft Status). */

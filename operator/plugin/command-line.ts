@@ -53,7 +53,8 @@ function usageText({ code, message }: CommanderError): string {
   return `kubectl atomic: ${message.replace(/^error: /, '').replace(/\.$/, '')}; see --help`;
 }
 
-function createProgram({ terminal, connect, version }: ProgramDependencies): Command {
+/** Defines all commands of the plugin. */
+export function createProgram({ terminal, connect, version }: ProgramDependencies): Command {
   // The subcommands inherit the settings for help, output and exit.
   const program = new Command('kubectl atomic')
     .usage('[flags] COMMAND')

@@ -23,6 +23,7 @@ const TARGETS = {
   verify: { program: 'node', args: ['scripts/verify.ts'] },
   fix: { program: 'node', args: ['scripts/fix.ts'] },
   generate: { program: 'node', args: ['scripts/generate.ts'] },
+  docs: { program: 'node', args: ['scripts/docs.ts'] },
   build: { program: 'node', args: ['scripts/build.ts'] },
   'build:library': { program: 'node', args: ['scripts/build-library.ts'] },
   mutants: { program: 'node', args: ['test/simulation/mutants/main.ts'] },

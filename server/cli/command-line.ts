@@ -51,7 +51,8 @@ export async function runCommandLine(given: readonly string[]): Promise<void> {
   }
 }
 
-function programOf(terminal: Terminal, argv: readonly string[]): Command {
+/** Defines all commands of `atomic`. */
+export function programOf(terminal: Terminal, argv: readonly string[]): Command {
   const program = new Command('atomic')
     .description('Read, write and benchmark replicated counters, and administer their servers.')
     .version(packageVersion(), '-V, --version', 'Print the version and exit.')

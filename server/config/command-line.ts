@@ -101,7 +101,8 @@ export function camelCase(name: string): string {
   return name.replaceAll(/[-_]+([a-z0-9])/g, (_, letter: string) => letter.toUpperCase());
 }
 
-function commandOf<Shape extends z.ZodRawShape>(program: Program<Shape>): Command {
+/** Defines the flags and the help of a program. */
+export function commandOf<Shape extends z.ZodRawShape>(program: Program<Shape>): Command {
   const command = new Command(program.name)
     .description(program.description)
     .usage('[--flag=value ...]')

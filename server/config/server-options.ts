@@ -74,6 +74,14 @@ Exit codes:
   78  the data directory is in use, or belongs to another group, peer or cluster,
       or the group needs another version of this program`;
 
+export const SERVER_PROGRAM = {
+  name: 'atomic-server',
+  description:
+    'Run one Atomicraft server, which stores counters and replicates them within a Raft group.',
+  schema: serverFlagsSchema,
+  epilogue: EPILOGUE,
+};
+
 /**
  * Reads the server's command line and config file, and reserves the free ports that they ask for.
  *
@@ -84,15 +92,7 @@ export async function parseServerFlags(
   argv: readonly string[],
   version: string,
 ): Promise<ServerCommandLine> {
-  const program = {
-    name: 'atomic-server',
-    description:
-      'Run one Atomicraft server, which stores counters and replicates them within a Raft group.',
-    version,
-    schema: serverFlagsSchema,
-    epilogue: EPILOGUE,
-  };
-  const commandLine = readCommandLine(program, argv);
+  const commandLine = readCommandLine({ ...SERVER_PROGRAM, version }, argv);
   if (commandLine.type === 'print') return commandLine;
   const { given } = commandLine;
   const path = given['config'];

@@ -44,7 +44,7 @@ export type StartNodeTls = {
   readonly peerNames: readonly string[];
 };
 
-/** Where and how a node runs. The tuning options are those of `NodeOptions`. */
+/** Where and how a node runs. The tuning options are those of `NodeOptions`. @interface */
 export type StartNodeOptions<Context = unknown> = Pick<
   NodeOptions<Context>,
   | 'electionTimeoutMs'
@@ -94,6 +94,7 @@ export type StartNodeOptions<Context = unknown> = Pick<
  * @throws RaftError EINVAL for invalid options, an address at which it cannot listen or a data
  *   directory of another member; EBUSY if the port or the directory is in use; EIO if the
  *   directory is corrupt. Nothing is left open.
+ * @group Essentials
  */
 export async function startNode<Context = unknown>(
   options: StartNodeOptions<Context>,

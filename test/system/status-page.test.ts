@@ -1,21 +1,13 @@
 // The status page in a real browser. The tests share one group, and each leaves it in a worse state.
 import { afterAll, beforeAll, expect } from '@jest/globals';
-import { chromium, type Page } from 'playwright-core';
+import type { Page } from 'playwright-core';
 import { healthOf } from '../../common/model/health.ts';
 import type { ClusterView } from '../../server/ports/http/view.ts';
+import { launchChromium } from '../support/chromium.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
-import { chromiumPath, requires } from '../support/requires.ts';
+import { requires } from '../support/requires.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
-const CHROMIUM_FLAGS = [
-  '--no-sandbox',
-  '--disable-gpu',
-  '--disable-quic',
-  '--no-first-run',
-  '--disable-background-networking',
-  '--disable-component-update',
-  '--disable-sync',
-];
 const BATCH = 300;
 const POSITIVE = /^[\d,.]*[1-9]/;
 
@@ -26,9 +18,7 @@ afterAll(() => cluster.stop());
 
 /** Opens the page of server 0, which must have no errors and send no requests to other hosts. */
 async function withPage(check: (page: Page) => Promise<void>): Promise<void> {
-  const executablePath = chromiumPath();
-  if (executablePath === undefined) throw new Error('no chromium');
-  await using browser = await chromium.launch({ executablePath, args: CHROMIUM_FLAGS });
+  await using browser = await launchChromium();
   const page = await browser.newPage();
   page.setDefaultTimeout(120_000);
   const problems: string[] = [];

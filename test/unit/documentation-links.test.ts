@@ -1,55 +1,62 @@
-import { expect, it } from '@jest/globals';
-import { existsSync, globSync, readFileSync } from 'node:fs';
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { brokenLinks } from '../../scripts/docs/links.ts';
+import { sidebar } from '../../scripts/docs/navigation.ts';
 
-const FOLDERS = '{client,common,deploy,docs,examples,helm,operator,proto,scripts,server,test}';
-const SOURCES_ONLY = { exclude: ['**/dist/**', '**/node_modules/**'] };
-const PAGES = globSync(['*.md', `${FOLDERS}/**/*.md`], SOURCES_ONLY);
-const SOURCES = globSync(`${FOLDERS}/**/*.{ts,mjs,js,html,yaml,tpl,txt,proto,sh}`, SOURCES_ONLY);
-
-const proseOf = (page: string): string =>
-  readFileSync(page, 'utf8').replaceAll(/^ *```[^]*?^ *```$/gm, '');
-
-/** Returns the anchors that GitHub gives to the headings of a page. */
-function anchorsOf(page: string): string[] {
-  return [...proseOf(page).matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
-    heading
-      .toLowerCase()
-      .replaceAll(/[^\w -]/g, '')
-      .replaceAll(' ', '-'),
-  );
-}
-
-/** Returns the targets of a page's relative links, as `path` or `path#anchor` from the root. */
-function linksOf(page: string): string[] {
-  return [...proseOf(page).matchAll(/\]\((?!\w+:)([^)\s]+)\)/g)].map(([, link = '']) =>
-    link.startsWith('#') ? page + link : join(dirname(page), link),
-  );
-}
-
-function mentionsOf(file: string): string[] {
-  return readFileSync(file, 'utf8').match(/(?<!\w\/)\bdocs\/[\w/-]+\.md(#[\w-]+)?/g) ?? [];
-}
-
-function isBroken(target: string): boolean {
-  const [path = '', anchor] = target.split('#');
-  return !existsSync(path) || (anchor !== undefined && !anchorsOf(path).includes(anchor));
-}
-
-it.each([
-  ['relative link in a Markdown file', PAGES, linksOf],
-  ['page that a message, an alert or a comment names', [...SOURCES, ...PAGES], mentionsOf],
-])('every %s exists, with its anchor', (_, files, targetsOf) => {
-  const references = files.flatMap((file) => targetsOf(file).map((target) => ({ file, target })));
-  expect(references).not.toEqual([]);
-  expect(references.filter(({ target }) => isBroken(target))).toEqual([]);
+it('every link, and every page that a message, an alert or a comment names, exists', () => {
+  expect(brokenLinks('.')).toEqual([]);
 });
 
-it('the index links to every page or to its folder', () => {
-  const index = 'docs/README.md';
-  const listed = [index, ...linksOf(index)];
-  const unlisted = globSync('docs/**/*.md').filter(
-    (page) => !listed.includes(page) && !listed.includes(dirname(page)),
-  );
-  expect(unlisted).toEqual([]);
+it('every page, or its folder, is the first link of an item in docs/README.md', () => {
+  const navigation = JSON.stringify(sidebar());
+  const pages = globSync('docs/*/**/*.md');
+  expect(pages.filter((page) => !navigation.includes(`"/${page}"`))).toEqual([]);
+});
+
+describe('the link check', () => {
+  // Written in parts, because the check also reads this file.
+  const page = join('docs', 'page.md');
+  let root: string;
+
+  function write(file: string, text: string): void {
+    mkdirSync(join(root, dirname(file)), { recursive: true });
+    writeFileSync(join(root, file), text);
+  }
+
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), 'links-'));
+    write(page, '# 1. Use `add_peer`\n## Limits\n## Limits\n```sh\n# comment [a](b)\n```\n');
+  });
+  afterEach(() => rmSync(root, { recursive: true }));
+
+  it("accepts GitHub's anchors", () => {
+    write('README.md', `[a](${page}#1-use-add_peer) [b](${page}#limits-1) [c](docs/)`);
+    expect(brokenLinks(root)).toEqual([]);
+  });
+
+  it.each([
+    '[a](missing.md)',
+    '[a](missing.md "Title")',
+    '[a]: missing.md',
+    '![a](missing.svg)',
+    '[a](#missing)',
+    '[a](docs#missing)',
+    `[a](${page}#comment)`,
+  ])('reports %s', (link) => {
+    write('README.md', link);
+    expect(brokenLinks(root)).toHaveLength(1);
+  });
+
+  it.each([
+    'helm/chart/alerts.yaml',
+    'helm/chart/templates/NOTES.txt',
+    'helm/chart/dashboards/cluster.json',
+    'deploy/crd.yaml',
+    'server/errors.ts',
+  ])('reports a missing anchor in %s', (file) => {
+    write(file, `See ${page}#limits and ${page}#missing.`);
+    expect(brokenLinks(root)).toEqual([`${file}: ${page}#missing`]);
+  });
 });

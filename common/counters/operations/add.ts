@@ -5,7 +5,7 @@ import { INT64_MAX, INT64_MIN } from '../words.ts';
 import { defineOperation } from './define.ts';
 import type { LookupResult } from './get.ts';
 
-/** The state of the key after an add. */
+/** The state of the key after an add. @interface */
 export type AddResult = LookupResult & {
   /** False if the sum would be outside the bounds. Nothing has changed then. */
   readonly applied: boolean;

@@ -54,13 +54,14 @@ export type ReadOptions = {
   readonly evidence?: readonly (FollowerEvidence | undefined)[] | undefined;
 };
 
-/** Optional preconditions of a membership change, and an ID that makes a retry safe. */
+/** Optional preconditions of a membership change, and an ID that makes a retry safe. @interface */
 export type ChangeGuard = Omit<MembershipChange, 'target'>;
 
 /**
  * One member of a Raft group: braft's Node with promises instead of closures. Create one with
  * `startNode`, or call `init` with your own storage and transport. Every failure is a RaftError with
  * one of braft's codes. `shutdown` may be called at any time, also after a failed `init`.
+ * @group Essentials
  */
 export class Node<Context = unknown> {
   /** The name of the group. */

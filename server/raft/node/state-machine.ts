@@ -20,6 +20,7 @@ export type CallbackResult = unknown;
  *
  * `Context` is the value that the proposer attached to its task. The iterator returns it on the
  * proposing node, which saves decoding the entry and can carry the result back.
+ * @group Essentials
  */
 export type StateMachine<Context = unknown> = {
   /**

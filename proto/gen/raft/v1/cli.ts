@@ -4828,6 +4828,7 @@ export const UndoResetResponse: MessageFns<UndoResetResponse> = {
 
 export type CliServiceService = typeof CliServiceService;
 export const CliServiceService = {
+  /** Adds a voter, after it has caught up with the leader. */
   addPeer: {
     path: "/raft.v1.CliService/AddPeer" as const,
     requestStream: false as const,
@@ -4837,6 +4838,7 @@ export const CliServiceService = {
     responseSerialize: (value: AddPeerResponse): Buffer => Buffer.from(AddPeerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AddPeerResponse => AddPeerResponse.decode(value),
   },
+  /** Removes a voter. */
   removePeer: {
     path: "/raft.v1.CliService/RemovePeer" as const,
     requestStream: false as const,
@@ -4846,6 +4848,7 @@ export const CliServiceService = {
     responseSerialize: (value: RemovePeerResponse): Buffer => Buffer.from(RemovePeerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RemovePeerResponse => RemovePeerResponse.decode(value),
   },
+  /** Replaces the set of voters. */
   changePeers: {
     path: "/raft.v1.CliService/ChangePeers" as const,
     requestStream: false as const,
@@ -4855,6 +4858,7 @@ export const CliServiceService = {
     responseSerialize: (value: ChangePeersResponse): Buffer => Buffer.from(ChangePeersResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ChangePeersResponse => ChangePeersResponse.decode(value),
   },
+  /** Overwrites one server's list of voters without a quorum. This can lose acknowledged writes. */
   resetPeer: {
     path: "/raft.v1.CliService/ResetPeer" as const,
     requestStream: false as const,
@@ -4864,6 +4868,7 @@ export const CliServiceService = {
     responseSerialize: (value: ResetPeerResponse): Buffer => Buffer.from(ResetPeerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ResetPeerResponse => ResetPeerResponse.decode(value),
   },
+  /** Makes one server save a snapshot. */
   snapshot: {
     path: "/raft.v1.CliService/Snapshot" as const,
     requestStream: false as const,
@@ -4873,6 +4878,7 @@ export const CliServiceService = {
     responseSerialize: (value: SnapshotResponse): Buffer => Buffer.from(SnapshotResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): SnapshotResponse => SnapshotResponse.decode(value),
   },
+  /** Returns the leader, as the called server knows it. */
   getLeader: {
     path: "/raft.v1.CliService/GetLeader" as const,
     requestStream: false as const,
@@ -4904,6 +4910,7 @@ export const CliServiceService = {
     responseSerialize: (value: ListPeersResponse): Buffer => Buffer.from(ListPeersResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListPeersResponse => ListPeersResponse.decode(value),
   },
+  /** Returns one server's Raft status. */
   getStatus: {
     path: "/raft.v1.CliService/GetStatus" as const,
     requestStream: false as const,
@@ -4913,6 +4920,7 @@ export const CliServiceService = {
     responseSerialize: (value: GetStatusResponse): Buffer => Buffer.from(GetStatusResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetStatusResponse => GetStatusResponse.decode(value),
   },
+  /** Adds a member that receives the log but does not vote. */
   addLearner: {
     path: "/raft.v1.CliService/AddLearner" as const,
     requestStream: false as const,
@@ -4922,6 +4930,7 @@ export const CliServiceService = {
     responseSerialize: (value: AddLearnerResponse): Buffer => Buffer.from(AddLearnerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AddLearnerResponse => AddLearnerResponse.decode(value),
   },
+  /** Removes a learner. */
   removeLearner: {
     path: "/raft.v1.CliService/RemoveLearner" as const,
     requestStream: false as const,
@@ -4932,6 +4941,7 @@ export const CliServiceService = {
       Buffer.from(RemoveLearnerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RemoveLearnerResponse => RemoveLearnerResponse.decode(value),
   },
+  /** Makes a learner a voter. */
   promoteLearner: {
     path: "/raft.v1.CliService/PromoteLearner" as const,
     requestStream: false as const,
@@ -4964,6 +4974,7 @@ export const CliServiceService = {
     responseSerialize: (value: CampaignResponse): Buffer => Buffer.from(CampaignResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CampaignResponse => CampaignResponse.decode(value),
   },
+  /** Turns one server's read-only mode on or off. */
   setReadonly: {
     path: "/raft.v1.CliService/SetReadonly" as const,
     requestStream: false as const,
@@ -5073,24 +5084,35 @@ export const CliServiceService = {
 } as const;
 
 export interface CliServiceServer extends UntypedServiceImplementation {
+  /** Adds a voter, after it has caught up with the leader. */
   addPeer: handleUnaryCall<AddPeerRequest, AddPeerResponse>;
+  /** Removes a voter. */
   removePeer: handleUnaryCall<RemovePeerRequest, RemovePeerResponse>;
+  /** Replaces the set of voters. */
   changePeers: handleUnaryCall<ChangePeersRequest, ChangePeersResponse>;
+  /** Overwrites one server's list of voters without a quorum. This can lose acknowledged writes. */
   resetPeer: handleUnaryCall<ResetPeerRequest, ResetPeerResponse>;
+  /** Makes one server save a snapshot. */
   snapshot: handleUnaryCall<SnapshotRequest, SnapshotResponse>;
+  /** Returns the leader, as the called server knows it. */
   getLeader: handleUnaryCall<GetLeaderRequest, GetLeaderResponse>;
   /** Returns when the transfer has started. It may still time out. */
   transferLeader: handleUnaryCall<TransferLeaderRequest, TransferLeaderResponse>;
   /** Returns the members, as the leader knows them. */
   listPeers: handleUnaryCall<ListPeersRequest, ListPeersResponse>;
+  /** Returns one server's Raft status. */
   getStatus: handleUnaryCall<GetStatusRequest, GetStatusResponse>;
+  /** Adds a member that receives the log but does not vote. */
   addLearner: handleUnaryCall<AddLearnerRequest, AddLearnerResponse>;
+  /** Removes a learner. */
   removeLearner: handleUnaryCall<RemoveLearnerRequest, RemoveLearnerResponse>;
+  /** Makes a learner a voter. */
   promoteLearner: handleUnaryCall<PromoteLearnerRequest, PromoteLearnerResponse>;
   /** Records a new fencing token without changing the members. */
   claimOperator: handleUnaryCall<ClaimOperatorRequest, ClaimOperatorResponse>;
   /** Starts an election soon, even if there is a healthy leader (braft Node::vote). */
   campaign: handleUnaryCall<CampaignRequest, CampaignResponse>;
+  /** Turns one server's read-only mode on or off. */
   setReadonly: handleUnaryCall<SetReadonlyRequest, SetReadonlyResponse>;
   /**
    * Makes a server with an empty disk the only voter of a new group. Idempotent for the same
@@ -5127,6 +5149,7 @@ export interface CliServiceServer extends UntypedServiceImplementation {
 }
 
 export interface CliServiceClient extends Client {
+  /** Adds a voter, after it has caught up with the leader. */
   addPeer(
     request: AddPeerRequest,
     callback: (error: ServiceError | null, response: AddPeerResponse) => void,
@@ -5142,6 +5165,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: AddPeerResponse) => void,
   ): ClientUnaryCall;
+  /** Removes a voter. */
   removePeer(
     request: RemovePeerRequest,
     callback: (error: ServiceError | null, response: RemovePeerResponse) => void,
@@ -5157,6 +5181,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RemovePeerResponse) => void,
   ): ClientUnaryCall;
+  /** Replaces the set of voters. */
   changePeers(
     request: ChangePeersRequest,
     callback: (error: ServiceError | null, response: ChangePeersResponse) => void,
@@ -5172,6 +5197,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ChangePeersResponse) => void,
   ): ClientUnaryCall;
+  /** Overwrites one server's list of voters without a quorum. This can lose acknowledged writes. */
   resetPeer(
     request: ResetPeerRequest,
     callback: (error: ServiceError | null, response: ResetPeerResponse) => void,
@@ -5187,6 +5213,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ResetPeerResponse) => void,
   ): ClientUnaryCall;
+  /** Makes one server save a snapshot. */
   snapshot(
     request: SnapshotRequest,
     callback: (error: ServiceError | null, response: SnapshotResponse) => void,
@@ -5202,6 +5229,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SnapshotResponse) => void,
   ): ClientUnaryCall;
+  /** Returns the leader, as the called server knows it. */
   getLeader(
     request: GetLeaderRequest,
     callback: (error: ServiceError | null, response: GetLeaderResponse) => void,
@@ -5249,6 +5277,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListPeersResponse) => void,
   ): ClientUnaryCall;
+  /** Returns one server's Raft status. */
   getStatus(
     request: GetStatusRequest,
     callback: (error: ServiceError | null, response: GetStatusResponse) => void,
@@ -5264,6 +5293,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetStatusResponse) => void,
   ): ClientUnaryCall;
+  /** Adds a member that receives the log but does not vote. */
   addLearner(
     request: AddLearnerRequest,
     callback: (error: ServiceError | null, response: AddLearnerResponse) => void,
@@ -5279,6 +5309,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: AddLearnerResponse) => void,
   ): ClientUnaryCall;
+  /** Removes a learner. */
   removeLearner(
     request: RemoveLearnerRequest,
     callback: (error: ServiceError | null, response: RemoveLearnerResponse) => void,
@@ -5294,6 +5325,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RemoveLearnerResponse) => void,
   ): ClientUnaryCall;
+  /** Makes a learner a voter. */
   promoteLearner(
     request: PromoteLearnerRequest,
     callback: (error: ServiceError | null, response: PromoteLearnerResponse) => void,
@@ -5341,6 +5373,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CampaignResponse) => void,
   ): ClientUnaryCall;
+  /** Turns one server's read-only mode on or off. */
   setReadonly(
     request: SetReadonlyRequest,
     callback: (error: ServiceError | null, response: SetReadonlyResponse) => void,

@@ -39,7 +39,7 @@ export type SnapshotReader = {
   close(): Promise<void>;
 };
 
-/** The readable files of a snapshot, which may not be installed yet. */
+/** The readable files of a snapshot, which may not be installed yet. @interface */
 export type SnapshotFiles = Pick<SnapshotReader, 'path' | 'files' | 'read'>;
 
 /** Receives a snapshot download. Files from an interrupted download are kept and resumed. */

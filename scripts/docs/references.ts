@@ -1,0 +1,35 @@
+import { operatorProgram } from '../../operator/flags.ts';
+import { createProgram } from '../../operator/plugin/command-line.ts';
+import { programOf } from '../../server/cli/command-line.ts';
+import { commandOf } from '../../server/config/command-line.ts';
+import { SERVER_PROGRAM } from '../../server/config/server-options.ts';
+import { commandReference } from './command-reference.ts';
+import { grpcReference } from './grpc-reference.ts';
+
+/** Stands in for terminals and connections, which only a running command uses. */
+const UNUSED = {} as never;
+
+/** Returns the path and the text of each reference of a command line or of gRPC services. */
+export function generatedReferences(): [string, string][] {
+  const pages = {
+    atomic: commandReference(
+      programOf(UNUSED, []),
+      'See also [Configuration](../configuration.md#clients), for credentials and shell completion.',
+    ),
+    'atomic-server': commandReference(
+      commandOf({ ...SERVER_PROGRAM, version: '' }),
+      'See also [Configuration](../configuration.md), for the YAML file and the form of a peer ID.',
+    ),
+    'atomic-operator': commandReference(
+      operatorProgram(''),
+      'If you install with Helm, set [the values of the chart](../../../helm/atomic-operator/README.md) instead.',
+    ),
+    'kubectl-atomic': commandReference(
+      createProgram(UNUSED),
+      'See also [The kubectl plugin](../kubectl-atomic.md), for its installation and permissions.',
+    ),
+    grpc: grpcReference('gRPC API', 'atomic/v1/'),
+    'grpc-admin': grpcReference('gRPC API for administration', 'raft/v1/cli'),
+  };
+  return Object.entries(pages).map(([name, text]) => [`docs/reference/generated/${name}.md`, text]);
+}
