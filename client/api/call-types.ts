@@ -57,9 +57,15 @@ export type OperationArguments<Type extends OperationType> = Arguments<
  * @interface
  */
 export type AddOptions = WriteOptions & Omit<OperationArguments<'add'>, 'delta'>;
-/** Besides the options of any write: `ttlMs`, and `ifAbsent` to leave an existing key unchanged. @interface */
+/**
+ * Besides the options of any write: `ttlMs`, and `ifAbsent` to leave an existing key unchanged.
+ * @interface
+ */
 export type ExchangeOptions = WriteOptions & Omit<OperationArguments<'exchange'>, 'value'>;
-/** Besides the options of any write: `ttlMs`, the new key's time to live in milliseconds. @interface */
+/**
+ * Besides the options of any write: `ttlMs`, the new key's time to live in milliseconds.
+ * @interface
+ */
 export type CreateOptions = Omit<ExchangeOptions, 'ifAbsent'>;
 /**
  * Besides the options of any write: `expectedValue`, to delete the key only if it has that value.

@@ -1,3 +1,5 @@
+import theme from 'vitepress/theme';
+// Imported last, so that it overrides the theme.
 import './style.css';
 
-export { default } from 'vitepress/theme';
+export default theme;
