@@ -1,11 +1,12 @@
 import { init, type EChartsCoreOption } from 'echarts';
 
-const WIDTH = 820;
+/** Narrow enough to be readable on a phone. */
+const WIDTH = 440;
 const BAR_HEIGHT = 22;
 const PANEL_TITLE_HEIGHT = 44;
 const BOTTOM_MARGIN = 16;
 /** Room for the names to the left of the bars, and for the text after the longest bar. */
-const BAR_MARGINS = { left: 310, right: 150 };
+const BAR_MARGINS = { left: 185, right: 110 };
 
 type Bar = {
   readonly name: string;
