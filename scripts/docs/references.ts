@@ -22,7 +22,7 @@ export function generatedReferences(): [string, string][] {
     ),
     'atomic-operator': commandReference(
       operatorProgram(''),
-      'If you install with Helm, set [the values of the chart](../../../helm/atomic-operator/README.md) instead.',
+      'If you install with Helm, set [the values of the chart](../../../helm/atomic-operator/README.md) instead of these flags.',
     ),
     'kubectl-atomic': commandReference(
       createProgram(UNUSED),

@@ -32,6 +32,7 @@ export default {
   title: 'Atomicraft',
   description,
   srcDir: 'pages',
+  ignoreDeadLinks: 'localhostLinks',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
   markdown: {
     anchor: { slugify: anchorOf },

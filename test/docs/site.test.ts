@@ -56,7 +56,7 @@ it.each([
   ['atomic admin add_peer', 'generated/atomic.html#atomic-admin-add_peer'],
   ['ThrottleRequest', 'generated/grpc.html#throttlerequest'],
   ['withLock', 'client/api/classes/AtomicClient.html#withlock'],
-  ['startNode', 'server/library/api/functions/startNode.html#function-startnode'],
+  ['startNode', 'server/library/api/functions/startNode.html#startnode'],
 ])('finds "%s" without a search service', async (words, target) => {
   await open('');
   await page.getByRole('button', { name: 'Search' }).click();
