@@ -8,7 +8,12 @@ import { OLDEST_PEER_RELEASE } from '../../../common/model/oldest-release.ts';
 import { packageVersion } from '../../../common/process/version.ts';
 import { Project } from '../../packages/project.ts';
 import { shell } from '../../support/documents/readme-commands.ts';
-import { RELEASES, type Release, type VersionNumber } from '../../support/releases/releases.ts';
+import {
+  LATEST_RELEASE,
+  RELEASES,
+  type Release,
+  type VersionNumber,
+} from '../../support/releases/releases.ts';
 import { buildCommit, buildRelease } from '../../support/releases/commit-build.ts';
 import {
   createNamespace,
@@ -57,10 +62,15 @@ const APPLICATION = `
 
 const MEMBERS = '--selector=atomicraft.dev/cluster=counters,!batch.kubernetes.io/job-name';
 const USERS = [{ name: 'shop' }, { name: 'reports', keyspace: 'shop', access: 'ReadOnly' }];
-const SEQUENCES = [{ keyspace: 'shop', prefix: 'orders', step: 1_000_000 }];
+const STEP = 1_000_000;
+const SEQUENCES = [ruleFor('orders')];
 
 const resources = new AsyncDisposableStack();
 const cluster = new ClusterUnderTest(NAMESPACE);
+
+function ruleFor(prefix: string) {
+  return { keyspace: 'shop', prefix, step: STEP };
+}
 
 function archive(name: string): string {
   return join(FOLDER, `${name}-${VERSION}.tgz`);
@@ -141,6 +151,7 @@ class Upgrade {
       'the old operator is gone',
       async () => (await imagesIn(SYSTEM)) === IMAGE,
     );
+    await helm('test', 'atomic-operator', '-n', SYSTEM);
     await this.backups.take('before-the-servers');
     await this.cluster.ready(3);
     await this.callers.continue();
@@ -169,7 +180,11 @@ class Upgrade {
 
   async upgradeServers(): Promise<void> {
     expect(await this.plugin('status', 'counters')).toContain('counters-2');
-    await this.rollOut({ version: VERSION, image: { repository: REPOSITORY } }, IMAGE);
+    await this.plugin('backup', 'counters', '--timeout=4m');
+    // The guide sets only the version, which is enough once it differs from the latest release's.
+    const isRaised = LATEST_RELEASE.version !== VERSION;
+    const image = isRaised ? undefined : { repository: REPOSITORY };
+    await this.rollOut({ version: VERSION, image }, IMAGE);
     await this.callers.until('a backup of the new version is complete', async () => {
       return (await this.cluster.status()).backup?.lastComplete?.version === VERSION;
     });
@@ -185,6 +200,36 @@ class Upgrade {
     });
     await this.cluster.ready(3);
     await this.callers.continue();
+  }
+
+  /** Stops the callers, and checks that each acknowledged add was applied exactly once. */
+  async finishCallers(): Promise<void> {
+    await this.callers.finish();
+    const numbers = this.callers.values.toSorted((a, b) => a - b);
+    expect(numbers.find((number, at) => number !== at + 1)).toBeUndefined();
+    expect(await ordersIn(this.cluster)).toBe(numbers.length);
+  }
+
+  /** Needs a backup named `old`, in which `stock` is 7. Leaves the cluster read-only. */
+  async goBackToOldBackup(): Promise<void> {
+    expect(await this.cluster.operation('counters-0', 'exchange', 'stock', '99')).toBe('7');
+    const plan = await this.#recover('plan', '--from-backup=old');
+    const [, hash = ''] = /--plan (\w+)/.exec(plan) ?? [];
+    await this.#recover('approve', `--plan=${hash}`, '--yes');
+    expect(await this.cluster.valueOf('stock')).toBe('7');
+  }
+
+  async reopen(): Promise<void> {
+    await this.#recover('reopen');
+    await this.cluster.ready(3);
+    await this.cluster.conditionIs('SequencesReady', 'True/Protected');
+    expect(await this.cluster.operation('counters-0', 'add', 'stock')).toBe('8');
+    const next = await this.cluster.operation('counters-0', 'add', 'orders', '--keyspace=shop');
+    expect(Number(next)).toBeGreaterThan(this.callers.values.length);
+  }
+
+  #recover(command: string, ...flags: readonly string[]): Promise<string> {
+    return this.plugin('recover', command, 'counters', ...flags, '--timeout=4m');
   }
 
   plugin(...args: readonly string[]): Promise<string> {
@@ -239,31 +284,65 @@ it('names no placeholder image in its manifests', () => {
 describe('from 0.4.0', () => {
   const step = stepsOf(it);
   const upgrade = setUpUpgrade('0.4.0');
+  const { cluster: upgraded, backups, callers } = upgrade;
 
   step('installs it from its files, with issued TLS, users, backups and sequences', async () => {
     await upgrade.installOperator();
-    await upgrade.create({ tls: {}, sequences: SEQUENCES });
-    await upgrade.cluster.conditionIs('SequencesReady', 'True/Protected');
+    await upgrade.create({ tls: {}, sequences: ['orders', 'tickets', 'fence:'].map(ruleFor) });
+    await upgraded.conditionIs('SequencesReady', 'True/Protected');
     await upgrade.startCallers();
+  });
+
+  // From here on, a lost lock, a second holder or a fencing number that does not rise fails a step.
+  step('takes locks, and backs up while one is held', async () => {
+    await callers.start('lockHolder', 'lockTurns');
+    await upgraded.operation('counters-0', 'exchange', 'stock', '7');
+    await backups.take('old');
   });
 
   step('upgrades the operator under load, which restarts no member and still backs up', () =>
     upgrade.upgradeOperator(),
   );
 
-  step('upgrades the servers without a failed call or a repeated number', async () => {
-    await upgrade.upgradeServers();
-    await upgrade.callers.finish();
-    expect(await ordersIn(upgrade.cluster)).toBe(upgrade.callers.values.length);
+  step('takes a further range for the old servers', async () => {
+    const add = ['add', 'tickets', String(STEP * 0.4), '--keyspace=shop'];
+    await callers.until('the sequence has left its first range', async () => {
+      // The third add fails until the next range has arrived.
+      return Number(await upgraded.operation('counters-0', ...add).catch(() => 0)) > STEP;
+    });
+    await upgraded.conditionIs('SequencesReady', 'True/Protected');
+  });
+
+  step('upgrades the servers under load, and then backs up by itself', () =>
+    upgrade.upgradeServers(),
+  );
+
+  step('has kept its locks and writes, and has neither repeated nor skipped a number', () =>
+    upgrade.finishCallers(),
+  );
+
+  step('goes back to the backup of 0.4.0 in place', () => upgrade.goBackToOldBackup());
+
+  step('reopens, and continues above every number that it has issued', () => upgrade.reopen());
+
+  step('grants a lock with a higher fencing number than before the recovery', async () => {
+    const lock = ['lock', 'recovered', '--keyspace=shop', '--timeout-ms=60000'];
+    const fence = await upgraded.client(
+      'counters-0',
+      ...lock,
+      '--',
+      'sh',
+      '-c',
+      'echo $ATOMIC_LOCK_FENCE',
+    );
+    expect(Number(fence)).toBeGreaterThan(callers.highestFence);
   });
 });
 
 describe('from 0.3.0', () => {
   const step = stepsOf(it);
   const upgrade = setUpUpgrade('0.3.0');
-  const { cluster: upgraded, backups, callers } = upgrade;
-  const recover = (command: string, ...flags: readonly string[]) =>
-    upgrade.plugin('recover', command, 'counters', ...flags, '--timeout=4m');
+  const { cluster: upgraded, backups } = upgrade;
 
   step('installs it from its files, with issued TLS, users, backups and sequences', async () => {
     await upgrade.installOperator();
@@ -303,28 +382,13 @@ describe('from 0.3.0', () => {
 
   step('applies that limit', () => upgraded.usersApplied());
 
-  step('has failed no call, and has neither repeated nor skipped a number', async () => {
-    await callers.finish();
-    const numbers = callers.values.toSorted((a, b) => a - b);
-    expect(numbers.find((number, at) => number !== at + 1)).toBeUndefined();
-    expect(await ordersIn(upgraded)).toBe(numbers.length);
-  });
+  step('has failed no call, and has neither repeated nor skipped a number', () =>
+    upgrade.finishCallers(),
+  );
 
-  step('goes back to the backup of 0.3.0 in place', async () => {
-    expect(await upgraded.operation('counters-0', 'exchange', 'stock', '99')).toBe('7');
-    const [, hash = ''] = /--plan (\w+)/.exec(await recover('plan', '--from-backup=old')) ?? [];
-    await recover('approve', `--plan=${hash}`, '--yes');
-    expect(await upgraded.valueOf('stock')).toBe('7');
-  });
+  step('goes back to the backup of 0.3.0 in place', () => upgrade.goBackToOldBackup());
 
-  step('reopens, and continues above every number that it has issued', async () => {
-    await recover('reopen');
-    await upgraded.ready(3);
-    await upgraded.conditionIs('SequencesReady', 'True/Protected');
-    expect(await upgraded.operation('counters-0', 'add', 'stock')).toBe('8');
-    const next = await upgraded.operation('counters-0', 'add', 'orders', '--keyspace=shop');
-    expect(Number(next)).toBeGreaterThan(callers.values.length);
-  });
+  step('reopens, and continues above every number that it has issued', () => upgrade.reopen());
 });
 
 describe('from 0.2.0', () => {

@@ -1,24 +1,26 @@
-// Adds 1 to a counter over TLS and prints each outcome as a line of JSON, until standard input ends.
+// Counts or locks over TLS and prints each outcome as a line of JSON, until standard input ends.
 // It runs in a pod; see tls-callers.ts. Arguments: SECRET_FOLDER CLIENT_MODULE KEY CALLER...
 import { Redis } from 'ioredis';
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import type * as library from '../../../client/index.ts';
+import { LockCallers } from './lock-callers.ts';
 
-/** Only `keptClient` reuses a connection. The clients use gRPC. */
-export type Caller = 'keptClient' | 'newClient' | 'newRedis';
+/** `newClient` and `newRedis` connect for each call. All but `newRedis` use gRPC. */
+export type Caller = 'keptClient' | 'newClient' | 'newRedis' | 'lockHolder' | 'lockTurns';
 
 export type Call = {
   readonly caller: Caller;
   readonly durationMs: number;
   readonly value?: number;
+  readonly fence?: number;
   readonly error?: string;
   /** The certificate that the Redis port has presented. */
   readonly shown?: { readonly serialNumber: string; readonly issuer: string } | undefined;
 };
 
-const PACE_MS = { keptClient: 20, newClient: 500, newRedis: 250 };
+const PACE_MS = { keptClient: 20, newClient: 500, newRedis: 250, lockHolder: 250, lockTurns: 20 };
 /** On a busy machine, a call can take longer than the default. */
 const TIMEOUT_MS = 60_000;
 
@@ -29,6 +31,8 @@ const file = (name: string): string => readFileSync(`${folder}/${name}`, 'utf8')
 const newClient = () =>
   connect({ url: file('grpc-uri'), tls: { caFile: `${folder}/ca.crt` }, timeoutMs: TIMEOUT_MS });
 const kept = newClient();
+let locks: LockCallers | undefined;
+const lockCallers = () => (locks ??= new LockCallers(newClient));
 
 async function addWithNewClient() {
   const client = newClient();
@@ -57,20 +61,26 @@ async function addWithNewRedis() {
   }
 }
 
-const ADD = {
+const CALLS = {
   keptClient: async () => ({ value: Number((await kept.add(key)).value) }),
   newClient: addWithNewClient,
   newRedis: addWithNewRedis,
+  lockHolder: () => lockCallers().hold(),
+  lockTurns: () => lockCallers().takeTurns(),
 };
 
-async function count(caller: Caller): Promise<void> {
+async function report(caller: Caller, send: () => Promise<Partial<Call>>): Promise<void> {
+  const startMs = Date.now();
+  const outcome = await send().catch((error: unknown) => ({
+    error: `${new Date().toISOString()} ${caller}: ${String(error)}`,
+  }));
+  const call: Call = { caller, durationMs: Date.now() - startMs, ...outcome };
+  process.stdout.write(`${JSON.stringify(call)}\n`);
+}
+
+async function repeat(caller: Caller): Promise<void> {
   while (!process.stdin.readableEnded) {
-    const startMs = Date.now();
-    const outcome = await ADD[caller]().catch((error: unknown) => ({
-      error: `${new Date().toISOString()} ${caller}: ${String(error)}`,
-    }));
-    const call: Call = { caller, durationMs: Date.now() - startMs, ...outcome };
-    process.stdout.write(`${JSON.stringify(call)}\n`);
+    await report(caller, CALLS[caller]);
     await pause(PACE_MS[caller]);
   }
 }
@@ -78,5 +88,11 @@ async function count(caller: Caller): Promise<void> {
 process.stdin.resume();
 // The rules of a Service reach the nodes some time after its pods are ready.
 await kept.get(key);
-await Promise.all((callers as Caller[]).map(count));
+await Promise.all((callers as Caller[]).map(repeat));
 await kept.close();
+if (locks !== undefined)
+  await report('lockHolder', () =>
+    lockCallers()
+      .close()
+      .then(() => ({})),
+  );

@@ -15,7 +15,7 @@ const OTHER_CLIENT = '/tmp/client.mjs';
 /** With this many new connections, it is practically certain that each of three members gets one. */
 const CALLS_TO_ALL_MEMBERS = 25;
 
-/** Callers that add to one counter over TLS, from a pod that has nothing but the Secret of a user. */
+/** Callers that add to one counter or use locks over TLS, from a pod that has only the Secret of a user. */
 export class TlsCallers implements AsyncDisposable {
   readonly #calls: Call[] = [];
   readonly #cluster: ClusterUnderTest;
@@ -35,6 +35,11 @@ export class TlsCallers implements AsyncDisposable {
   /** The numbers that the callers have got, in the order of their arrival. */
   get values(): readonly number[] {
     return this.#calls.flatMap(({ value }) => value ?? []);
+  }
+
+  /** The highest fencing number that a caller has got, or 0. */
+  get highestFence(): number {
+    return this.#calls.reduce((highest, { fence = 0 }) => Math.max(highest, fence), 0);
   }
 
   /** The certificates that the Redis port has presented, one for each call. */
@@ -71,11 +76,11 @@ export class TlsCallers implements AsyncDisposable {
     await this.continue();
   }
 
-  /** Waits until every caller has got a further number. */
+  /** Waits until every caller has succeeded once more. */
   async continue(): Promise<void> {
     const from = this.#calls.length;
     await this.until('every caller counts', () => {
-      const succeeded = this.#calls.slice(from).filter(({ value }) => value !== undefined);
+      const succeeded = this.#calls.slice(from).filter(({ error }) => error === undefined);
       return new Set(succeeded.map(({ caller }) => caller)).size === this.#callers.size;
     });
   }
