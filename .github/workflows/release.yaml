@@ -24,12 +24,19 @@ jobs:
         with:
           node-version-file: .nvmrc
           package-manager-cache: false
-      - uses: azure/setup-helm@1a275c3b69536ee54be43f2070a358922e12c8d4 # v4.3.1
+      - uses: azure/setup-helm@dda3372f752e03dde6b3237bc9431cdc2f7a02a2 # v5.0.0
         with:
           version: v4.2.0
       - name: Choose the registry path, which must be lowercase
         id: registry
         run: echo "name=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" >>"$GITHUB_OUTPUT"
+      # npm rejects provenance from a repository that the package does not name.
+      - name: Name the repository in the packages
+        run: |
+          url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git
+          for folder in . client server/library; do
+            (cd "$folder" && npm pkg set repository.type=git "repository.url=$url" "repository.directory=$folder")
+          done
       - name: Check the tag and build the release files
         env:
           REGISTRY: ${{ steps.registry.outputs.name }}
@@ -40,10 +47,40 @@ jobs:
         run: |
           tar -cf release.tar dist/release dist/image deploy/Dockerfile .dockerignore
           echo "sha256=$(sha256sum release.tar)" >>"$GITHUB_OUTPUT"
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: release
           path: release.tar
+
+  # A separate job, so that the site's generator cannot change the release files.
+  site:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: read
+    outputs:
+      sha256: ${{ steps.archive.outputs.sha256 }}
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
+        with:
+          node-version-file: .nvmrc
+          package-manager-cache: false
+      - name: Build the site
+        env:
+          DOCS_BASE: ${{ vars.DOCS_BASE || format('/{0}/', github.event.repository.name) }}
+        run: npm run docs
+      - name: Archive the site
+        id: archive
+        run: |
+          tar -cf site.tar dist/site
+          echo "sha256=$(sha256sum site.tar)" >>"$GITHUB_OUTPUT"
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: site
+          path: site.tar
 
   ci:
     needs: build
@@ -51,9 +88,10 @@ jobs:
     permissions:
       contents: read
 
-  # Signs with the workflow's identity, so it runs none of the project's code.
+  # This job and the following ones can publish, so they run none of the project's code.
+  # test/unit/scripts/workflows.test.ts lists what they may run.
   push:
-    needs: [build, ci]
+    needs: [build, site, ci]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
@@ -62,18 +100,21 @@ jobs:
     env:
       REGISTRY: ${{ needs.build.outputs.registry }}
     steps:
-      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: release
-      # Any job of this run can replace an artifact, but not the output of another job.
+          path: artifact
+      # Any job of this run can replace an artifact, but not the output of another job. Files that
+      # were added beside the archive, such as an .npmrc, stay in a folder that no later step uses.
       - name: Extract the release files
+        working-directory: artifact
         env:
           SHA256: ${{ needs.build.outputs.sha256 }}
         run: |
           sha256sum --check <<<"$SHA256"
-          tar --preserve-permissions -xf release.tar
+          tar --preserve-permissions -xf release.tar -C ..
       - uses: sigstore/cosign-installer@faadad0cce49287aee09b3a48701e75088a2c6ad # v4.0.0
-      - uses: azure/setup-helm@1a275c3b69536ee54be43f2070a358922e12c8d4 # v4.3.1
+      - uses: azure/setup-helm@dda3372f752e03dde6b3237bc9431cdc2f7a02a2 # v5.0.0
         with:
           version: v4.2.0
       - name: Log in
@@ -102,10 +143,85 @@ jobs:
           done
       - name: Sign the checksums
         run: cosign sign-blob --yes --bundle SHA256SUMS.sigstore.json dist/release/SHA256SUMS
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: signature
           path: SHA256SUMS.sigstore.json
+
+  # npm trusts the identity of this job, so there is no token. See "Release" in CONTRIBUTING.md.
+  npm:
+    needs: [build, push]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    environment: npm
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
+        with:
+          node-version: 24.21.0
+          package-manager-cache: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: release
+          path: artifact
+      - name: Extract the release files
+        working-directory: artifact
+        env:
+          SHA256: ${{ needs.build.outputs.sha256 }}
+        run: |
+          sha256sum --check <<<"$SHA256"
+          tar -xf release.tar -C .. dist/release
+      # A version can be published only once, so a repeated job skips the packages that are done.
+      - name: Publish the packages
+        env:
+          NPM_CONFIG_PROVENANCE: true
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          for name in atomicraft atomicraft-client atomicraft-raft; do
+            tarball=./dist/release/$name-$version.tgz
+            published=$(npm view --silent "$name@$version" dist.shasum) || published=
+            if [ -z "$published" ]; then
+              npm publish "$tarball" --ignore-scripts --access public
+            elif [ "$published" = "$(sha1sum "$tarball" | cut -d ' ' -f 1)" ]; then
+              echo "$name@$version is already published"
+            else
+              echo "the registry has $name@$version with other contents: release a new version" >&2
+              exit 1
+            fi
+          done
+
+  pages:
+    needs: [site, npm]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    permissions:
+      pages: write
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: site
+          path: artifact
+      - name: Extract the site
+        working-directory: artifact
+        env:
+          SHA256: ${{ needs.site.outputs.sha256 }}
+        run: |
+          sha256sum --check <<<"$SHA256"
+          tar -xf site.tar -C .. dist/site
+      # A deployment fails if two attempts of this job have used the same name.
+      - uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0
+        with:
+          name: pages-${{ github.run_attempt }}
+          path: dist/site
+      - uses: actions/deploy-pages@cd2ce8fcbc39b97be8ca5fce6e763baed58fa128 # v5.0.0
+        id: deploy
+        with:
+          artifact_name: pages-${{ github.run_attempt }}
 
   draft:
     needs: [build, push]
@@ -114,16 +230,18 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: release
+          path: artifact
       - name: Extract the release files
+        working-directory: artifact
         env:
           SHA256: ${{ needs.build.outputs.sha256 }}
         run: |
           sha256sum --check <<<"$SHA256"
-          tar -xf release.tar dist/release
-      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
+          tar -xf release.tar -C .. dist/release
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: signature
           path: signature

@@ -1,16 +1,19 @@
-// Packs the packages, installs each alone into an empty project, and uses them as documented.
+// Publishes the packages to a local registry, installs each alone into an empty project,
+// and uses them as documented.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cpSync, readFileSync } from 'node:fs';
+import assert from 'node:assert/strict';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageVersion } from '../../common/process/version.ts';
-import { leasePorts } from '../support/network/port-lease.ts';
+import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { codeBlock } from '../support/documents/readme-commands.ts';
 import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
 import { reflect } from '../support/network/reflection.ts';
 import { requires } from '../support/requires.ts';
-import { oldestNodeVersion, Project } from './project.ts';
 import { followRaftReadme } from './raft-readme.ts';
+import { oldestNodeVersion, Project, type Output } from './project.ts';
+import { Registry } from './registry.ts';
 import { snippetsOf } from './snippets.ts';
 
 const CLIENT_BYTES_MAX = 20_000_000;
@@ -36,15 +39,26 @@ const root = new Project();
 const client = new Project();
 const raft = new Project();
 const oldNode = new Project();
+const registry = new Registry();
+let secondAttempt: Output;
 
 beforeAll(async () => {
-  await root.installPacked('.');
-  await client.installPacked('client');
-  await raft.installPacked('server/library');
+  await Promise.all([registry.start(leasePort()), registry.pack('.')]);
+  // The first attempt fails after one package, because the next tarball is missing.
+  await assert.rejects(registry.publish(), /ENOENT.*atomicraft-client/);
+  await registry.pack('client');
+  await registry.pack('server/library');
+  secondAttempt = await registry.publish();
+  await Promise.all([
+    registry.install('.', root),
+    registry.install('client', client),
+    registry.install('server/library', raft),
+  ]);
   if (process.platform === 'linux') await oldNode.installNode(OLDEST_NODE);
 });
 
-afterAll(() => {
+afterAll(async () => {
+  await registry[Symbol.asyncDispose]();
   for (const project of [root, client, raft, oldNode]) project.remove();
 });
 
@@ -83,13 +97,42 @@ describe.each([
   { folder: 'client', project: client, profile: 'strict' },
   // Module resolution older than Node 16 cannot find the subpath `./core`.
   { folder: 'server/library', project: raft, profile: 'node16' },
-])('the tarball of $folder', ({ project, profile }) => {
+])('the tarball of $folder', ({ folder, project, profile }) => {
   it('has a manifest that publint accepts', async () => {
-    await project.run('publint', 'run', '--strict', project.tarball());
+    await project.run('publint', 'run', '--strict', registry.tarball(folder));
   });
 
   it(`has types that resolve in the profile ${profile} of attw`, async () => {
-    await project.run('attw', '--profile', profile, '--no-definitely-typed', project.tarball());
+    await project.run(
+      'attw',
+      '--profile',
+      profile,
+      '--no-definitely-typed',
+      registry.tarball(folder),
+    );
+  });
+});
+
+describe('the release workflow', () => {
+  const version = packageVersion();
+
+  it('publishes only the missing packages after a failure', () => {
+    expect(secondAttempt.stdout.trim().split('\n')).toEqual([
+      `atomicraft@${version} is already published`,
+      `+ atomicraft-client@${version}`,
+      `+ atomicraft-raft@${version}`,
+    ]);
+  });
+
+  it('fails if the registry has the version with other contents', async () => {
+    const tarball = registry.tarball('.');
+    const original = readFileSync(tarball);
+    writeFileSync(tarball, 'another build');
+    try {
+      await expect(registry.publish()).rejects.toThrow(`atomicraft@${version} with other contents`);
+    } finally {
+      writeFileSync(tarball, original);
+    }
   });
 });
 
@@ -100,11 +143,12 @@ describe('the installed packages', () => {
   });
 
   it('have the notices of the third-party code that they contain', async () => {
-    const notices = async (project: Project): Promise<string> =>
-      (await project.run('tar', '-xOf', project.tarball(), 'package/dist/THIRD-PARTY-NOTICES'))
+    const notices = async (folder: string): Promise<string> =>
+      (await root.run('tar', '-xOf', registry.tarball(folder), 'package/dist/THIRD-PARTY-NOTICES'))
         .stdout;
-    expect(await notices(root)).toMatch(/^@grpc\/grpc-js [^]*Lua\.org, PUC-Rio/m);
-    expect(await notices(client)).toContain('Google Inc.');
+    expect(await notices('.')).toMatch(/^@grpc\/grpc-js [^]*Lua\.org, PUC-Rio/m);
+    expect(await notices('.')).toMatch(/^@prometheus-io\/client .*Apache-2/m);
+    expect(await notices('client')).toContain('Google Inc.');
   });
 
   it('keep the client within 20 MB', () => {

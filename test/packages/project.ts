@@ -45,13 +45,6 @@ export class Project {
     await this.install(`./${stdout.trim()}`);
   }
 
-  /** Returns the path of the tarball that `installPacked` has written. */
-  tarball(): string {
-    const name = readdirSync(this.folder).find((file) => file.endsWith('.tgz'));
-    if (name === undefined) throw new Error(`${this.folder} holds no tarball`);
-    return join(this.folder, name);
-  }
-
   /** Installs a Linux build of Node as `node_modules/.bin/node`. */
   async installNode(version: string): Promise<void> {
     await this.install(`node-linux-${process.arch}@${version}`);
