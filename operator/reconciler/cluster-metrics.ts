@@ -142,7 +142,7 @@ export class ClusterMetrics implements Worker {
 
   #addClusterGauge({ name, help, labelNames = [], samples }: ClusterGauge): void {
     const { registry, stores } = this.#options;
-    const gauge: Gauge = new Gauge({
+    const gauge: Gauge<string> = new Gauge({
       name,
       help,
       registers: [registry],
