@@ -342,7 +342,7 @@ module.exports = {
     forbid(
       'plugin-is-not-imported',
       "The plugin runs on an administrator's machine, not in the cluster.",
-      { pathNot: ['^operator/plugin/', '^test/'] },
+      { pathNot: ['^operator/plugin/', '^scripts/docs/', '^test/'] },
       { path: '^operator/plugin/' },
     ),
     onlyIn('@grpc/grpc-js', [
