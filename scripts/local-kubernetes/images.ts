@@ -102,7 +102,7 @@ async function fillProductImage(root: string): Promise<void> {
   await bundle({ entryPoints: ['client/index.ts'], outfile, format: 'esm' });
 }
 
-async function copyBusybox(root: string): Promise<void> {
+export async function copyBusybox(root: string): Promise<void> {
   const to = join(root, BUSYBOX);
   mkdirSync(dirname(to), { recursive: true });
   const isDynamic = await succeeds('ldd', [BUSYBOX]);
@@ -122,7 +122,8 @@ async function copyProgram(program: string, to: string, root: string): Promise<v
   }
 }
 
-async function pack(
+/** Writes the archive of an image whose files `fill` puts into an empty folder. */
+export async function pack(
   image: Image,
   fill: (root: string) => Promise<void>,
   archive = join(IMAGES_FOLDER, `${basename(image.reference).replace(':', '-')}.tar`),

@@ -17,22 +17,6 @@ const commandOf = (name: string) => [process.execPath, 'scripts/example.ts', nam
 const run = (name: string): Promise<string> => runRecipe(commandOf(name), cluster.conf);
 
 describe('the recipes', () => {
-  it('issue order numbers from a new block in each process', async () => {
-    expect(await run('order-numbers')).toBe(FIRST_OUTPUTS['order-numbers']);
-    expect(await run('order-numbers')).toMatch(/^order 101: book\n/);
-  });
-
-  it('neither oversell stock nor refill it', async () => {
-    expect(await run('stock')).toBe(FIRST_OUTPUTS.stock);
-    expect(await run('stock')).toBe('sold 0, left 0\n');
-  });
-
-  it('charge both quotas or neither', async () => {
-    expect(await run('quota')).toBe(FIRST_OUTPUTS.quota);
-    const keys = ['quota:user:ada', 'quota:user:bob', 'quota:tenant:acme'];
-    expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual([60n, 30n, 90n]);
-  });
-
   it('charge the real cost to both token budgets', async () => {
     expect(await run('token-budget')).toBe(FIRST_OUTPUTS['token-budget']);
     const tenants = [];
@@ -49,14 +33,48 @@ describe('the recipes', () => {
     await cluster.until('three have expired', async () => (await client.get('calls:ada')) === 7n);
     expect(await run('rolling-window')).toBe('admitted 3 of 25\n');
   });
+});
+
+describe('the patterns of the guides', () => {
+  it('neither oversell stock nor refill it', async () => {
+    for (const sold of [3, 0]) {
+      await client.create('seats', 3n);
+      const buyers = Array.from({ length: 10 }, () => client.add('seats', -1n, { min: 0n }));
+      expect((await Promise.all(buyers)).filter(({ applied }) => applied)).toHaveLength(sold);
+    }
+  });
+
+  it('charge both quotas or neither', async () => {
+    const failures = [];
+    for (const user of ['ada', 'ada', 'ada', 'bob', 'bob']) {
+      const { failedIndex } = await client.transaction([
+        { type: 'add', key: user, delta: 30n, max: 60n, ttlMs: 3_600_000 },
+        { type: 'add', key: 'acme', delta: 30n, max: 100n, ttlMs: 3_600_000 },
+      ]);
+      failures.push(failedIndex);
+    }
+    expect(failures).toEqual([undefined, undefined, 0, undefined, 1]);
+    const keys = ['ada', 'bob', 'acme'];
+    expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual([60n, 30n, 90n]);
+  });
 
   it('fence off the holder of a lock that has paused', async () => {
-    expect(await run('lock')).toBe(FIRST_OUTPUTS.lock);
-    expect(await run('lock')).toContain('bob: write 4 accepted\n');
+    const paused = await client.lock('report', { ttlMs: 1_000, renew: false });
+    const next = await client.lock('report');
+    expect(next.fence).toBeGreaterThan(paused.fence);
+    expect([await paused.release(), await next.release()]).toEqual([false, true]);
   });
 });
 
 describe('client.sequence', () => {
+  it('starts a new block in each client', async () => {
+    for (const first of [1n, 101n]) {
+      await using other = connect({ servers: cluster.conf, timeoutMs: 60_000 });
+      const numbers = other.sequence('orders', { blockSize: 100 });
+      expect([await numbers.next(), await numbers.next()]).toEqual([first, first + 1n]);
+    }
+  });
+
   it('gives concurrent callers of several sequences different numbers', async () => {
     const sequences = [1, 7, 100].map((blockSize) => client.sequence('shared', { blockSize }));
     const calls = sequences.flatMap((each) => Array.from({ length: 200 }, () => each.next()));

@@ -16,6 +16,8 @@ export type BuildOptions = {
   readonly target?: 'prebuilt';
   /** The build context, which also has the Dockerfile. Default: the project. */
   readonly context?: string;
+  /** The Dockerfile's path in the context. Default: deploy/Dockerfile. */
+  readonly file?: string;
   /** More flags for `buildah build`. */
   readonly flags?: readonly string[];
   /** More lines for the secret `npmrc`. */
@@ -60,7 +62,7 @@ export async function buildDockerfile(options: BuildOptions = {}): Promise<Built
 
 async function buildIn(
   folder: string,
-  { target, context = '.', flags = [], npmSettings = [] }: BuildOptions,
+  { target, context = '.', file = 'deploy/Dockerfile', flags = [], npmSettings = [] }: BuildOptions,
 ): Promise<Omit<BuiltImage, keyof Disposable>> {
   // A private store leaves the user's images alone, and vfs works on every file system.
   const store = join(folder, 'root');
@@ -72,7 +74,7 @@ async function buildIn(
   writeFileSync(npmrc, [...(await registrySettings()), ...npmSettings].join('\n'));
   await buildah(
     'build',
-    `--file=${join(context, 'deploy/Dockerfile')}`,
+    `--file=${join(context, file)}`,
     '--isolation=chroot',
     `--build-arg=NODE_IMAGE=${base}`,
     `--tag=${NAME}`,
@@ -114,10 +116,13 @@ export async function buildAndLoadImage(
     'AS prebuilt',
   );
   using image = await buildDockerfile({ context, ...(hasTargets && { target: 'prebuilt' }) });
-  const archive = await image.save(reference);
+  await loadIntoNodes(await image.save(reference));
+  return { addedBytes: image.addedBytes };
+}
+
+export async function loadIntoNodes(archive: string): Promise<void> {
   const nodes = (await kubectl('get', 'nodes', '-o=name')).split('\n');
   await Promise.all(nodes.map((_, at) => importImage(nodeAddress(at + 1), archive)));
-  return { addedBytes: image.addedBytes };
 }
 
 /** Returns the total size of an image's layers. They are uncompressed in both images. */

@@ -32,7 +32,8 @@ export function readmeSteps(text: string): { readonly command: string; readonly 
   });
 }
 
-function patternOf(line: string): string {
+/** Returns the pattern of one line of a listing. */
+export function patternOf(line: string): string {
   const literals = line.split('...').map((part) => part.replaceAll(/[^\w ]/g, '\\$&'));
   return `^${literals.join('.*').replaceAll(/ +/g, ' +')}$`;
 }

@@ -8,16 +8,10 @@ type Command = readonly [string, ...string[]];
 
 /** What the recipes that exit by themselves print when they run against a new group. */
 export const FIRST_OUTPUTS = {
-  'order-numbers': 'order 1: book\norder 2: lamp\norder 3: chair\n',
-  stock: 'sold 3, left 0\n',
-  quota:
-    'ada: allowed\nada: allowed\nada: over the user quota\n' +
-    'bob: allowed\nbob: over the tenant quota\n',
   'token-budget':
     'ada: used 2500 tokens\nada: used 2500 tokens\nada: over the user budget\n' +
     'bob: used 2500 tokens\nbob: over the tenant budget\n',
   'rolling-window': 'admitted 10 of 25\n',
-  lock: 'bob: write 2 accepted\nada: write 1 rejected\nreleased: ada false, bob true\n',
 };
 
 /** The result of `statusesOfTwoInstances` if the instances share their limit of five requests. */
