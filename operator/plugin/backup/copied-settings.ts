@@ -9,7 +9,7 @@ const NO_METADATA = { labels: undefined, annotations: undefined };
 
 /**
  * Returns a spec with the access rules and the capacity of `original`, overridden by `flags`. It has
- * nothing with which a copy could take the original's destination, numbers, addresses or Secrets.
+ * nothing with which a copy could take the original's destination, numbers or addresses.
  */
 export function copiedSettings(original: Spec, flags: Spec): Spec {
   const { users, tls, image, storage, pod, podTemplate } = original;
@@ -41,9 +41,13 @@ export function settingsWarning(original: AtomicClusterObject | undefined): stri
       ? 'the new cluster has only the user default, no TLS and no limit on the sources of ' +
         'connections; edit its spec, or restore another cluster with --like ORIGINAL'
       : `the new cluster has the users, access rules and size of ${original.metadata.name}, but ` +
-        'its own Secrets and certificates';
+        'its own generated passwords and certificates';
+  const shared = (original?.spec?.users ?? []).flatMap((user) => user.passwordSecretName ?? []);
   return [
     `warning: ${access}`,
+    ...[...new Set(shared)].map(
+      (name) => `warning: both clusters accept the passwords in the Secret ${name}`,
+    ),
     'warning: it takes no backups, its sequences issue no numbers, and its other counters can repeat ' +
       'numbers; to replace the original, see docs/guides/backup.md#restoring',
   ].join('\n');

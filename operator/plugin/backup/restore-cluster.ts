@@ -7,7 +7,7 @@ import { typeMetaOf } from '../../controller/kubernetes-object.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
-import { createCluster, findCluster } from '../kube/clusters.ts';
+import { createCluster } from '../kube/clusters.ts';
 import { followObject } from '../kube/follow-object.ts';
 import { phaseLine } from './backup-object.ts';
 import { copiedSettings, settingsWarning } from './copied-settings.ts';
@@ -34,7 +34,7 @@ export async function restoreCluster(
 ): Promise<void> {
   const { deps, terminal } = context;
   const original =
-    like === undefined ? await originalOf(restoreFrom, deps) : await findCluster(like, deps);
+    like === undefined ? await originalOf(restoreFrom, deps) : await namedOriginal(like, deps);
   const spec = original?.spec === undefined ? settings : copiedSettings(original.spec, settings);
   const desired: AtomicClusterObject = {
     ...typeMetaOf(ATOMIC_CLUSTER),
@@ -64,6 +64,19 @@ export async function restoreCluster(
     timeoutMs,
   };
   terminal.print(resultText(await followObject(cluster, followed, context)));
+}
+
+/** `backup` prints a command with --like, which may be run after the original is lost. */
+async function namedOriginal(
+  name: string,
+  { api, namespace }: PluginDependencies,
+): Promise<AtomicClusterObject> {
+  const found = await required(api).get<AtomicClusterObject>(ATOMIC_CLUSTER, { namespace, name });
+  if (found !== undefined) return found;
+  throw new PluginError(
+    `AtomicCluster ${name} not found in namespace ${namespace}; if it no longer exists, replace ` +
+      '--like with --dry-run, add your users, TLS and network policy to the manifest, and apply it',
+  );
 }
 
 /** Returns the cluster that the source names, if it still exists. A location names no cluster. */

@@ -161,6 +161,7 @@ describe('restore', () => {
     ['--backup nightly --volumes old', 2, 'pass exactly one of'],
     ['--volumes old --storage-size large', 2, 'invalid value for spec.storage.size'],
     ['--volumes old --like typo', 1, 'AtomicCluster typo not found'],
+    ['--from s3://backups/shop --like lost', 1, 'replace --like with --dry-run'],
     ['--backup missing', 1, 'AtomicBackup missing not found in namespace demo'],
     ['--backup nightly', 1, 'AtomicBackup nightly is Expired'],
   ])('creates nothing with the flags "%s"', async (flags, code, message) => {
@@ -220,6 +221,14 @@ describe('a restore beside the original cluster', () => {
       expect(err).toMatch(/size of old.*\n.*no backups, its sequences issue no numbers/);
     },
   );
+
+  it("warns that the passwords in a user's own Secret also work on the copy", async () => {
+    const users = [{ name: 'shop', passwordSecretName: 'vault' }];
+    const original = { metadata: { namespace: 'demo', name: 'own' }, spec: { users } };
+    run.kubernetes.api.put(ATOMIC_CLUSTER, original);
+    const { err } = await run.run(...RESTORE, '--like', 'own', '--no-wait');
+    expect(err).toContain('both clusters accept the passwords in the Secret vault');
+  });
 
   it('prefers the flags to the copied settings', async () => {
     const flags = '--like old --dry-run --replicas 1 --version 2.0.0 --storage-size 30Gi';
