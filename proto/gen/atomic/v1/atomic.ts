@@ -68,11 +68,14 @@ export const protobufFileName = "atomic/v1/atomic.proto";
 
 /** How fresh a read must be. */
 export const Consistency = {
-  /** CONSISTENCY_UNSPECIFIED - The same as linearizable. */
+  /** CONSISTENCY_UNSPECIFIED - The default, which is linearizable. */
   CONSISTENCY_UNSPECIFIED: 0,
-  /** CONSISTENCY_LINEARIZABLE - Confirmed by a quorum after the call arrived (ReadIndex). */
+  /** CONSISTENCY_LINEARIZABLE - The read sees every write that was acknowledged before the call. A quorum confirms this. */
   CONSISTENCY_LINEARIZABLE: 1,
-  /** CONSISTENCY_LEASE - Served under the leader lease if it is enabled and valid. Requires bounded clock drift. */
+  /**
+   * CONSISTENCY_LEASE - The leader skips the quorum check while its lease is enabled and valid. Requires bounded clock
+   * drift.
+   */
   CONSISTENCY_LEASE: 2,
   /** CONSISTENCY_MEMBER - Linearizable. The project's client sends such reads to any member instead of the leader. */
   CONSISTENCY_MEMBER: 3,
@@ -95,8 +98,12 @@ export namespace Consistency {
  * It requires a registered session; `request_id` is the simpler alternative.
  */
 export interface WriteId {
+  /** The ID that RegisterSession returned. */
   sessionId: number;
-  /** Starts at 1 and increases by one with each operation of the session. */
+  /**
+   * The number of this write. It starts at 1 and increases by one with each operation of the
+   * session.
+   */
   sequence: number;
   /**
    * The lowest sequence number whose result the client has not received. The server may discard the
@@ -107,21 +114,40 @@ export interface WriteId {
 }
 
 export interface AddRequest {
-  id?: bigint | undefined;
+  /** The key as a number. Set either `id` or `name`. */
+  id?:
+    | bigint
+    | undefined;
+  /** The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`. */
   name: string;
-  /** 1 if absent. */
+  /** The amount to add, which may be negative. Default: 1. */
   delta?:
     | bigint
     | undefined;
-  /** Inclusive bounds of the result. */
-  min?: bigint | undefined;
+  /** The lowest allowed result. Default: no bound. */
+  min?:
+    | bigint
+    | undefined;
+  /** The highest allowed result. It must not be below `min`. Default: no bound. */
   max?:
     | bigint
     | undefined;
-  /** Set only if the key has no TTL, so repeated calls form a fixed window. */
-  ttl?: Duration | undefined;
+  /**
+   * The time until the key expires. It applies only if the key has no TTL yet, so repeated calls
+   * form a fixed window.
+   */
+  ttl?:
+    | Duration
+    | undefined;
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
-  /** Stores the bound instead of rejecting a sum beyond it, even if the value was beyond it too. */
+  /**
+   * If the sum is beyond `min` or `max`, stores that bound instead of rejecting the call. This also
+   * applies if the value was already beyond the bound.
+   */
   saturate: boolean;
 }
 
@@ -147,13 +173,22 @@ export interface AddResponse {
 }
 
 export interface GetRequest {
-  id?: bigint | undefined;
+  /** The key as a number. Set either `id` or `name`. */
+  id?:
+    | bigint
+    | undefined;
+  /** How fresh the value must be. Default: linearizable. */
   consistency: Consistency;
+  /** The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`. */
   name: string;
 }
 
 export interface GetResponse {
-  value?: bigint | undefined;
+  /** The value of the counter, or 0 if the key does not exist. */
+  value?:
+    | bigint
+    | undefined;
+  /** Whether the key exists. */
   exists?:
     | boolean
     | undefined;
@@ -162,9 +197,19 @@ export interface GetResponse {
 }
 
 export interface ExchangeRequest {
-  id?: bigint | undefined;
-  value?: bigint | undefined;
-  writeId?: WriteId | undefined;
+  /** The key as a number. Set either `id` or `name`. */
+  id?:
+    | bigint
+    | undefined;
+  /** Required. The value to store. */
+  value?:
+    | bigint
+    | undefined;
+  /** Makes retries safe within a registered session. `request_id` is the simpler alternative. */
+  writeId?:
+    | WriteId
+    | undefined;
+  /** The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`. */
   name: string;
   /** Replaces the key's TTL. If absent, the key keeps its TTL. */
   ttl?:
@@ -172,10 +217,15 @@ export interface ExchangeRequest {
     | undefined;
   /** Stores the value only if the key does not exist. */
   ifAbsent: boolean;
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
 }
 
 export interface ExchangeResponse {
+  /** The value before the call, or 0 if the key did not exist. */
   oldValue?:
     | bigint
     | undefined;
@@ -188,14 +238,28 @@ export interface ExchangeResponse {
 }
 
 export interface CompareExchangeRequest {
+  /** The key as a number. Set either `id` or `name`. */
   id?:
     | bigint
     | undefined;
-  /** An absent key equals 0. */
-  expectedValue?: bigint | undefined;
-  newValue?: bigint | undefined;
-  writeId?: WriteId | undefined;
+  /** Required. The value that the counter must have. An absent key equals 0. */
+  expectedValue?:
+    | bigint
+    | undefined;
+  /** Required. The value to store if the counter has `expected_value`. */
+  newValue?:
+    | bigint
+    | undefined;
+  /** Makes retries safe within a registered session. `request_id` is the simpler alternative. */
+  writeId?:
+    | WriteId
+    | undefined;
+  /** The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`. */
   name: string;
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
 }
 
@@ -204,7 +268,7 @@ export interface CompareExchangeResponse {
   exchanged?:
     | boolean
     | undefined;
-  /** The value before the call. */
+  /** The value before the call, or 0 if the key did not exist. */
   oldValue?:
     | bigint
     | undefined;
@@ -213,15 +277,25 @@ export interface CompareExchangeResponse {
 }
 
 export interface DeleteRequest {
-  id?: bigint | undefined;
+  /** The key as a number. Set either `id` or `name`. */
+  id?:
+    | bigint
+    | undefined;
+  /** The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`. */
   name: string;
   /** Deletes the key only if it has this value. An absent key equals 0. */
-  expectedValue?: bigint | undefined;
+  expectedValue?:
+    | bigint
+    | undefined;
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
 }
 
 export interface DeleteResponse {
-  /** The value before the call. */
+  /** The value before the call, or 0 if the key did not exist. */
   oldValue?:
     | bigint
     | undefined;
@@ -234,14 +308,25 @@ export interface DeleteResponse {
 }
 
 export interface ExpireRequest {
-  id?: bigint | undefined;
+  /** The key as a number. Set either `id` or `name`. */
+  id?:
+    | bigint
+    | undefined;
+  /** The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`. */
   name: string;
   /** The new TTL. If absent, the key no longer expires. */
-  ttl?: Duration | undefined;
+  ttl?:
+    | Duration
+    | undefined;
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
 }
 
 export interface ExpireResponse {
+  /** The value of the counter, or 0 if the key does not exist. */
   value?:
     | bigint
     | undefined;
@@ -254,19 +339,35 @@ export interface ExpireResponse {
 }
 
 export interface ThrottleRequest {
-  id?: bigint | undefined;
+  /** The key as a number. Set either `id` or `name`. */
+  id?:
+    | bigint
+    | undefined;
+  /** The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`. */
   name: string;
-  /** The tokens that the bucket gains in each period. At least 1. */
-  count?: bigint | undefined;
+  /** Required. The tokens that the bucket gains in each period. At least 1. */
+  count?:
+    | bigint
+    | undefined;
+  /** Required. The time in which the bucket gains `count` tokens, from 1 ms to 100 years. */
   period?:
     | Duration
     | undefined;
-  /** The tokens to take; 1 if absent. 0 only reads, and a negative cost refunds tokens, up to `burst`. */
+  /**
+   * The tokens to take. 0 only reads, and a negative cost refunds tokens, up to `burst`. Default:
+   * 1.
+   */
   cost?:
     | bigint
     | undefined;
-  /** The capacity of the bucket, which starts full; `count` if absent. */
-  burst?: bigint | undefined;
+  /** The capacity of the bucket in tokens, at least 1. The bucket starts full. Default: `count`. */
+  burst?:
+    | bigint
+    | undefined;
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
   /** Takes the cost even if the bucket holds less. Later calls wait until the debt is paid off. */
   allowDebt: boolean;
@@ -294,8 +395,9 @@ export interface ThrottleResponse {
 
 export interface ReserveRequest {
   /**
-   * 1 to 512 bytes, such as a UUID. Repeating a live ID with the same arguments succeeds and adds
-   * nothing; other arguments fail with INVALID_ARGUMENT.
+   * An ID that you choose for the reservation, in 1 to 512 bytes, such as a UUID. Repeating a live
+   * ID with the same arguments succeeds and adds nothing; other arguments fail with
+   * INVALID_ARGUMENT.
    */
   reservationId: string;
   /** Required. The time after which the reservation expires. */
@@ -304,24 +406,35 @@ export interface ReserveRequest {
     | undefined;
   /** Keeps the amounts in the counters at expiry, instead of returning them. */
   keepOnExpiry: boolean;
-  /** 1 to 16. */
+  /** The amounts to hold, on 1 to 16 keys. */
   holds: Hold[];
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
 }
 
 /** An amount to hold on one key. */
 export interface Hold {
-  id?: bigint | undefined;
+  /** The key as a number. Set either `id` or `name`. */
+  id?:
+    | bigint
+    | undefined;
+  /** The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`. */
   name: string;
-  /** At least 1. */
+  /** Required. The amount to add to the key and hold. At least 1. */
   amount?:
     | bigint
     | undefined;
-  /** Required. The inclusive bound of the key's value, which includes all held amounts. */
+  /** Required. The highest allowed value of the key, including all held amounts. */
   max?:
     | bigint
     | undefined;
-  /** The TTL of the key, set only if it has none. Its end also forgets the key's holds. */
+  /**
+   * The time until the key expires. It applies only if the key has no TTL yet. The holds on a key
+   * expire with the key.
+   */
   ttl?: Duration | undefined;
 }
 
@@ -330,21 +443,29 @@ export interface ReserveResponse {
   applied?:
     | boolean
     | undefined;
-  /** The position of that key, from 0. */
+  /**
+   * If `applied` is false, the position in `holds` of the key that would exceed its maximum, from
+   * 0.
+   */
   failedIndex?:
     | number
     | undefined;
-  /** The value of each key after the call. */
+  /** The value of each key after the call, in the order of `holds`. */
   values: bigint[];
 }
 
 export interface SettleRequest {
+  /** The ID that was passed to Reserve. */
   reservationId: string;
   /**
-   * One amount for all keys, or one for each. Each is at least 0, and 0 releases the hold. No
-   * maximum applies, and the sum saturates at int64.
+   * The amounts actually used: one for all keys, or one for each hold. Each is at least 0, and 0
+   * releases the hold. The hold's `max` does not apply, and the sum stops at the limit of an int64.
    */
   amounts: bigint[];
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
 }
 
@@ -357,9 +478,19 @@ export interface SettleResponse {
 }
 
 export interface ExtendRequest {
+  /** The ID that was passed to Reserve, or the token of a lock. */
   reservationId: string;
-  /** Required. It counts from now, and may be shorter than the remaining time. */
-  ttl?: Duration | undefined;
+  /**
+   * Required. The time from now until the reservation expires. It may be shorter than the remaining
+   * time.
+   */
+  ttl?:
+    | Duration
+    | undefined;
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
 }
 
@@ -369,11 +500,17 @@ export interface ExtendResponse {
 }
 
 export interface LockRequest {
-  /** 1 to 512 bytes. While the lock is held, the key with this name rejects other writes. */
+  /**
+   * The name of the lock, in 1 to 512 bytes. While the lock is held, the key with this name rejects
+   * other writes.
+   */
   name: string;
   /** Identifies the holder, in 1 to 512 bytes. Use a new random token, such as a UUID, for each lock. */
   token: string;
-  /** Required. It counts from the grant. A repeated call never shortens the remaining time. */
+  /**
+   * Required. The time from the grant until the lock expires. A repeated call never shortens the
+   * remaining time.
+   */
   ttl?:
     | Duration
     | undefined;
@@ -389,7 +526,10 @@ export interface LockRequest {
   permits?:
     | number
     | undefined;
-  /** In place of permits: any number of shared holders, but no exclusive one. */
+  /**
+   * Takes a shared lock, which admits other shared holders but no exclusive holder. Use it in place
+   * of `permits`.
+   */
   shared: boolean;
 }
 
@@ -398,11 +538,15 @@ export interface LockResponse {
   acquired?:
     | boolean
     | undefined;
-  /** Higher than that of every earlier grant. Only set if the lock was acquired. */
+  /**
+   * The fencing number, which is higher than that of every earlier grant. Set only if the lock was
+   * acquired.
+   */
   fence?: bigint | undefined;
 }
 
 export interface UnlockRequest {
+  /** The token that was passed to Lock. */
   token: string;
 }
 
@@ -414,9 +558,9 @@ export interface UnlockResponse {
 export interface ListReservationsRequest {
   /** Selects the reservations whose ID starts with this text. */
   prefix: string;
-  /** As in `ListRequest`. */
+  /** `next_page_token` of the previous page. Empty for the first page. */
   pageToken: string;
-  /** As in `ListRequest`. */
+  /** The preferred number of reservations in a page: 100 if 0, and at most 1,000. */
   pageSize: number;
   /**
    * Unless it is empty, selects the reservations that hold an amount in the key with this name, or
@@ -426,43 +570,71 @@ export interface ListReservationsRequest {
 }
 
 export interface ListReservationsResponse {
-  /** May be empty even if more pages follow. */
+  /** The reservations of this page. May be empty even if more pages follow. */
   reservations: Reservation[];
-  /** Empty on the last page. */
+  /** The `page_token` for the next page. Empty on the last page. */
   nextPageToken: string;
 }
 
 export interface Reservation {
+  /** The ID of the reservation, or the token of a lock. */
   reservationId: string;
-  /** The remaining time. It may be up to about a second too long. */
-  ttl?: Duration | undefined;
+  /** The time until the reservation expires. It may be up to about a second too long. */
+  ttl?:
+    | Duration
+    | undefined;
+  /** Whether the amounts stay in the counters when the reservation expires. */
   keepOnExpiry: boolean;
+  /** The amount that is held on each key. */
   holds: Reservation_HeldAmount[];
   /** The fencing number, if the reservation is a grant of a lock. */
   fence?: bigint | undefined;
 }
 
 export interface Reservation_HeldAmount {
-  /** For an id, its decimal form. The counter may have expired or been replaced since. */
+  /**
+   * The name of the key, or its id in decimal form. The counter may have expired or been replaced
+   * since the amount was reserved.
+   */
   name: string;
+  /** The amount that is held on the key. */
   amount?: bigint | undefined;
 }
 
 export interface TransactionRequest {
+  /** The 1 to 128 operations to run, in order. */
   operations: Operation[];
+  /**
+   * Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+   * returns the first result. Use a new ID of at most 64 bytes for each write.
+   */
   requestId: string;
 }
 
 /** One operation of a transaction. Its own `request_id` and `write_id` must be empty. */
 export interface Operation {
   request?:
-    | { $case: "add"; add: AddRequest }
-    | { $case: "get"; get: GetRequest }
-    | { $case: "exchange"; exchange: ExchangeRequest }
-    | { $case: "compareExchange"; compareExchange: CompareExchangeRequest }
-    | { $case: "delete"; delete: DeleteRequest }
-    | { $case: "expire"; expire: ExpireRequest }
-    | { $case: "throttle"; throttle: ThrottleRequest }
+    | //
+    /** Adds to a counter. */
+    { $case: "add"; add: AddRequest }
+    | //
+    /** Reads a counter. */
+    { $case: "get"; get: GetRequest }
+    | //
+    /** Stores a value. */
+    { $case: "exchange"; exchange: ExchangeRequest }
+    | //
+    /** Stores a value if the counter has the expected value. */
+    { $case: "compareExchange"; compareExchange: CompareExchangeRequest }
+    | //
+    /** Deletes a counter. */
+    { $case: "delete"; delete: DeleteRequest }
+    | //
+    /** Sets or clears the TTL of a counter. */
+    { $case: "expire"; expire: ExpireRequest }
+    | //
+    /** Takes tokens from a token bucket. */
+    { $case: "throttle"; throttle: ThrottleRequest }
     | undefined;
 }
 
@@ -471,26 +643,41 @@ export interface TransactionResponse {
   applied?:
     | boolean
     | undefined;
-  /** The position of that operation, from 0. */
+  /** If `applied` is false, the position of the operation that failed, from 0. */
   failedIndex?:
     | number
     | undefined;
   /**
-   * One per operation. If the transaction was not applied, the failed operation reports the state
-   * that it found, and the others report the unchanged state of their keys.
+   * One result per operation, in order. If the transaction was not applied, the failed
+   * operation reports the state that it found, and the others report the unchanged state of their
+   * keys.
    */
   results: OperationResult[];
 }
 
 export interface OperationResult {
   response?:
-    | { $case: "add"; add: AddResponse }
-    | { $case: "get"; get: GetResponse }
-    | { $case: "exchange"; exchange: ExchangeResponse }
-    | { $case: "compareExchange"; compareExchange: CompareExchangeResponse }
-    | { $case: "delete"; delete: DeleteResponse }
-    | { $case: "expire"; expire: ExpireResponse }
-    | { $case: "throttle"; throttle: ThrottleResponse }
+    | //
+    /** The result of an `add` operation. */
+    { $case: "add"; add: AddResponse }
+    | //
+    /** The result of a `get` operation. */
+    { $case: "get"; get: GetResponse }
+    | //
+    /** The result of an `exchange` operation. */
+    { $case: "exchange"; exchange: ExchangeResponse }
+    | //
+    /** The result of a `compare_exchange` operation. */
+    { $case: "compareExchange"; compareExchange: CompareExchangeResponse }
+    | //
+    /** The result of a `delete` operation. */
+    { $case: "delete"; delete: DeleteResponse }
+    | //
+    /** The result of an `expire` operation. */
+    { $case: "expire"; expire: ExpireResponse }
+    | //
+    /** The result of a `throttle` operation. */
+    { $case: "throttle"; throttle: ThrottleResponse }
     | undefined;
 }
 
@@ -512,35 +699,53 @@ export interface ListRequest {
 }
 
 export interface ListResponse {
-  /** May be empty even if more pages follow, because each page examines a limited number of keys. */
+  /**
+   * The keys of this page. May be empty even if more pages follow, because each page examines a
+   * limited number of keys.
+   */
   counters: Counter[];
-  /** Empty on the last page. */
+  /** The `page_token` for the next page. Empty on the last page. */
   nextPageToken: string;
+  /** The memory use of the whole keyspace. Set only with `with_usage`. */
   usage?: MemoryUsage | undefined;
 }
 
 /** The logical sizes in the caller's keyspace, with expired entries that have not been removed yet. */
 export interface MemoryUsage {
+  /** The number of keys. */
   keys: number;
+  /** The size of the keys, in bytes. */
   keyBytes: number;
+  /** The number of reservations, including held locks. */
   reservations: number;
+  /** The size of the reservations, in bytes. */
   reservationBytes: number;
+  /** The number of request IDs that are stored for retries. */
   requestIds: number;
+  /** The size of the request IDs and their results, in bytes. */
   requestBytes: number;
+  /** The number of client sessions. */
   sessions: number;
+  /** The size of the client sessions, in bytes. */
   sessionBytes: number;
-  /** Bounds the sum of the four sizes. Unset if the keyspace is empty or has no limit of its own. */
+  /**
+   * The limit for keys, reservations, request IDs and sessions together, in bytes. Unset if the
+   * keyspace is empty or has no limit of its own.
+   */
   limitBytes?:
     | number
     | undefined;
-  /** The room for more keys and reservations. Unset if the keyspace is empty. */
+  /** The room for more keys and reservations, in bytes. Unset if the keyspace is empty. */
   freeBytes?: number | undefined;
 }
 
 export interface Counter {
-  /** For an id, its decimal form. */
+  /** The name of the key, or its id in decimal form. */
   name: string;
-  /** Unset if the key holds a text or a hash, which only the Redis protocol port can read. */
+  /**
+   * The value of the key. Unset if the key holds a text or a hash, which only the Redis protocol
+   * port can read.
+   */
   value?:
     | bigint
     | undefined;
@@ -552,17 +757,27 @@ export interface Counter {
   isHash?:
     | boolean
     | undefined;
-  /** As in `DescribeResponse`. Version 0.4.0 does not set it. */
-  kind?: string | undefined;
+  /**
+   * What the key holds: "counter", "rate", "lock", "sequence", "text" or "hash". Version 0.4.0 does
+   * not set it.
+   */
+  kind?:
+    | string
+    | undefined;
+  /** The key's database on the Redis protocol port, from 0 to 15. Set only with `with_usage`. */
   database?:
     | number
     | undefined;
-  /** What the key counts towards the memory budget. */
+  /** The bytes that the key counts towards the memory budget. Set only with `with_usage`. */
   bytes?: number | undefined;
 }
 
 export interface DescribeRequest {
-  id?: bigint | undefined;
+  /** The key as a number. Set either `id` or `name`. */
+  id?:
+    | bigint
+    | undefined;
+  /** The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`. */
   name: string;
   /** The database of the Redis protocol port, from 0 to 15. The other methods use 0. */
   database: number;
@@ -570,25 +785,32 @@ export interface DescribeRequest {
 
 /** A field is unset if it does not apply or is not known. */
 export interface DescribeResponse {
-  /** "counter", "rate", "lock", "sequence", "text", "hash", or "none" if the key is absent. */
+  /**
+   * What the key holds: "counter", "rate", "lock", "sequence", "text", "hash", or "none" if the key
+   * is absent.
+   */
   kind: string;
-  /** Of a counter or a sequence. It includes the held amounts. */
-  value?: bigint | undefined;
+  /** The value of a counter or a sequence, including the held amounts. */
+  value?:
+    | bigint
+    | undefined;
+  /** The content, if the key holds a text. */
   text?:
     | Uint8Array
     | undefined;
-  /** Of a hash. */
+  /** The fields, if the key holds a hash. */
   fields: DescribeResponse_Field[];
-  /** The time until the key expires. A rate is full then. */
+  /** The time until the key expires. For a rate, this is the time until its token bucket is full. */
   ttl?:
     | Duration
     | undefined;
-  /** What the key counts towards the memory budget, without its reservations. */
+  /** The bytes that the key counts towards the memory budget, without its reservations. */
   bytes: number;
+  /** The state of the token bucket, if the key holds a rate. */
   rate?:
     | DescribeResponse_Rate
     | undefined;
-  /** The rule of a sequence, also before its first number. */
+  /** The sequence rule that covers the key, even if the key has not issued a number yet. */
   sequence?:
     | DescribeResponse_Sequence
     | undefined;
@@ -596,35 +818,50 @@ export interface DescribeResponse {
    * The part of a counter's value that reservations hold. The server searches thousands of
    * reservations in several steps, and omits this if any of them changes in between.
    */
-  held?: bigint | undefined;
+  held?:
+    | bigint
+    | undefined;
+  /** The number of reservations or lock holders on the key. */
   holderCount: number;
-  /** Up to 20, in no order. */
+  /** Up to 20 of the reservations or lock holders on the key, in no particular order. */
   holders: DescribeResponse_Holder[];
+  /** The number of tokens that wait for the lock. */
   waiterCount: number;
-  /** The first 20, in order. */
+  /** The first 20 tokens that wait for the lock, in order. */
   waiters: DescribeResponse_Waiter[];
   /** If the key is absent, the databases that have it. */
   otherDatabases: number[];
 }
 
 export interface DescribeResponse_Field {
+  /** The name of the hash field. */
   name: Uint8Array;
+  /** The value of the hash field. */
   value: Uint8Array;
 }
 
-/** The burst is not stored. */
+/** The state of a token bucket. Its burst is not stored. */
 export interface DescribeResponse_Rate {
-  /** Rounded up. */
+  /** The tokens that were taken and have not returned yet, rounded up. */
   usedTokens: bigint;
-  /** This many tokens return in each period. The fraction is reduced. */
+  /**
+   * The tokens that return in each period. The fraction is reduced, so `count` and `period` may
+   * differ from those passed to Throttle.
+   */
   count: bigint;
+  /** The time in which `count` tokens return. */
   period?: Duration | undefined;
 }
 
 export interface DescribeResponse_Sequence {
+  /** The key prefix that the sequence rule covers. */
   prefix: string;
+  /** How many numbers each range of the rule holds, from 2 to 10^12. */
   step: number;
-  /** "pending", "open" or "closed". */
+  /**
+   * "pending" (issues unprotected numbers until its first range), "open" (issues numbers from a
+   * range) or "closed" (issues none until its next range).
+   */
   state: string;
   /** The numbers that the key can issue without a new range. Unset while the rule is pending. */
   remaining?: bigint | undefined;
@@ -633,17 +870,23 @@ export interface DescribeResponse_Sequence {
 export interface DescribeResponse_Holder {
   /** The ID of a reservation, or the token of a lock. */
   id: string;
+  /** The amount that is held on the key. */
   amount: bigint;
+  /** The time until the reservation or the lock expires. */
   ttl?:
     | Duration
     | undefined;
-  /** Set for a grant of a lock. */
+  /** The fencing number. Set only for the holder of a lock. */
   fence?: bigint | undefined;
 }
 
 export interface DescribeResponse_Waiter {
+  /** The token that waits for the lock. */
   token: string;
-  /** 1 for an exclusive lock, and 1,000,000 for a shared one. */
+  /**
+   * The most holders that the waiter allows: 1 for an exclusive lock, and 1,000,000 for a shared
+   * one.
+   */
   permits: number;
 }
 
@@ -651,10 +894,12 @@ export interface RegisterSessionRequest {
 }
 
 export interface RegisterSessionResponse {
+  /** The ID of the new session, for `WriteId` and CloseSession. Keep it secret. */
   sessionId: number;
 }
 
 export interface CloseSessionRequest {
+  /** The ID that RegisterSession returned. */
   sessionId: number;
 }
 
@@ -662,7 +907,7 @@ export interface CloseSessionResponse {
 }
 
 export interface SessionRequest {
-  /** At most 2,048. */
+  /** The batches to run. At most 2,048. */
   batches: OperationBatch[];
   /** The highest commit position that the client has seen. It applies to these batches. */
   position?:
@@ -672,15 +917,17 @@ export interface SessionRequest {
   format?:
     | number
     | undefined;
-  /** Only for members; ignored on a client's stream. It applies to these batches. */
+  /** Internal. Confirms the receiver's leadership for these batches. Ignored on a client's stream. */
   evidence?: FollowerEvidence | undefined;
 }
 
 /** States that a member followed the receiver in this term when it sent the message. */
 export interface FollowerEvidence {
+  /** Internal. The Raft term in which the sender followed the receiver. */
   term: number;
-  /** Only the first evidence of a stream has the peer and the incarnation. */
+  /** Internal. The sender's peer ID. Set only in the first evidence of a stream. */
   peer: string;
+  /** Internal. The ID of the sender's disk. Set only in the first evidence of a stream. */
   incarnation: string;
 }
 
@@ -689,9 +936,9 @@ export interface FollowerEvidence {
  * or not at all, and is applied in order.
  */
 export interface OperationBatch {
-  /** Chosen by the client, unique within the stream. */
+  /** Matches the batch with its result. Chosen by the client, unique within the stream. */
   number: number;
-  /** For reads. */
+  /** How fresh the reads must be. Default: linearizable. */
   consistency: Consistency;
   /**
    * For exactly-once writes: identifies the first operation. The others have consecutive sequence
@@ -706,12 +953,16 @@ export interface OperationBatch {
   operations: Uint8Array;
   /** Applies the operations all or nothing. */
   transaction: boolean;
-  /** Identifies the whole batch, which then has at most 128 operations. */
+  /**
+   * Makes retries of the whole batch safe. The ID has at most 64 bytes, and limits the batch to 128
+   * operations.
+   */
   requestId: string;
+  /** What the batch does. By default, it runs `operations`. */
   kind: OperationBatch_Kind;
-  /** For KIND_CLOSE_SESSION. */
+  /** For KIND_CLOSE_SESSION: the session to close. */
   sessionId: number;
-  /** For KIND_LIST. */
+  /** For KIND_LIST: the counters to list. */
   list?:
     | ListRequest
     | undefined;
@@ -721,54 +972,62 @@ export interface OperationBatch {
    * A proxy can replay a stream until the response headers have arrived, so do not set it earlier.
    */
   onlyCopy: boolean;
-  /** For lists and locks: the database of the Redis protocol port. Only members may set it. */
+  /**
+   * Internal. For lists and locks: the database of the Redis protocol port. Only members may set
+   * it.
+   */
   database: number;
-  /** For KIND_LIST_RESERVATIONS. */
+  /** For KIND_LIST_RESERVATIONS: the reservations to list. */
   reservations?:
     | ListReservationsRequest
     | undefined;
-  /** For KIND_LOCK. */
+  /** For KIND_LOCK: the lock to acquire. */
   lock?:
     | OperationBatch_Lock
     | undefined;
-  /** For KIND_CANCEL_LOCK: the number of the batch. */
+  /** For KIND_CANCEL_LOCK: the `number` of the KIND_LOCK batch to cancel. */
   cancelledNumber?:
     | number
     | undefined;
-  /** For reads: requests `packed_texts`. It is ignored unless a member sets it. */
+  /** Internal. For reads: requests `packed_texts`. It is ignored unless a member sets it. */
   withTexts?:
     | boolean
     | undefined;
   /**
-   * The leader grants no lock to a token that a later entry has unlocked. It is ignored unless a
-   * member sets it.
+   * Internal. Where the log ended when each forwarded call arrived. The leader grants no lock to a
+   * token that a later entry has unlocked. It is ignored unless a member sets it.
    */
   arrivals: OperationBatch_Arrival[];
-  /** For KIND_DESCRIBE. */
+  /** For KIND_DESCRIBE: the key to explain. */
   describe?: DescribeRequest | undefined;
 }
 
 /** In place of operations, a batch can hold one of the other calls of the service. */
 export const OperationBatch_Kind = {
-  /** KIND_UNSPECIFIED - Operations. */
+  /** KIND_UNSPECIFIED - The default: runs the operations in `operations`. */
   KIND_UNSPECIFIED: 0,
+  /** KIND_REGISTER_SESSION - Opens a session, as RegisterSession does. */
   KIND_REGISTER_SESSION: 1,
+  /** KIND_CLOSE_SESSION - Closes the session `session_id`, as CloseSession does. */
   KIND_CLOSE_SESSION: 2,
+  /** KIND_LIST - Returns a page of counters, as List does. */
   KIND_LIST: 3,
   /** KIND_PING - Succeeds at once, with the server's commit position. */
   KIND_PING: 4,
-  /** KIND_REGISTER_MEMBER - Registers the session of a member. Only members may send it. */
+  /** KIND_REGISTER_MEMBER - Internal. Registers the session of a member. Only members may send it. */
   KIND_REGISTER_MEMBER: 5,
   /**
-   * KIND_EVALUATE - Scripts and other procedures, packed in `operations`; see common/counters/procedures.ts. Only
-   * members may send them.
+   * KIND_EVALUATE - Internal. Scripts and other procedures, packed in `operations`; see
+   * common/counters/procedures.ts. Only members may send them.
    */
   KIND_EVALUATE: 6,
+  /** KIND_LIST_RESERVATIONS - Returns a page of reservations, as ListReservations does. */
   KIND_LIST_RESERVATIONS: 7,
   /** KIND_LOCK - Waits for a lock for at most a second. Its columns have one result; see docs/design/locks.md. */
   KIND_LOCK: 8,
   /** KIND_CANCEL_LOCK - Fails a pending KIND_LOCK of this stream, and always succeeds. */
   KIND_CANCEL_LOCK: 9,
+  /** KIND_DESCRIBE - Explains a key, as Describe does. */
   KIND_DESCRIBE: 10,
   UNRECOGNIZED: -1,
 } as const;
@@ -792,11 +1051,18 @@ export namespace OperationBatch_Kind {
 
 /** As `LockRequest`. A shared lock has the most permits. */
 export interface OperationBatch_Lock {
+  /** The name of the lock, in 1 to 512 bytes. */
   name: string;
+  /** Identifies the holder, in 1 to 512 bytes. */
   token: string;
+  /** The time from the grant until the lock expires, in milliseconds. */
   ttlMs: number;
-  /** What is left of the whole wait. */
+  /**
+   * How much longer the caller will wait in total, in milliseconds. One batch waits for at most a
+   * second.
+   */
   waitMs: number;
+  /** The most holders at a time, from 1 (an exclusive lock) to 1,000,000 (a shared lock). */
   permits: number;
   /** After the wait, the token blocks later waiters for half a second, so that it can call again. */
   keepsPlace?: boolean | undefined;
@@ -804,13 +1070,16 @@ export interface OperationBatch_Lock {
 
 /** The newest log entry that a member knew of when it began to serve a call. */
 export interface OperationBatch_Arrival {
-  /** The position in the batch of the first row or procedure to which it applies. */
+  /** Internal. The position in the batch of the first row or procedure of the call. */
   first: number;
+  /** Internal. The term of the newest log entry that the member knew of. */
   term: number;
+  /** Internal. The index of the newest log entry that the member knew of. */
   index: number;
 }
 
 export interface SessionResponse {
+  /** The results of completed batches, in any order. */
   results: BatchResult[];
   /** A commit position at or after all successful results. */
   position?: string | undefined;
@@ -823,11 +1092,14 @@ export interface SessionResponse {
 export interface BatchResult {
   /** The number of the request's batch. */
   number: number;
-  /** One byte per operation; see common/counters/results.ts. */
+  /**
+   * The status of each operation in one byte, such as 1 (done) or 2 (a bound or condition failed).
+   * See common/counters/results.ts for the others.
+   */
   statuses: Uint8Array;
   /** Int64 column: the value that each operation reports; see common/counters/results.ts. */
   values: Uint8Array;
-  /** Set when the batch failed; the columns are then empty. */
+  /** Why the batch failed. If it is set, the columns are empty. */
   failure?:
     | OutcomeDetail
     | undefined;
@@ -837,8 +1109,8 @@ export interface BatchResult {
    */
   ttls: Uint8Array;
   /**
-   * Replaces `statuses` if it is set. These then show MEMORY_FULL for each status that a client of
-   * version 0.2.0 does not know, because it would take that for a result.
+   * If it is set, read it in place of `statuses`. `statuses` then shows MEMORY_FULL for each status
+   * that a client of version 0.2.0 would mistake for a result.
    */
   exactStatuses?:
     | Uint8Array
@@ -849,7 +1121,7 @@ export interface BatchResult {
   page?:
     | ListResponse
     | undefined;
-  /** The packed outputs of procedures. */
+  /** Internal. The packed outputs of the procedures of KIND_EVALUATE. */
   outputs?:
     | Uint8Array
     | undefined;
@@ -858,8 +1130,8 @@ export interface BatchResult {
     | ListReservationsResponse
     | undefined;
   /**
-   * The texts and hashes that a read has found; see common/counters/read-texts.ts. A member of
-   * version 0.3.0 returns none.
+   * Internal. The texts and hashes that a read has found; see common/counters/read-texts.ts. A
+   * member of version 0.3.0 returns none.
    */
   packedTexts?:
     | Uint8Array
@@ -873,9 +1145,11 @@ export interface BatchResult {
  * `atomic-outcome-bin`, and to failed batches.
  */
 export interface OutcomeDetail {
+  /** Whether the failed attempt may have been executed. */
   outcome: OutcomeDetail_Outcome;
   /** The gRPC status code that a unary call would have returned. */
   status: number;
+  /** A description of the error, for people. */
   message: string;
   /**
    * The name of the Raft error, as in braft (EPERM, EBUSY, ...), or a reason of the service,
@@ -890,6 +1164,7 @@ export interface OutcomeDetail {
 }
 
 export const OutcomeDetail_Outcome = {
+  /** OUTCOME_UNSPECIFIED - No outcome was given. Treat it as OUTCOME_UNKNOWN. */
   OUTCOME_UNSPECIFIED: 0,
   /** OUTCOME_NOT_PROPOSED - This attempt was not executed. An earlier attempt of a retried call may have been. */
   OUTCOME_NOT_PROPOSED: 1,
@@ -908,41 +1183,52 @@ export namespace OutcomeDetail_Outcome {
 }
 
 export interface GetStateHashRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
+  /** The log index of the checkpoint. */
   index: number;
 }
 
 export interface GetStateHashResponse {
+  /** Whether the server has a hash for the requested index. */
   found: boolean;
+  /** The hash of the state at the requested index, or 0 if `found` is false. */
   hash: bigint;
+  /** The index of the last log entry that the server has applied. */
   appliedIndex: number;
 }
 
 export interface GetDesiredSettingsRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
   /** The calling member has loaded Lua for scripts. The server then loads it too, before it responds. */
   hasLua?: boolean | undefined;
 }
 
 export interface GetDesiredSettingsResponse {
+  /** The memory budget that this server asks for, in bytes. */
   memoryBudgetBytes: number;
+  /** How long this server wants request IDs to be kept, in milliseconds. */
   requestWindowMs: number;
+  /** The most bytes that this server wants stored request IDs to use. */
   requestBytesMax: number;
   /** The server's wall clock in Unix milliseconds, from which the leader measures the skew. */
   wallTimeMs?:
     | number
     | undefined;
-  /** The server's --sequences. */
+  /** The rules in the server's --sequences flag. */
   sequences: SequenceRule[];
   /** Whether the server has loaded Lua. */
   hasLua?: boolean | undefined;
 }
 
 export interface GetContinuityRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
 }
 
 export interface GetContinuityResponse {
+  /** The server's current Raft term. */
   term: number;
   /** The peer ID of the leader of `term`, or empty if it is unknown. */
   leader: string;
@@ -953,31 +1239,43 @@ export interface GetContinuityResponse {
    * has committed this index. Otherwise 0.
    */
   catchUpIndex: number;
-  /** The server leads and must close the rules, but the group rejects writes. */
+  /** True if the server leads and must close the sequence rules, but the group rejects writes. */
   cannotClose: boolean;
 }
 
 export interface ListKeyspacesRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
 }
 
 export interface ListKeyspacesResponse {
+  /** The keyspaces that hold data or have a limit, ordered by name. */
   keyspaces: KeyspaceUsage[];
 }
 
 export interface KeyspaceUsage {
+  /** The name of the keyspace. */
   name: string;
-  /** Includes expired keys that have not been removed yet. */
+  /** The number of keys. Includes expired keys that have not been removed yet. */
   keys: number;
+  /** The number of reservations, including held locks. */
   reservations: number;
-  /** The logical size of its keys, reservations, request IDs and client sessions. */
+  /**
+   * The logical size of the keyspace's keys, reservations, request IDs and client sessions, in
+   * bytes.
+   */
   usedBytes: number;
-  /** 0 if the keyspace has no limit, and shares the remainder of the memory budget. */
+  /**
+   * The memory limit in bytes. 0 if the keyspace has no limit, and shares the remainder of the
+   * memory budget.
+   */
   limitBytes: number;
 }
 
 export interface DeleteKeyspaceRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
+  /** The name of the keyspace. */
   keyspace: string;
 }
 
@@ -988,45 +1286,71 @@ export interface DeleteKeyspaceResponse {
 
 /** The keys of a keyspace that start with a prefix are sequences. */
 export interface SequenceRule {
+  /** The name of the keyspace. */
   keyspace: string;
+  /** The key prefix that the sequence rule covers. */
   prefix: string;
-  /** The size of a range. */
+  /** How many numbers each range of the rule holds, from 2 to 10^12. */
   step: number;
 }
 
-/** See common/counters/sequences.ts for the meaning of each field. */
+/** A sequence rule with its replicated state. */
 export interface SequenceStatus {
+  /** The name of the keyspace. */
   keyspace: string;
+  /** The key prefix that the sequence rule covers. */
   prefix: string;
+  /** How many numbers each range of the rule holds, from 2 to 10^12. */
   step: number;
-  /** "pending", "open" or "closed". */
+  /**
+   * "pending" (issues unprotected numbers until its first range), "open" (issues numbers from a
+   * range) or "closed" (issues none until its next range).
+   */
   state: string;
+  /** A random value that GrantRange must present. It changes after each possible data loss. */
   token: string;
+  /** An add starts from this number if the key's value is lower. */
   floor: bigint;
+  /** The end of the last granted range. While the rule is open, no add returns a higher number. */
   ceiling: bigint;
+  /** A number that is at least `floor` and at least the value of each key that has issued a number. */
   highest: bigint;
+  /**
+   * Whether the backup destination is known to hold `ceiling`. False after a grant by hand or a
+   * restore.
+   */
   isRecorded: boolean;
+  /**
+   * True if the rule is closed and the leader's --sequences lacks it. The rule is removed once it
+   * is open.
+   */
   isOrphaned: boolean;
 }
 
 export interface ListSequencesRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
 }
 
 export interface ListSequencesResponse {
+  /** The sequence rules, each with its state. */
   sequences: SequenceStatus[];
 }
 
 export interface GrantRangeRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
+  /** The name of the keyspace. */
   keyspace: string;
+  /** The key prefix that the sequence rule covers. */
   prefix: string;
-  /** The rule's token from before the range was chosen. */
+  /** The rule's token, as ListSequences returned it before the range was chosen. */
   token: string;
-  /** The range excludes `from` and includes `to`. */
+  /** The number just before the first number of the range. */
   from: bigint;
+  /** The last number of the range. */
   to: bigint;
-  /** The backup destination holds the range. */
+  /** Whether the range has been recorded in the backup destination. */
   isRecorded: boolean;
 }
 
@@ -1036,6 +1360,7 @@ export interface GrantRangeResponse {
 }
 
 export interface CloseSequencesRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
 }
 
@@ -1043,8 +1368,11 @@ export interface CloseSequencesResponse {
 }
 
 export interface DeleteSequenceRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
+  /** The name of the keyspace. */
   keyspace: string;
+  /** The name of the key to delete. */
   key: string;
   /** The database of the Redis protocol port, from 0 to 15. */
   database: number;
@@ -1056,22 +1384,25 @@ export interface DeleteSequenceResponse {
 }
 
 export interface SetSequencesRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
+  /** The name of the keyspace. */
   keyspace: string;
   /** The database of the Redis protocol port, from 0 to 15. */
   database: number;
-  /** At most 100. */
+  /** The keys to raise, with their values. At most 100. */
   values: SequenceValue[];
 }
 
 export interface SequenceValue {
+  /** The name of the key to raise. */
   key: string;
   /** The last number that was issued, from 0 to 2^53. */
   value: bigint;
 }
 
 export interface SetSequencesResponse {
-  /** In the order of the values. */
+  /** One result for each key, in the order of the request's `values`. */
   results: SetSequenceResult[];
 }
 
@@ -1086,10 +1417,11 @@ export interface SetSequenceResult {
 }
 
 export interface PrepareReopeningRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
   /** The lineage to which the member has committed the reset. */
   lineage: string;
-  /** Replaces the raises of an earlier call. */
+  /** Up to 32 prefixes whose counters to raise. Replaces the raises of an earlier call. */
   raises: CounterRaise[];
   /** Rejects the call if a raise matches no counter, as with a mistyped prefix. Version 0.3.0 ignores it. */
   requireMatch: boolean;
@@ -1097,8 +1429,11 @@ export interface PrepareReopeningRequest {
 
 /** Adds an amount to the keys of a keyspace that start with a prefix. */
 export interface CounterRaise {
+  /** The name of the keyspace. */
   keyspace: string;
+  /** Selects the keys that start with this text. At most 256 characters. */
   prefix: string;
+  /** The amount to add to each selected counter. At least 1. */
   amount: bigint;
 }
 
@@ -1106,11 +1441,13 @@ export interface PrepareReopeningResponse {
 }
 
 export interface StageBackupRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
+  /** The ID of the reset plan, which the later PrepareReset must repeat. */
   planHash: string;
   /** Only in the first call: the JSON of a restore request, with the new voters and the cluster ID. */
   manifest: string;
-  /** At most 1 MiB of one file. */
+  /** The next bytes of the backup: at most 1 MiB, all from one file. */
   data: Uint8Array;
 }
 
@@ -1118,6 +1455,7 @@ export interface StageBackupResponse {
 }
 
 export interface BackupRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
   /** Sends the member's state even if it cannot confirm that it is up to date. */
   allowStale: boolean;
@@ -1128,19 +1466,25 @@ export interface BackupRequest {
  * its size and checksum.
  */
 export interface BackupResponse {
+  /** The name of the snapshot file to which the chunk belongs. */
   file: string;
+  /** The position of the chunk in the file, in bytes. */
   offset: number;
+  /** The content of the chunk. At most 256 KiB. */
   data: Uint8Array;
+  /** The size of the file in bytes. Set only in the file's first chunk. */
   fileSize: number;
+  /** The CRC32C of the file, as 8 hexadecimal digits. Set only in the file's first chunk. */
   fileChecksum: string;
-  /** Index and term of the last entry in the snapshot. Set only in the first chunk. */
+  /** The index of the last log entry in the snapshot. Set only in the first chunk. */
   lastIncludedIndex: number;
+  /** The term of the last log entry in the snapshot. Set only in the first chunk. */
   lastIncludedTerm: number;
   /** True in the very last chunk. */
   last: boolean;
   /** The snapshot includes every write acknowledged before the call. Set only in the first chunk. */
   linearizable: boolean;
-  /** Set only in the first chunk. Empty if the cluster has no ID. */
+  /** The ID of the cluster, or empty if it has none. Set only in the first chunk. */
   clusterId: string;
   /** The member's lineage. Set only in the first chunk. */
   lineage: string;
@@ -1152,6 +1496,7 @@ export interface BackupResponse {
 }
 
 export interface BackupElection {
+  /** The Raft term in which the leader was elected. */
   term: number;
   /** The index of the leader's first entry. */
   index: number;
@@ -9782,7 +10127,7 @@ export const AtomicServiceService = {
     responseSerialize: (value: UnlockResponse): Buffer => Buffer.from(UnlockResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): UnlockResponse => UnlockResponse.decode(value),
   },
-  /** Returns one page of the live reservations, whose IDs start with the prefix. */
+  /** Returns one page of the live reservations, which include the held locks. */
   listReservations: {
     path: "/atomic.v1.AtomicService/ListReservations" as const,
     requestStream: false as const,
@@ -9909,7 +10254,7 @@ export interface AtomicServiceServer extends UntypedServiceImplementation {
   lock: handleUnaryCall<LockRequest, LockResponse>;
   /** Releases the lock that a token holds, or ends its wait. It is safe to repeat. */
   unlock: handleUnaryCall<UnlockRequest, UnlockResponse>;
-  /** Returns one page of the live reservations, whose IDs start with the prefix. */
+  /** Returns one page of the live reservations, which include the held locks. */
   listReservations: handleUnaryCall<ListReservationsRequest, ListReservationsResponse>;
   /** Runs up to 128 operations in order, all or nothing. */
   transaction: handleUnaryCall<TransactionRequest, TransactionResponse>;
@@ -10134,7 +10479,7 @@ export interface AtomicServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: UnlockResponse) => void,
   ): ClientUnaryCall;
-  /** Returns one page of the live reservations, whose IDs start with the prefix. */
+  /** Returns one page of the live reservations, which include the held locks. */
   listReservations(
     request: ListReservationsRequest,
     callback: (error: ServiceError | null, response: ListReservationsResponse) => void,
@@ -10257,7 +10602,10 @@ export const AtomicServiceClient = makeGenericClientConstructor(
 /** State hash comparison between members, backups, and the administration of keyspaces. */
 export type MaintenanceServiceService = typeof MaintenanceServiceService;
 export const MaintenanceServiceService = {
-  /** Returns the state hash at a checkpoint. `found` is false if the server does not have it. */
+  /**
+   * Internal. Returns the hash of the state at a checkpoint, which members compare to detect
+   * corruption.
+   */
   getStateHash: {
     path: "/atomic.v1.MaintenanceService/GetStateHash" as const,
     requestStream: false as const,
@@ -10269,8 +10617,8 @@ export const MaintenanceServiceService = {
     responseDeserialize: (value: Buffer): GetStateHashResponse => GetStateHashResponse.decode(value),
   },
   /**
-   * Returns the settings that follow from this server's flags and memory limit. The leader
-   * replicates the smallest sizes and the longest window among the members.
+   * Internal. Returns the settings that follow from this server's flags and memory limit. The
+   * leader replicates the smallest sizes and the longest window among the members.
    */
   getDesiredSettings: {
     path: "/atomic.v1.MaintenanceService/GetDesiredSettings" as const,
@@ -10284,8 +10632,8 @@ export const MaintenanceServiceService = {
     responseDeserialize: (value: Buffer): GetDesiredSettingsResponse => GetDesiredSettingsResponse.decode(value),
   },
   /**
-   * Returns what this server's process knows about lost entries. Members call it to decide whether
-   * the sequences stay open after an election.
+   * Internal. Returns what this server's process knows about lost entries. Members call it to
+   * decide whether the sequences stay open after an election.
    */
   getContinuity: {
     path: "/atomic.v1.MaintenanceService/GetContinuity" as const,
@@ -10340,10 +10688,7 @@ export const MaintenanceServiceService = {
       Buffer.from(DeleteKeyspaceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeleteKeyspaceResponse => DeleteKeyspaceResponse.decode(value),
   },
-  /**
-   * Returns the rules of sequences. As with the next three methods, a member that is not the leader
-   * fails with FAILED_PRECONDITION.
-   */
+  /** Returns the sequence rules. A member that is not the leader fails with FAILED_PRECONDITION. */
   listSequences: {
     path: "/atomic.v1.MaintenanceService/ListSequences" as const,
     requestStream: false as const,
@@ -10354,7 +10699,10 @@ export const MaintenanceServiceService = {
       Buffer.from(ListSequencesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListSequencesResponse => ListSequencesResponse.decode(value),
   },
-  /** Lets a rule issue the numbers of a range. */
+  /**
+   * Lets a sequence rule issue the numbers of a range. A member that is not the leader fails with
+   * FAILED_PRECONDITION.
+   */
   grantRange: {
     path: "/atomic.v1.MaintenanceService/GrantRange" as const,
     requestStream: false as const,
@@ -10364,7 +10712,10 @@ export const MaintenanceServiceService = {
     responseSerialize: (value: GrantRangeResponse): Buffer => Buffer.from(GrantRangeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GrantRangeResponse => GrantRangeResponse.decode(value),
   },
-  /** Stops all rules until their next grants, after a loss that has not started a new lineage. */
+  /**
+   * Stops all sequence rules until their next ranges are granted. Use it after a data loss that has
+   * not started a new lineage. A member that is not the leader fails with FAILED_PRECONDITION.
+   */
   closeSequences: {
     path: "/atomic.v1.MaintenanceService/CloseSequences" as const,
     requestStream: false as const,
@@ -10376,7 +10727,10 @@ export const MaintenanceServiceService = {
       Buffer.from(CloseSequencesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CloseSequencesResponse => CloseSequencesResponse.decode(value),
   },
-  /** Deletes a key under a rule, which may then repeat its numbers. */
+  /**
+   * Deletes a key under a sequence rule. The key may then repeat its numbers. A member that is not
+   * the leader fails with FAILED_PRECONDITION.
+   */
   deleteSequence: {
     path: "/atomic.v1.MaintenanceService/DeleteSequence" as const,
     requestStream: false as const,
@@ -10434,16 +10788,19 @@ export const MaintenanceServiceService = {
 } as const;
 
 export interface MaintenanceServiceServer extends UntypedServiceImplementation {
-  /** Returns the state hash at a checkpoint. `found` is false if the server does not have it. */
+  /**
+   * Internal. Returns the hash of the state at a checkpoint, which members compare to detect
+   * corruption.
+   */
   getStateHash: handleUnaryCall<GetStateHashRequest, GetStateHashResponse>;
   /**
-   * Returns the settings that follow from this server's flags and memory limit. The leader
-   * replicates the smallest sizes and the longest window among the members.
+   * Internal. Returns the settings that follow from this server's flags and memory limit. The
+   * leader replicates the smallest sizes and the longest window among the members.
    */
   getDesiredSettings: handleUnaryCall<GetDesiredSettingsRequest, GetDesiredSettingsResponse>;
   /**
-   * Returns what this server's process knows about lost entries. Members call it to decide whether
-   * the sequences stay open after an election.
+   * Internal. Returns what this server's process knows about lost entries. Members call it to
+   * decide whether the sequences stay open after an election.
    */
   getContinuity: handleUnaryCall<GetContinuityRequest, GetContinuityResponse>;
   /**
@@ -10462,16 +10819,22 @@ export interface MaintenanceServiceServer extends UntypedServiceImplementation {
    * leader fails with FAILED_PRECONDITION.
    */
   deleteKeyspace: handleUnaryCall<DeleteKeyspaceRequest, DeleteKeyspaceResponse>;
-  /**
-   * Returns the rules of sequences. As with the next three methods, a member that is not the leader
-   * fails with FAILED_PRECONDITION.
-   */
+  /** Returns the sequence rules. A member that is not the leader fails with FAILED_PRECONDITION. */
   listSequences: handleUnaryCall<ListSequencesRequest, ListSequencesResponse>;
-  /** Lets a rule issue the numbers of a range. */
+  /**
+   * Lets a sequence rule issue the numbers of a range. A member that is not the leader fails with
+   * FAILED_PRECONDITION.
+   */
   grantRange: handleUnaryCall<GrantRangeRequest, GrantRangeResponse>;
-  /** Stops all rules until their next grants, after a loss that has not started a new lineage. */
+  /**
+   * Stops all sequence rules until their next ranges are granted. Use it after a data loss that has
+   * not started a new lineage. A member that is not the leader fails with FAILED_PRECONDITION.
+   */
   closeSequences: handleUnaryCall<CloseSequencesRequest, CloseSequencesResponse>;
-  /** Deletes a key under a rule, which may then repeat its numbers. */
+  /**
+   * Deletes a key under a sequence rule. The key may then repeat its numbers. A member that is not
+   * the leader fails with FAILED_PRECONDITION.
+   */
   deleteSequence: handleUnaryCall<DeleteSequenceRequest, DeleteSequenceResponse>;
   /**
    * Raises keys of open rules, for a migration. It lowers none, so it is safe to repeat. Each key
@@ -10492,7 +10855,10 @@ export interface MaintenanceServiceServer extends UntypedServiceImplementation {
 }
 
 export interface MaintenanceServiceClient extends Client {
-  /** Returns the state hash at a checkpoint. `found` is false if the server does not have it. */
+  /**
+   * Internal. Returns the hash of the state at a checkpoint, which members compare to detect
+   * corruption.
+   */
   getStateHash(
     request: GetStateHashRequest,
     callback: (error: ServiceError | null, response: GetStateHashResponse) => void,
@@ -10509,8 +10875,8 @@ export interface MaintenanceServiceClient extends Client {
     callback: (error: ServiceError | null, response: GetStateHashResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Returns the settings that follow from this server's flags and memory limit. The leader
-   * replicates the smallest sizes and the longest window among the members.
+   * Internal. Returns the settings that follow from this server's flags and memory limit. The
+   * leader replicates the smallest sizes and the longest window among the members.
    */
   getDesiredSettings(
     request: GetDesiredSettingsRequest,
@@ -10528,8 +10894,8 @@ export interface MaintenanceServiceClient extends Client {
     callback: (error: ServiceError | null, response: GetDesiredSettingsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Returns what this server's process knows about lost entries. Members call it to decide whether
-   * the sequences stay open after an election.
+   * Internal. Returns what this server's process knows about lost entries. Members call it to
+   * decide whether the sequences stay open after an election.
    */
   getContinuity(
     request: GetContinuityRequest,
@@ -10595,26 +10961,26 @@ export interface MaintenanceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteKeyspaceResponse) => void,
   ): ClientUnaryCall;
+  /** Returns the sequence rules. A member that is not the leader fails with FAILED_PRECONDITION. */
+  listSequences(
+    request: ListSequencesRequest,
+    callback: (error: ServiceError | null, response: ListSequencesResponse) => void,
+  ): ClientUnaryCall;
+  listSequences(
+    request: ListSequencesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListSequencesResponse) => void,
+  ): ClientUnaryCall;
+  listSequences(
+    request: ListSequencesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListSequencesResponse) => void,
+  ): ClientUnaryCall;
   /**
-   * Returns the rules of sequences. As with the next three methods, a member that is not the leader
-   * fails with FAILED_PRECONDITION.
+   * Lets a sequence rule issue the numbers of a range. A member that is not the leader fails with
+   * FAILED_PRECONDITION.
    */
-  listSequences(
-    request: ListSequencesRequest,
-    callback: (error: ServiceError | null, response: ListSequencesResponse) => void,
-  ): ClientUnaryCall;
-  listSequences(
-    request: ListSequencesRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: ListSequencesResponse) => void,
-  ): ClientUnaryCall;
-  listSequences(
-    request: ListSequencesRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: ListSequencesResponse) => void,
-  ): ClientUnaryCall;
-  /** Lets a rule issue the numbers of a range. */
   grantRange(
     request: GrantRangeRequest,
     callback: (error: ServiceError | null, response: GrantRangeResponse) => void,
@@ -10630,7 +10996,10 @@ export interface MaintenanceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GrantRangeResponse) => void,
   ): ClientUnaryCall;
-  /** Stops all rules until their next grants, after a loss that has not started a new lineage. */
+  /**
+   * Stops all sequence rules until their next ranges are granted. Use it after a data loss that has
+   * not started a new lineage. A member that is not the leader fails with FAILED_PRECONDITION.
+   */
   closeSequences(
     request: CloseSequencesRequest,
     callback: (error: ServiceError | null, response: CloseSequencesResponse) => void,
@@ -10646,7 +11015,10 @@ export interface MaintenanceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CloseSequencesResponse) => void,
   ): ClientUnaryCall;
-  /** Deletes a key under a rule, which may then repeat its numbers. */
+  /**
+   * Deletes a key under a sequence rule. The key may then repeat its numbers. A member that is not
+   * the leader fails with FAILED_PRECONDITION.
+   */
   deleteSequence(
     request: DeleteSequenceRequest,
     callback: (error: ServiceError | null, response: DeleteSequenceResponse) => void,

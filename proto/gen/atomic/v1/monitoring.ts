@@ -26,51 +26,59 @@ export const protobufFileName = "atomic/v1/monitoring.proto";
 /** Load statistics for status pages and tools. They are measured locally and are not replicated. */
 
 export interface GetActivityRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
-  /** Maximum number of samples to return; the newest are returned. */
+  /** How many of the newest samples to return. The server keeps 600. Default: none. */
   samplesMax: number;
 }
 
 export interface GetActivityResponse {
+  /** The server's version. */
   version: string;
+  /** The time since the process started, in milliseconds. */
   uptimeMs: number;
-  /** Resident memory of the process. */
+  /** The resident memory of the process, in bytes. */
   memoryBytes: number;
   /** Address of this server's status page as host:port; empty if it has none. */
   httpAddress: string;
   /** Operations applied since the server started. */
   appliedOperations: number;
-  /** Counters in the map. */
+  /** The number of keys in all keyspaces. */
   counters: number;
-  /** Oldest first. */
+  /** The load in recent intervals of about a second, oldest first. */
   samples: ActivitySample[];
-  /** Logical size of the keys, which the memory budget limits. */
+  /** The logical size of the keys in bytes, which the memory budget limits. */
   keyBytes: number;
-  /** 0 until the first leader has committed the settings. */
+  /** The group's memory budget in bytes. 0 until the first leader has committed the settings. */
   memoryBudgetBytes: number;
 }
 
 /** One interval of about a second. */
 export interface ActivitySample {
-  /** Time from the end of the interval to this response. */
+  /** The time from the end of the interval to this response, in milliseconds. */
   ageMs: number;
+  /** The length of the interval, in milliseconds. */
   intervalMs: number;
+  /** The number of operations that this server applied in the interval. */
   appliedOperations: number;
   /** Time from proposing to applying on this server. The count is 0 if it was not the leader. */
   writes?:
     | LatencySummary
     | undefined;
-  /** Linearizable and lease reads. */
+  /** The latency of linearizable and lease reads. */
   reads?:
     | LatencySummary
     | undefined;
-  /** Longest event loop delay in the interval. */
+  /** The longest event loop delay in the interval, in milliseconds. */
   loopDelayMaxMs: number;
-  /** What this server's own callers got, in all keyspaces. Servers up to 0.4.0 omit it. */
+  /**
+   * A summary of the calls that this server received, in all keyspaces. Servers up to 0.4.0 omit
+   * it.
+   */
   calls?:
     | CallSummary
     | undefined;
-  /** The same for each keyspace that had calls or lock waiters. Only the newest 60 samples have them. */
+  /** A summary for each keyspace that had calls or lock waiters. Set only in the newest 60 samples. */
   keyspaces: CallSummary[];
 }
 
@@ -79,12 +87,15 @@ export interface ActivitySample {
  * command or script, or one gRPC operation. Each is a read, a write, a denial or an error.
  */
 export interface CallSummary {
-  /** Empty for the sum of all keyspaces. */
+  /** The name of the keyspace. Empty for the sum of all keyspaces. */
   keyspace: string;
+  /** The number of successful reads. */
   reads: number;
+  /** The number of successful writes. */
   writes: number;
   /** Calls that a rate, a bound, a reservation's maximum or a taken lock has denied. */
   denials: number;
+  /** The failed calls, counted by kind of error. */
   errors: CallErrors[];
   /** Time from arrival to result. It omits calls that may wait for a lock. */
   latency?:
@@ -95,14 +106,18 @@ export interface CallSummary {
 }
 
 export interface CallErrors {
-  /** memory_full, overload, unavailable, sequence_stopped, permission or invalid. */
+  /** The kind of error: memory_full, overload, unavailable, sequence_stopped, permission or invalid. */
   kind: string;
+  /** The number of calls that failed with this kind of error. */
   count: number;
 }
 
 export interface LatencySummary {
+  /** The number of measurements. */
   count: number;
+  /** The median latency, in milliseconds. */
   p50Ms: number;
+  /** The 99th percentile of the latency, in milliseconds. */
   p99Ms: number;
 }
 
@@ -807,6 +822,7 @@ export const LatencySummary: MessageFns<LatencySummary> = {
 
 export type MonitoringServiceService = typeof MonitoringServiceService;
 export const MonitoringServiceService = {
+  /** Returns the called server's memory use and recent load. */
   getActivity: {
     path: "/atomic.v1.MonitoringService/GetActivity" as const,
     requestStream: false as const,
@@ -819,10 +835,12 @@ export const MonitoringServiceService = {
 } as const;
 
 export interface MonitoringServiceServer extends UntypedServiceImplementation {
+  /** Returns the called server's memory use and recent load. */
   getActivity: handleUnaryCall<GetActivityRequest, GetActivityResponse>;
 }
 
 export interface MonitoringServiceClient extends Client {
+  /** Returns the called server's memory use and recent load. */
   getActivity(
     request: GetActivityRequest,
     callback: (error: ServiceError | null, response: GetActivityResponse) => void,

@@ -25,24 +25,33 @@ export const protobufFileName = "atomic/v1/watch.proto";
 /** A sampled stream of finished calls, for `atomic top` and `atomic monitor`. Nothing is stored or replicated. */
 
 export interface WatchCallsRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   group: string;
-  /** Selects the keys that start with it, before sampling. At most 512 bytes. */
+  /**
+   * Selects the keys that start with this text, before sampling. At most 512 bytes. Default: all
+   * calls.
+   */
   prefix: string;
-  /** Set by a member that watches for an anonymous caller. */
+  /** Internal. Set by a member that watches for an anonymous caller. */
   anonymous: boolean;
 }
 
 /** One interval at one member. */
 export interface WatchCallsResponse {
-  /** As host:port. */
+  /** The member that received the calls, as host:port. */
   member: string;
+  /** The name of the watched keyspace. */
   keyspace: string;
-  /** The end of the interval, in Unix time on the member's clock. */
+  /** The end of the interval, in Unix milliseconds on the member's clock. */
   endTimeMs: number;
+  /** The length of the interval, in milliseconds. */
   intervalMs: number;
   /** The number of matching calls. A call with several keys counts once for each matching key. */
   matched: number;
-  /** All of those calls, or a uniform sample in which each stands for `matched / calls.length`. Unordered. */
+  /**
+   * All matching calls, or a uniform sample in which each stands for `matched / calls.length`
+   * calls. Unordered.
+   */
   calls: WatchedCall[];
   /** The calls of earlier responses that were dropped because the stream was read too slowly. */
   dropped: number;
@@ -51,24 +60,28 @@ export interface WatchCallsResponse {
 }
 
 export interface WatchedCall {
-  /** When the call finished, in Unix time on the member's clock. */
+  /** When the call finished, in Unix milliseconds on the member's clock. */
   timeMs: number;
+  /** The database of the Redis protocol port, from 0 to 15. */
   database: number;
-  /** Empty for a call without a key. */
+  /** The name of the key. Empty for a call without a key. */
   key: string;
   /** A Redis command or a gRPC operation, in lowercase. */
   operation: string;
   /** `ok`, `denied` by a limit or a taken lock, or a kind of error such as `memory_full`. */
   outcome: string;
+  /** The time from the call's arrival to its result, in milliseconds. */
   durationMs: number;
-  /** The user and the IP address are empty for an anonymous watcher of a group with users. */
+  /** The caller's user name. Empty for an anonymous watcher of a group with users. */
   user: string;
+  /** The caller's IP address. Empty for an anonymous watcher of a group with users. */
   address: string;
 }
 
 export interface MissingMember {
-  /** As host:port. */
+  /** The member whose calls are missing, as host:port. */
   member: string;
+  /** Why the member cannot be watched. */
   reason: string;
 }
 

@@ -39,56 +39,87 @@ export interface ChangeGuard {
   expectedConfigurationIndex?:
     | number
     | undefined;
-  /** Reject the change if a higher fence was accepted before. */
+  /**
+   * The caller's fencing number, at least 0. The change is rejected if a higher number was accepted
+   * before.
+   */
   fence?:
     | number
     | undefined;
-  /** A retry with the same id returns the first result and changes nothing. */
+  /**
+   * Identifies the change, in at most 256 characters. A retry with the same id returns the first
+   * result and changes nothing.
+   */
   operationId?: string | undefined;
 }
 
 export interface AddPeerRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server, which must be the leader. May be empty. */
   leaderId: string;
+  /** The peer ID of the voter to add. A group has at most 100 members. */
   peerId: string;
+  /** Optional preconditions of the change. */
   guard: ChangeGuard | undefined;
 }
 
 export interface AddPeerResponse {
+  /** The peer IDs of the voters before the change. */
   oldPeers: string[];
+  /** The peer IDs of the voters after the change. */
   newPeers: string[];
 }
 
 export interface RemovePeerRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server, which must be the leader. May be empty. */
   leaderId: string;
+  /** The peer ID of the voter to remove. */
   peerId: string;
+  /** Optional preconditions of the change. */
   guard: ChangeGuard | undefined;
 }
 
 export interface RemovePeerResponse {
+  /** The peer IDs of the voters before the change. */
   oldPeers: string[];
+  /** The peer IDs of the voters after the change. */
   newPeers: string[];
 }
 
 export interface ChangePeersRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server, which must be the leader. May be empty. */
   leaderId: string;
+  /** The peer IDs of all voters after the change: 1 to 100, without duplicates. */
   newPeers: string[];
+  /** Optional preconditions of the change. */
   guard: ChangeGuard | undefined;
 }
 
 export interface ChangePeersResponse {
+  /** The peer IDs of the voters before the change. */
   oldPeers: string[];
+  /** The peer IDs of the voters after the change. */
   newPeers: string[];
 }
 
 export interface ResetPeerRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId: string;
+  /** Ignored. It exists because braft's request has it. */
   oldPeers: string[];
+  /** The peer IDs of all voters after the change: 1 to 100, without duplicates. */
   newPeers: string[];
-  /** Without this, a disk that has neither entries nor a snapshot rejects the call with ENODATA. */
+  /**
+   * Allows the reset of a disk that has neither entries nor a snapshot, which otherwise fails with
+   * ENODATA.
+   */
   allowEmpty?: boolean | undefined;
 }
 
@@ -96,7 +127,9 @@ export interface ResetPeerResponse {
 }
 
 export interface SnapshotRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId?: string | undefined;
 }
 
@@ -104,11 +137,14 @@ export interface SnapshotResponse {
 }
 
 export interface GetLeaderRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId?: string | undefined;
 }
 
 export interface GetLeaderResponse {
+  /** The peer ID of the leader. */
   leaderId: string;
   /** Voters, outgoing voters and learners, as known to the responding server. */
   members: string[];
@@ -121,9 +157,14 @@ export interface GetLeaderResponse {
 }
 
 export interface TransferLeaderRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server, which must be the leader. May be empty. */
   leaderId: string;
-  /** If absent or 0.0.0.0:0:0:0, the leader chooses the most up-to-date follower. */
+  /**
+   * The peer ID of the next leader. If absent or 0.0.0.0:0:0:0, the leader chooses the most
+   * up-to-date follower.
+   */
   peerId?: string | undefined;
 }
 
@@ -131,22 +172,33 @@ export interface TransferLeaderResponse {
 }
 
 export interface ListPeersRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId?: string | undefined;
 }
 
 export interface ListPeersResponse {
+  /** The peer IDs of the voters. */
   peers: string[];
+  /** The peer IDs of the former voters during a joint-consensus change. Otherwise empty. */
   outgoingPeers: string[];
+  /** The peer IDs of the members that receive the log but do not vote. */
   learners: string[];
+  /** The log index of the latest membership configuration, which may not be committed yet. */
   configurationIndex: number;
+  /** The peer ID of the leader. */
   leaderId: string;
 }
 
 export interface AddLearnerRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server, which must be the leader. May be empty. */
   leaderId: string;
+  /** The peer ID of the learner to add. A group has at most 100 members. */
   peerId: string;
+  /** Optional preconditions of the change. */
   guard: ChangeGuard | undefined;
 }
 
@@ -154,9 +206,13 @@ export interface AddLearnerResponse {
 }
 
 export interface RemoveLearnerRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server, which must be the leader. May be empty. */
   leaderId: string;
+  /** The peer ID of the learner to remove. */
   peerId: string;
+  /** Optional preconditions of the change. */
   guard: ChangeGuard | undefined;
 }
 
@@ -164,9 +220,13 @@ export interface RemoveLearnerResponse {
 }
 
 export interface PromoteLearnerRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server, which must be the leader. May be empty. */
   leaderId: string;
+  /** The peer ID of the learner that becomes a voter. */
   peerId: string;
+  /** Optional preconditions of the change. */
   guard: ChangeGuard | undefined;
 }
 
@@ -174,8 +234,11 @@ export interface PromoteLearnerResponse {
 }
 
 export interface ClaimOperatorRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server, which must be the leader. May be empty. */
   leaderId: string;
+  /** The fencing number to record, and optional preconditions. */
   guard: ChangeGuard | undefined;
 }
 
@@ -183,6 +246,7 @@ export interface ClaimOperatorResponse {
 }
 
 export interface BootstrapRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
   /** Peer id of the called server, which becomes the only voter. */
   peerId: string;
@@ -191,15 +255,21 @@ export interface BootstrapRequest {
 }
 
 export interface BootstrapResponse {
+  /** The ID of the server's disk. It changes when the server starts with an empty disk. */
   incarnation: string;
 }
 
 export interface JoinFreshRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId: string;
   /** The call is rejected unless this is the disk's current incarnation. */
   oldIncarnation: string;
-  /** Also leave a HistoryConflict, although the disk may hold the only copy of acknowledged writes. */
+  /**
+   * Allows the call on a member with a HistoryConflict, although its disk may hold the only copy of
+   * acknowledged writes.
+   */
   discardHistory?: boolean | undefined;
 }
 
@@ -207,11 +277,13 @@ export interface JoinFreshResponse {
 }
 
 export interface CampaignRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId?:
     | string
     | undefined;
-  /** Milliseconds; 0 keeps the current election timeout. */
+  /** The server's new election timeout in milliseconds, at least 20. 0 keeps the current timeout. */
   electionTimeoutMs: number;
 }
 
@@ -219,8 +291,13 @@ export interface CampaignResponse {
 }
 
 export interface SetReadonlyRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
-  peerId?: string | undefined;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
+  peerId?:
+    | string
+    | undefined;
+  /** True turns the read-only mode on, and false turns it off. */
   readonly: boolean;
 }
 
@@ -228,7 +305,9 @@ export interface SetReadonlyResponse {
 }
 
 export interface GetStatusRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId?:
     | string
     | undefined;
@@ -242,46 +321,73 @@ export interface GetStatusRequest {
 }
 
 export interface GetStatusResponse {
+  /** The peer ID of the responding server. */
   peerId: string;
   /**
-   * LEADER, TRANSFERRING, CANDIDATE, FOLLOWER, SUPERSEDED, CLOSED, CONFLICT, ERROR, UNINITIALIZED,
-   * SHUTTING or SHUTDOWN.
+   * The server's role, or why it has none: LEADER, TRANSFERRING, CANDIDATE, FOLLOWER, SUPERSEDED,
+   * CLOSED, CONFLICT, ERROR, UNINITIALIZED, SHUTTING or SHUTDOWN.
    */
   state: string;
+  /** The peer ID of the leader, or empty if the server knows none. */
   leaderId: string;
+  /** The server's current Raft term. */
   term: number;
+  /** Whether the server is in read-only mode. */
   readonly: boolean;
+  /** The highest log index that the server knows to be committed. */
   committedIndex: number;
+  /** The highest log index that the server is known to have applied. */
   knownAppliedIndex: number;
+  /** The index of the first entry that the log still holds. */
   firstIndex: number;
+  /** The index of the last log entry, which may not be on disk yet. */
   lastIndex: number;
+  /** The index of the last log entry that is on disk. */
   diskIndex: number;
+  /** The index of the last log entry in the newest snapshot, or 0 if there is no snapshot. */
   snapshotIndex: number;
+  /** The ID of the server's disk. It changes when the server starts with an empty disk. */
   incarnation: string;
+  /** Identifies the group's sequence of resets. Empty before the disk belongs to a group. */
   lineage: string;
+  /** The ID of the cluster to which the disk belongs. Empty if it has none. */
   clusterId: string;
-  /** False while the disk is empty and no leader has contacted the server. */
+  /**
+   * Whether the disk belongs to a group. False while it is empty and no leader has contacted the
+   * server.
+   */
   joined: boolean;
+  /** The peer IDs of the voters. */
   peers: string[];
+  /** The peer IDs of the former voters during a joint-consensus change. Otherwise empty. */
   outgoingPeers: string[];
+  /** The peer IDs of the members that receive the log but do not vote. */
   learners: string[];
+  /** The log index of the latest membership configuration, which may not be committed yet. */
   configurationIndex: number;
+  /** The log index of the last committed, stable membership configuration. */
   committedConfigurationIndex: number;
+  /** The highest `ChangeGuard.fence` that the group has accepted, or 0. */
   fence: number;
+  /** The version of the data format that the group uses. */
   formatVersion: number;
-  /** Set only by the leader. */
+  /** The replication progress of each follower. Set only by the leader. */
   followers: FollowerStatus[];
   /** The server's version. */
   version: string;
   /** The server cannot reserve space for its log. As the leader, it rejects writes with ENOSPC. */
   diskFull: boolean;
+  /** The member's active and recently resolved faults. */
   problems: MemberProblem[];
   /**
    * Set only by the leader: the voters that do not count towards the fault tolerance, because they
    * could not acknowledge a write now. The leader itself may be one of them.
    */
   unavailableVoters: string[];
-  /** Set only in a linearizable status: the last committed entry, as described in atomic.proto. */
+  /**
+   * The last committed entry, as text that begins with LINEAGE:TERM:INDEX. Set only in a
+   * linearizable status.
+   */
   commitPosition?:
     | string
     | undefined;
@@ -300,32 +406,43 @@ export interface GetStatusResponse {
 /** A fault that the member has detected. It stays listed for 15 minutes after it is resolved. */
 export interface MemberProblem {
   /**
-   * StateCorrupt, StorageCorrupt, LogRegressed, HistoryConflict, ClientAhead, SyncStalled, DiskFull,
-   * LeaderUnreachable, ConnectionLimit, LogLinesDropped, MemoryFull, SequenceStopped, Overloaded,
-   * SlowScripts, SlowProcessor, SlowDisk or SlowPeers. Later versions may add kinds.
+   * The kind of fault: StateCorrupt, StorageCorrupt, LogRegressed, HistoryConflict, ClientAhead,
+   * SyncStalled, DiskFull, LeaderUnreachable, ConnectionLimit, LogLinesDropped, MemoryFull,
+   * SequenceStopped, Overloaded, SlowScripts, SlowProcessor, SlowDisk or SlowPeers. Later versions
+   * may add kinds.
    */
   kind: string;
   /** The affected follower if the leader reports it; empty if the reporting member is affected. */
   peer: string;
   /** The cause and the remedy. */
   message: string;
+  /** True while the fault lasts, and false once it is resolved. */
   active: boolean;
 }
 
 export interface FollowerStatus {
+  /** The peer ID of the follower. */
   peerId: string;
+  /** The ID of the follower's disk, or empty if it is not known yet. */
   incarnation: string;
+  /** Whether the follower is a voter in the latest membership configuration. */
   voter: boolean;
+  /** The highest log index that the follower is known to have stored. */
   matchIndex: number;
+  /** The index of the next log entry to send to the follower. */
   nextIndex: number;
   /** Milliseconds since the follower's last response; -1 if it has not responded yet. */
   lastContactMs: number;
+  /** Whether the follower is installing a snapshot from the leader. */
   installingSnapshot: boolean;
+  /** Whether the follower is in read-only mode, in which it is sent no new entries. */
   readonly: boolean;
 }
 
 export interface GetReplicaRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId?:
     | string
     | undefined;
@@ -334,34 +451,59 @@ export interface GetReplicaRequest {
 }
 
 export interface GetReplicaResponse {
+  /** The peer ID of the responding server. */
   peerId: string;
-  /** As GetStatusResponse.state, or INSPECT: the server could not start from this disk. */
+  /**
+   * The server's role, as in `GetStatusResponse.state`, or INSPECT if the server could not start
+   * from this disk.
+   */
   state: string;
+  /** The ID of the cluster to which the disk belongs. Empty if it has none. */
   clusterId: string;
+  /** The ID of the server's disk. It changes when the server starts with an empty disk. */
   incarnation: string;
   /**
    * The sequence of resets: `ROOT`, followed by `.LEAF` for each planned reset and `~LEAF` for each
    * plain reset. Empty before the disk belongs to a group.
    */
   lineage: string;
+  /**
+   * Whether the disk belongs to a group. False while it is empty and no leader has contacted the
+   * server.
+   */
   joined: boolean;
   /**
    * The later lineage that superseded this member, or empty. A superseded member neither serves
    * requests nor votes.
    */
   supersededBy: string;
+  /** The server's current Raft term. */
   term: number;
+  /** The peer ID for which the server voted in `term`, or empty if it has not voted. */
   votedFor: string;
-  lastLog: ReplicaLogId | undefined;
-  snapshot: ReplicaLogId | undefined;
+  /** The last entry of the log. */
+  lastLog:
+    | ReplicaLogId
+    | undefined;
+  /** The last log entry in the newest snapshot. Its index is 0 if there is no snapshot. */
+  snapshot:
+    | ReplicaLogId
+    | undefined;
+  /** The highest log index that the server knows to be committed. */
   committedIndex: number;
+  /** The highest log index that the server is known to have applied. */
   knownAppliedIndex: number;
+  /** The peer IDs of the voters. */
   peers: string[];
+  /** The peer IDs of the former voters during a joint-consensus change. Otherwise empty. */
   outgoingPeers: string[];
+  /** The peer IDs of the members that receive the log but do not vote. */
   learners: string[];
+  /** The log index of the latest membership configuration, which may not be committed yet. */
   configurationIndex: number;
+  /** The highest `ChangeGuard.fence` that the group has accepted, or 0. */
   fence: number;
-  /** Absent if there is no planned reset or it was reopened. */
+  /** The planned reset in progress. Absent if there is none, or after ReopenReset. */
   reset:
     | ReplicaReset
     | undefined;
@@ -373,37 +515,54 @@ export interface GetReplicaResponse {
   version: string;
   /** Hash of the counters at known_applied_index; empty during an inspection or a blocked apply. */
   stateHash: string;
+  /** The member's active and recently resolved faults. */
   problems: MemberProblem[];
 }
 
 export interface ReplicaLogId {
+  /** The Raft term of the log entry. */
   term: number;
+  /** The index of the log entry. */
   index: number;
 }
 
 export interface ReplicaReset {
+  /** The ID of the reset plan, as passed to PrepareReset. */
   planHash: string;
-  /** PREPARED, COMMITTED (serves reads only) or CLOSED (waiting to be undone). */
+  /**
+   * How far the reset has come: PREPARED, COMMITTED (serves reads only) or CLOSED (waiting to be
+   * undone).
+   */
   phase: string;
 }
 
 export interface PrepareResetRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId: string;
+  /** Identifies the reset plan in all its steps, in 8 to 64 lowercase hexadecimal digits. */
   planHash: string;
-  /** The current lineage with one more `.LEAF` appended. */
+  /** The lineage after the reset: the current lineage with one more `.LEAF` appended. */
   lineage: string;
+  /** The peer IDs of all voters after the change: 1 to 100, without duplicates. */
   newPeers: string[];
-  /** Must be greater than every term that a surviving member has seen. */
+  /**
+   * The Raft term in which the new lineage starts, at most 10^14. Must be greater than every term
+   * that a surviving member has seen.
+   */
   term: number;
+  /** The incarnation that the disk must have, as GetReplica reported it. */
   expectedIncarnation: string;
+  /** The lineage that the disk must have, as GetReplica reported it. */
   expectedLineage: string;
+  /** Required. The last log entry that the disk must have, as GetReplica reported it. */
   expectedLastLog:
     | ReplicaLogId
     | undefined;
   /**
-   * Last entry of the longest surviving log. A member needs all entries up to it to lead the new
-   * lineage.
+   * Required. Last entry of the longest surviving log. A member needs all entries up to it to lead
+   * the new lineage.
    */
   lastLog:
     | ReplicaLogId
@@ -420,8 +579,11 @@ export interface PrepareResetResponse {
 }
 
 export interface CommitResetRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId: string;
+  /** The ID of the reset plan, as passed to PrepareReset. */
   planHash: string;
 }
 
@@ -429,8 +591,11 @@ export interface CommitResetResponse {
 }
 
 export interface ReopenResetRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId: string;
+  /** The ID of the reset plan, as passed to PrepareReset. */
   planHash: string;
 }
 
@@ -438,8 +603,11 @@ export interface ReopenResetResponse {
 }
 
 export interface CloseResetRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId: string;
+  /** The ID of the reset plan, as passed to PrepareReset. */
   planHash: string;
 }
 
@@ -447,8 +615,11 @@ export interface CloseResetResponse {
 }
 
 export interface UndoResetRequest {
+  /** Required. The name of the Raft group, which is "Atomic" unless the server sets --group. */
   groupId: string;
+  /** The peer ID of the called server. If it is given, a server with another ID rejects the call. */
   peerId: string;
+  /** The ID of the reset plan, as passed to PrepareReset. */
   planHash: string;
 }
 
@@ -4888,7 +5059,10 @@ export const CliServiceService = {
     responseSerialize: (value: GetLeaderResponse): Buffer => Buffer.from(GetLeaderResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetLeaderResponse => GetLeaderResponse.decode(value),
   },
-  /** Returns when the transfer has started. It may still time out. */
+  /**
+   * Hands the leadership to another voter. Returns when the transfer has started. It may still time
+   * out.
+   */
   transferLeader: {
     path: "/raft.v1.CliService/TransferLeader" as const,
     requestStream: false as const,
@@ -4953,7 +5127,10 @@ export const CliServiceService = {
       Buffer.from(PromoteLearnerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): PromoteLearnerResponse => PromoteLearnerResponse.decode(value),
   },
-  /** Records a new fencing token without changing the members. */
+  /**
+   * Records `guard.fence` without changing the members. Later changes with a lower fence are
+   * rejected.
+   */
   claimOperator: {
     path: "/raft.v1.CliService/ClaimOperator" as const,
     requestStream: false as const,
@@ -5096,7 +5273,10 @@ export interface CliServiceServer extends UntypedServiceImplementation {
   snapshot: handleUnaryCall<SnapshotRequest, SnapshotResponse>;
   /** Returns the leader, as the called server knows it. */
   getLeader: handleUnaryCall<GetLeaderRequest, GetLeaderResponse>;
-  /** Returns when the transfer has started. It may still time out. */
+  /**
+   * Hands the leadership to another voter. Returns when the transfer has started. It may still time
+   * out.
+   */
   transferLeader: handleUnaryCall<TransferLeaderRequest, TransferLeaderResponse>;
   /** Returns the members, as the leader knows them. */
   listPeers: handleUnaryCall<ListPeersRequest, ListPeersResponse>;
@@ -5108,7 +5288,10 @@ export interface CliServiceServer extends UntypedServiceImplementation {
   removeLearner: handleUnaryCall<RemoveLearnerRequest, RemoveLearnerResponse>;
   /** Makes a learner a voter. */
   promoteLearner: handleUnaryCall<PromoteLearnerRequest, PromoteLearnerResponse>;
-  /** Records a new fencing token without changing the members. */
+  /**
+   * Records `guard.fence` without changing the members. Later changes with a lower fence are
+   * rejected.
+   */
   claimOperator: handleUnaryCall<ClaimOperatorRequest, ClaimOperatorResponse>;
   /** Starts an election soon, even if there is a healthy leader (braft Node::vote). */
   campaign: handleUnaryCall<CampaignRequest, CampaignResponse>;
@@ -5245,7 +5428,10 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetLeaderResponse) => void,
   ): ClientUnaryCall;
-  /** Returns when the transfer has started. It may still time out. */
+  /**
+   * Hands the leadership to another voter. Returns when the transfer has started. It may still time
+   * out.
+   */
   transferLeader(
     request: TransferLeaderRequest,
     callback: (error: ServiceError | null, response: TransferLeaderResponse) => void,
@@ -5341,7 +5527,10 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: PromoteLearnerResponse) => void,
   ): ClientUnaryCall;
-  /** Records a new fencing token without changing the members. */
+  /**
+   * Records `guard.fence` without changing the members. Later changes with a lower fence are
+   * rejected.
+   */
   claimOperator(
     request: ClaimOperatorRequest,
     callback: (error: ServiceError | null, response: ClaimOperatorResponse) => void,
