@@ -195,9 +195,8 @@ class Copy {
       );
     if (counts.unsupported > 0 && !this.#options.skipUnsupported)
       problems.push(
-        'some keys cannot be copied, for the reasons above; wait until their locks and ' +
-          'reservations have ended, and exclude the remaining keys with --match or ' +
-          '--skip-unsupported',
+        'some keys cannot be copied, for the reasons above. If a lock or a reservation holds a ' +
+          'key, wait until it ends. Leave out other such keys with --match or --skip-unsupported',
       );
     if (counts.different > 0 && !this.#options.replace) problems.push(DIFFERENT_KEYS);
     if (neededBytes > freeBytes)
