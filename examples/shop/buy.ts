@@ -1,4 +1,4 @@
-import { isOnSale, readItems, soldKey, type Item, type Shop } from './stock.ts';
+import { isOnSale, readItems, soldKey, unitsLeft, type Item, type Shop } from './stock.ts';
 
 /** `request` is the same in every attempt of one purchase. */
 export type Purchase = { request: string; customer: string; item: string };
@@ -20,7 +20,7 @@ export function buy(shop: Shop, purchase: Purchase): Promise<Order | Refusal> {
 async function admit(shop: Shop, purchase: Purchase): Promise<Order | Refusal> {
   const item = (await readItems(shop.db)).find(({ name }) => name === purchase.item);
   if (item === undefined) return 'unknown item';
-  if (!isOnSale(item, shop.atomic)) return 'closed';
+  if ((await unitsLeft(item, shop.atomic)) === undefined) return 'closed';
   const { applied } = await shop.atomic.throttle(`rate:${purchase.customer}`, CUSTOMER_RATE);
   return applied ? sell(shop, purchase, item) : 'limited';
 }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { isOnSale, readItems, soldKey, type Item, type Shop } from './stock.ts';
+import { readItems, unitsLeft, type Item, type Shop } from './stock.ts';
 
 /** The name becomes part of a key, so its length is limited. */
 export const NAME_PATTERN = '[A-Za-z0-9]{1,32}';
@@ -36,9 +36,9 @@ export async function orderForm(shop: Shop, customer: string): Promise<string> {
 }
 
 async function card({ atomic }: Shop, item: Item): Promise<string> {
-  const left = item.stock - Number(await atomic.get(soldKey(item.name, item.round)));
-  const isOpen = isOnSale(item, atomic);
-  const supply = left > 0 ? `${left.toLocaleString('en')} left` : 'Sold out';
+  const left = await unitsLeft(item, atomic);
+  const isOpen = left !== undefined;
+  const supply = isOpen && left > 0 ? `${left.toLocaleString('en')} left` : 'Sold out';
   const name = escape(item.name);
   return `<li>
     <h2>${name}</h2>

@@ -27,6 +27,13 @@ export function isOnSale(item: Item, atomic: AtomicClient): boolean {
   return item.lineage === atomic.lineage;
 }
 
+/** Returns how many units are left, or undefined if the shop needs a recount. */
+export async function unitsLeft(item: Item, atomic: AtomicClient): Promise<number | undefined> {
+  // Servers that start again without their data can have the same lineage, but lack the counter.
+  const { exists, value } = await atomic.lookup(soldKey(item.name, item.round));
+  return exists && isOnSale(item, atomic) ? item.stock - Number(value) : undefined;
+}
+
 /** Sets the counters from the orders, and opens the shop. Returns false if another recount took over. */
 export async function recount({ atomic, db }: Shop): Promise<boolean> {
   await atomic.get('orders');

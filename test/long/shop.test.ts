@@ -163,9 +163,17 @@ it('rejects the report of a holder with a lower fencing number', async () => {
   await untilRows(1, 'report WHERE orders = 0');
 });
 
-it('fails the audit if a counter of stock goes back', async () => {
+it('stays closed if a counter of stock is gone, as in a group that was created again', async () => {
   await rush();
   await client.delete(`sold:teapot:${await sql('SELECT round FROM recount')}`);
+  expect(await buy()).toMatchObject({ status: 423 });
+  await administer('recount');
+  expect(await buy()).toMatchObject({ status: 409 });
+});
+
+it('fails the audit if a counter of stock goes back', async () => {
+  await rush();
+  await client.exchange(`sold:teapot:${await sql('SELECT round FROM recount')}`, 0);
   await buy();
   await expect(administer('audit')).rejects.toThrow(/items: 1\n.*numbers: 0\nFAILED/);
 });
