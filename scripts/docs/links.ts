@@ -3,16 +3,26 @@ import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 const FOLDERS =
-  '{client,common,deploy,docs,examples,findings,helm,operator,proto,scripts,server,test}';
-const SOURCES = `${FOLDERS}/**/{Dockerfile,*.{go,html,java,js,json,mjs,proto,py,sh,tpl,ts,txt,yaml}}`;
+  '{.github,client,common,deploy,docs,examples,findings,helm,operator,proto,scripts,server,test}';
+const SOURCES = `${FOLDERS}/**/{Dockerfile,*.{go,html,java,js,json,mjs,proto,py,sh,tpl,ts,txt,yaml,yml}}`;
 /** The fixtures of a release name the pages of that release. */
 const EXCLUDED = ['**/dist', '**/node_modules', 'test/fixtures'];
 
-const CODE_BLOCK = /^ *(`{3,})[^]*?^ *\1$/gm;
+const CODE_BLOCK = /^ *(`{3,}|~{3,})[^]*?^ *\1$/gm;
 /** The target of a relative link, inline or in a definition. */
-export const LINK = /(?<=\]\()(?!\w+:)[^)\s]+(?=\)| ")|(?<=^\[[^\]^]+\]: )(?!\w+:)\S+/gm;
+export const LINK = /(?<=\]\( *)(?!\w+:)[^)\s]+(?= *\)| +["'])|(?<=^ *\[[^\]^]+\]: +)(?!\w+:)\S+/gm;
+const HTML_LINK = /(?<=<(?:a|img) [^>]*(?:href|src)=")(?!\w+:)[^"]+/g;
+/** The label of a link such as `[text][label]`. */
+const LABEL = /(?<=\])\[[^[\]]+\]/g;
+const CODE_SPAN = /`[^`\n]+`/g;
 /** The path of a page in plain text, such as an error message. */
 const MENTION = /(?<!\w\/)\b(docs\/[\w/-]+|ARCHITECTURE|CONTRIBUTING|SECURITY)\.md(#[\w-]+)?/g;
+const README_MENTION =
+  /(?<![\w/-])(client|examples|helm|server|test)\/[\w/-]*README\.md(#[\w-]+)?/g;
+/** A path or anchor with a variable cannot be checked, so it counts as broken. */
+const TEMPLATE = /\bdocs\/[\w/-]*(\$\{[^}]*\}[\w/-]*\.md|\.md#[${%]\S*)/g;
+/** The place where two string literals are joined. */
+const CONCATENATION = /['"`]\s*\+\s*['"`]/g;
 
 /** Returns the anchor that GitHub gives to the text of a heading. */
 export function anchorOf(heading: string): string {
@@ -56,7 +66,16 @@ export function targetOf(page: string, link: string): string {
 
 /** Returns the resolved targets of the relative links in `markdown`, which is on `page`. */
 export function linksOf(page: string, markdown: string): string[] {
-  return (proseOf(markdown).match(LINK) ?? []).map((link) => targetOf(page, link));
+  return matchesOf(proseOf(markdown), [LINK, HTML_LINK]).map((link) => targetOf(page, link));
+}
+
+function matchesOf(text: string, patterns: readonly RegExp[]): string[] {
+  return patterns.flatMap((pattern) => text.match(pattern) ?? []);
+}
+
+function undefinedLabelsOf(markdown: string): string[] {
+  const prose = proseOf(markdown).replaceAll(CODE_SPAN, '').toLowerCase();
+  return matchesOf(prose, [LABEL]).filter((label) => !prose.includes(`${label}: `));
 }
 
 /**
@@ -74,8 +93,9 @@ export function brokenLinks(root: string): string[] {
   const files = globSync(['*.md', `${FOLDERS}/**/*.md`, SOURCES], { cwd: root, exclude: EXCLUDED });
   return files.flatMap((file) => {
     const text = read(file);
-    const links = file.endsWith('.md') ? linksOf(file, text) : [];
-    const targets = new Set([...links, ...(text.match(MENTION) ?? [])]);
-    return [...targets].filter(isBroken).map((target) => `${file}: ${target}`);
+    const targets = file.endsWith('.md')
+      ? [...linksOf(file, text), ...undefinedLabelsOf(text), ...matchesOf(text, [MENTION])]
+      : matchesOf(text.replaceAll(CONCATENATION, ''), [MENTION, README_MENTION, TEMPLATE]);
+    return [...new Set(targets)].filter(isBroken).map((target) => `${file}: ${target}`);
   });
 }

@@ -6,6 +6,8 @@ import { SERVER_PROGRAM } from '../../server/config/server-options.ts';
 import { commandReference } from './command-reference.ts';
 import { grpcReference } from './grpc-reference.ts';
 
+const FOLDER = 'docs/reference/generated';
+
 /** Stands in for terminals and connections, which only a running command uses. */
 const UNUSED = {} as never;
 
@@ -31,5 +33,5 @@ export function generatedReferences(): [string, string][] {
     grpc: grpcReference('gRPC API', 'atomic/v1/'),
     'grpc-admin': grpcReference('gRPC API for administration', 'raft/v1/cli'),
   };
-  return Object.entries(pages).map(([name, text]) => [`docs/reference/generated/${name}.md`, text]);
+  return Object.entries(pages).map(([name, text]) => [`${FOLDER}/${name}.md`, text]);
 }

@@ -39,7 +39,15 @@ describe('the link check', () => {
   it.each([
     '[a](missing.md)',
     '[a](missing.md "Title")',
+    "[a](missing.md 'Title')",
+    '[a]( missing.md )',
+    '[a](<missing.md>)',
     '[a]: missing.md',
+    '  [a]:  missing.md',
+    '[a][undefined]',
+    '<a href="missing.md">a</a>',
+    '<img src="missing.svg">',
+    '~~~\n# comment\n~~~\n[a](#comment)',
     '![a](missing.svg)',
     '[a](#missing)',
     '[a](docs#missing)',
@@ -55,8 +63,22 @@ describe('the link check', () => {
     'helm/chart/dashboards/cluster.json',
     'deploy/crd.yaml',
     'server/errors.ts',
+    '.github/workflows/ci.yml',
   ])('reports a missing anchor in %s', (file) => {
     write(file, `See ${page}#limits and ${page}#missing.`);
     expect(brokenLinks(root)).toEqual([`${file}: ${page}#missing`]);
+  });
+
+  it.each([
+    `'${join('client', 'README.md')}'`,
+    `'${page}' +\n  '#missing'`,
+    `'${page}#limits' + '-missing'`,
+    `'${dirname(page)}/' + 'missing.md'`,
+    `${page}#\${anchor}`,
+    `${page}#{{ .anchor }}`,
+    `${dirname(page)}/\${name}.md`,
+  ])('reports the message %s', (message) => {
+    write('server/errors.ts', message);
+    expect(brokenLinks(root)).toHaveLength(1);
   });
 });
