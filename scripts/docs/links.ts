@@ -80,13 +80,13 @@ function undefinedLabelsOf(markdown: string): string[] {
 
 /**
  * Returns `FILE: TARGET` for each missing file or anchor that a page below `root` links to, or that
- * a message, an alert or a comment names.
+ * a message, an alert or a comment names. The site serves the files in `public` from its root.
  */
 export function brokenLinks(root: string): string[] {
   const read = (file: string): string => readFileSync(join(root, file), 'utf8');
   const isBroken = (target: string): boolean => {
     const [path = '', anchor] = target.split('#');
-    if (!existsSync(join(root, path))) return true;
+    if (!existsSync(join(root, path))) return !existsSync(join(root, 'public', path));
     if (anchor === undefined) return false;
     return !path.endsWith('.md') || !anchorsOf(read(path)).includes(anchor);
   };

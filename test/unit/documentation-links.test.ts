@@ -57,6 +57,12 @@ describe('the link check', () => {
     expect(brokenLinks(root)).toHaveLength(1);
   });
 
+  it('finds a download of the site in its public folder', () => {
+    write('public/raw/a.ts', '');
+    write('README.md', '<a href="raw/a.ts">a</a> <a href="raw/b.ts">b</a>');
+    expect(brokenLinks(root)).toEqual(['README.md: raw/b.ts']);
+  });
+
   it.each([
     'helm/chart/alerts.yaml',
     'helm/chart/templates/NOTES.txt',
