@@ -40,7 +40,7 @@ export function settingsWarning(original: AtomicClusterObject | undefined): stri
     original === undefined
       ? 'the new cluster has only the user default, no TLS and no limit on the sources of ' +
         'connections; edit its spec, or restore another cluster with --like ORIGINAL'
-      : `the new cluster has the users, access rules and size of ${original.metadata.name}, but ` +
+      : `the new cluster has the users and access rules of ${original.metadata.name}, but ` +
         'its own generated passwords and certificates';
   const shared = (original?.spec?.users ?? []).flatMap((user) => user.passwordSecretName ?? []);
   return [

@@ -41,7 +41,7 @@ function ofReport({ clusterID, lineage }: Inventory, report: DiskReport): Findin
   // A server that only reports its corrupt disk serves no clients.
   if (corruption !== '') return { state: 'Corrupt', fenced: !serving, reason: corruption };
   if (!report.joined && report.lastLog.index === 0) {
-    const reason = "its disk is empty: the member's previous data is gone";
+    const reason = "its disk is empty: the member's previous data is not on it";
     return { state: 'Empty', fenced: true, reason };
   }
   if (report.clusterId !== '' && report.clusterId !== clusterID) {

@@ -218,7 +218,7 @@ describe('a restore beside the original cluster', () => {
         ...copied,
         bootstrap: { restoreFrom: expect.anything() },
       });
-      expect(err).toMatch(/size of old.*\n.*no backups, its sequences issue no numbers/);
+      expect(err).toMatch(/access rules of old.*\n.*no backups, its sequences issue no numbers/);
     },
   );
 
