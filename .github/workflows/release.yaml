@@ -218,6 +218,8 @@ jobs:
         with:
           name: pages-${{ github.run_attempt }}
           path: dist/site
+          # The site offers files such as the shop's .dockerignore for download.
+          include-hidden-files: true
       - uses: actions/deploy-pages@cd2ce8fcbc39b97be8ca5fce6e763baed58fa128 # v5.0.0
         id: deploy
         with:

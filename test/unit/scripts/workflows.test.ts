@@ -1,9 +1,9 @@
 // A job that can publish must run neither the project's code nor its dependencies.
 import { describe, expect, it } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '../../../scripts/deploy/temporary-folder.ts';
 import { bashArgumentsOf, workflowJobs, type Job } from '../../support/releases/workflows.ts';
 
 const JOBS = workflowJobs();
@@ -97,10 +97,8 @@ it('requests provenance, and names the repository in each package as npm require
   const publish = JOBS.find(({ id }) => id === 'release.yaml/npm')?.steps?.at(-1);
   expect(publish?.env).toEqual({ NPM_CONFIG_PROVENANCE: true });
 
-  using cleanUp = new DisposableStack();
-  const cwd = cleanUp.adopt(mkdtempSync(join(tmpdir(), 'atomicraft-')), (path) => {
-    rmSync(path, { recursive: true });
-  });
+  using folder = temporaryFolder();
+  const cwd = folder.path;
   const manifests = ['package.json', 'client/package.json', 'server/library/package.json'];
   for (const file of manifests) cpSync(file, join(cwd, file));
   const env = { ...process.env, GITHUB_SERVER_URL: 'https://github.com', GITHUB_REPOSITORY: 'A/b' };
