@@ -151,7 +151,7 @@ export class Schedule {
     const { stalled } = this.operators[0]?.last ?? {};
     if (stalled?.reason === 'RolloutFailed') this.#correctSpec();
     if (stalled?.reason !== 'ForeignDisks') return;
-    const [, id] = /adopt-cluster-id=([^;]+);/.exec(stalled.message) ?? [];
+    const [, id] = /adopt-cluster-id=([\w-]+)/.exec(stalled.message) ?? [];
     const { cluster } = this.world.objects;
     if (id === undefined || cluster?.adoptClusterId === id) return;
     this.note(`  the user adopts ${id}`);
