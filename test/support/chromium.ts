@@ -6,14 +6,14 @@ const CHROMIUM_FLAGS = [
   '--disable-gpu',
   '--disable-quic',
   '--no-first-run',
+  '--no-proxy-server',
   '--disable-background-networking',
   '--disable-component-update',
   '--disable-sync',
 ];
 
 /** Starts the installed Chromium without a window. */
-export function launchChromium(): Promise<Browser> {
-  const executablePath = chromiumPath();
+export function launchChromium(executablePath = chromiumPath()): Promise<Browser> {
   if (executablePath === undefined) throw new Error('install Chromium, or set CHROMIUM_PATH');
   return chromium.launch({ executablePath, args: CHROMIUM_FLAGS });
 }

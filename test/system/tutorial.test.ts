@@ -1,13 +1,9 @@
 // Part 1 of the tutorial, on other ports and in another folder. UPDATE_GOLDEN=1 renews its screenshot.
 import { expect } from '@jest/globals';
 import { temporaryFolder } from '../../scripts/deploy/temporary-folder.ts';
+import { launchChromium } from '../support/chromium.ts';
 import { shell } from '../support/documents/readme-commands.ts';
-import {
-  buyInBrowser,
-  openBrowser,
-  openTerminal,
-  tutorialSteps,
-} from '../support/documents/tutorial.ts';
+import { buyInBrowser, openTerminal, tutorialSteps } from '../support/documents/tutorial.ts';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { requires } from '../support/requires.ts';
 
@@ -41,7 +37,7 @@ requires('chromium')('the shop runs on npm start as the tutorial shows', async (
 });
 
 async function buyTeapot(url: string): Promise<void> {
-  await using browser = await openBrowser();
+  await using browser = await launchChromium();
   const page = await browser.newPage({ viewport: { width: 800, height: 440 } });
   await page.goto(url);
   const thanks = 'Thank you, ada. Your teapot is order 1.';

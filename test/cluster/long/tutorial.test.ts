@@ -7,13 +7,9 @@ import type { Page } from 'playwright-core';
 import { temporaryFolder } from '../../../scripts/deploy/temporary-folder.ts';
 import { clientCommand, isolatedEnvironment } from '../../../scripts/local-kubernetes/clients.ts';
 import { importProductImage } from '../../../scripts/local-kubernetes/image-import.ts';
+import { launchChromium } from '../../support/chromium.ts';
 import { shell } from '../../support/documents/readme-commands.ts';
-import {
-  buyInBrowser,
-  openBrowser,
-  openTerminal,
-  tutorialSteps,
-} from '../../support/documents/tutorial.ts';
+import { buyInBrowser, openTerminal, tutorialSteps } from '../../support/documents/tutorial.ts';
 import { chromiumPath, requires } from '../../support/requires.ts';
 import { withClusterAccess } from '../support/cluster-access.ts';
 import { buildDockerfile, loadIntoNodes } from '../support/dockerfile-image.ts';
@@ -58,7 +54,7 @@ it('the shop runs on Kubernetes as the tutorial shows', async () => {
   const env = { ...isolatedEnvironment(), PATH: `${bin.path}:${process.env['PATH'] ?? ''}` };
   await using resources = new AsyncDisposableStack();
   resources.defer(emptyCluster);
-  const page = await resources.use(await openBrowser(join(bin.path, 'chromium'))).newPage();
+  const page = await resources.use(await launchChromium(join(bin.path, 'chromium'))).newPage();
   const visited = [];
   let printed = '';
   for (const step of tutorialSteps(2)) {

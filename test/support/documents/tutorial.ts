@@ -3,9 +3,8 @@ import { expect } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { chromium, type Browser, type Page } from 'playwright-core';
+import type { Page } from 'playwright-core';
 import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
-import { chromiumPath } from '../requires.ts';
 import { patternOf } from './readme-commands.ts';
 
 export type Step = { readonly command: string; readonly output: RegExp };
@@ -55,10 +54,6 @@ export async function openTerminal(
     throw new Error(`${command} printed:\n${printed}`, { cause });
   }
   return { stop, [Symbol.asyncDispose]: () => stop('SIGINT') };
-}
-
-export function openBrowser(executablePath = chromiumPath() ?? ''): Promise<Browser> {
-  return chromium.launch({ executablePath, args: ['--disable-gpu', '--no-proxy-server'] });
 }
 
 /** Buys as ada on the shop's page, and returns the shop's message. */
