@@ -120,8 +120,9 @@ export const REJECTIONS: ReadonlyMap<number | undefined, Failure> = new Map([
       reason: 'RANGE_EXHAUSTED',
       message:
         'the sequence has no numbers left until its next range is recorded in the backup ' +
-        'destination; try again, and tell the administrator if this lasts (without Kubernetes, ' +
-        '`atomic admin take_ranges` records it)',
+        'destination; try again. If this lasts, the administrator must check the condition ' +
+        'SequencesReady, or run `atomic admin take_ranges` without Kubernetes. A restored copy ' +
+        'without a backup destination gets no ranges',
     }),
   ],
   [

@@ -54,8 +54,8 @@ function unresponsiveStep(
 ): Decision {
   const { state = 'Planned' } = status;
   const wait =
-    `waiting for ${namesOf(unresponsive)}, which plan ${plan.hash} may have taken out of ` +
-    `service: ${howToBringBack(inventory, unresponsive)}`;
+    `waiting for ${namesOf(unresponsive)} to respond, because the operator must check whether ` +
+    `plan ${plan.hash} has already started there: ${howToBringBack(inventory, unresponsive)}`;
   // Keep the reason why the plan became stale unchanged.
   const message = state === 'Stale' ? (status.message ?? CHANGED) : wait;
   return { state, message, plan };

@@ -241,7 +241,7 @@ describe('an approval', () => {
     );
     expect(step).toMatchObject({ state: 'Planned', call: undefined, finished: false });
     expect(step.message).toContain(
-      `waiting for c-1, which plan ${HASH} may have taken out of service`,
+      `waiting for c-1 to respond, because the operator must check whether plan ${HASH} has already started there`,
     );
   });
 
