@@ -1,4 +1,5 @@
 import { extendOperations, type ReserveResult } from '../common/counters/reservations.ts';
+import { TIMER_MS_MAX } from '../common/scheduling/timer-limit.ts';
 import { DIALECT, UPKEEP } from './api/arguments.ts';
 import type { CallOptions, Int64 } from './api/call-types.ts';
 import type { ElapsedClock } from './elapsed-clock.ts';
@@ -50,8 +51,6 @@ const RETRY_SHARE = 0.25;
 /** Timers stop while the machine is suspended, so an alarm reads the clock this often. */
 const CHECK_MS_MIN = 1_000;
 const CHECKS_PER_DELAY = 100;
-/** Largest delay that `setTimeout` supports. */
-const DELAY_MS_MAX = 2 ** 31 - 1;
 
 /**
  * The result of `AtomicClient.reserve`. Declare it with `await using`, or call `release()` in a
@@ -271,7 +270,7 @@ class Alarm {
     clearTimeout(this.#timer);
     this.at = at;
     const delayMs = Math.max(0, at - this.#clock.now());
-    const checkMs = Math.min(Math.max(CHECK_MS_MIN, delayMs / CHECKS_PER_DELAY), DELAY_MS_MAX);
+    const checkMs = Math.min(Math.max(CHECK_MS_MIN, delayMs / CHECKS_PER_DELAY), TIMER_MS_MAX);
     const again = (): void => {
       this.set(at, fire);
     };

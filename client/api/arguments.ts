@@ -22,6 +22,7 @@ import {
   type Dialect,
   type UncheckedOperation,
 } from '../../common/counters/validation.ts';
+import { TIMER_MS_MAX } from '../../common/scheduling/timer-limit.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { checkNames, invalidArgument } from './option-names.ts';
 import type {
@@ -85,8 +86,6 @@ export const DIALECT = {
 
 const CONSISTENCIES: ReadonlySet<string> = new Set(['linearizable', 'lease', 'member']);
 
-/** Largest delay that `setTimeout` supports. */
-export const TIMEOUT_MAX_MS = 2 ** 31 - 1;
 export const PAGE_SIZE_MAX = 1_000;
 
 /** The default of every method's `options`. */
@@ -235,7 +234,7 @@ export function checkedDatabase(database = 0): number {
   throw invalidArgument('database', `expected an integer from 0 to ${DATABASES - 1}`);
 }
 
-export function checkLimit(field: string, value: number, max = TIMEOUT_MAX_MS): void {
+export function checkLimit(field: string, value: number, max = TIMER_MS_MAX): void {
   if (Number.isInteger(value) && value >= 1 && value <= max) return;
   const given = typeof value === 'number' ? value : typeName(value);
   throw invalidArgument(field, `expected a positive integer up to ${max}, got ${given}`);

@@ -1,5 +1,5 @@
 import type { Result } from '../../common/counters/results.ts';
-import { TIMEOUT_MAX_MS } from '../api/arguments.ts';
+import { TIMER_MS_MAX } from '../../common/scheduling/timer-limit.ts';
 import type { CallOptions, ThrottleResult } from '../api/call-types.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { Waiters, type Waiter } from '../waiting/waiters.ts';
@@ -51,7 +51,7 @@ export class ThrottleQueue {
       this.#wake?.();
     }
     try {
-      const totalMs = Math.min(waitMs + timeoutMs, TIMEOUT_MAX_MS);
+      const totalMs = Math.min(waitMs + timeoutMs, TIMER_MS_MAX);
       return await this.#waiting.add(request, { timeoutMs: totalMs, signal });
     } catch (error) {
       if (!request.isInFlight || !(error instanceof AtomicError)) throw error;

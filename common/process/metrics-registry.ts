@@ -1,4 +1,5 @@
 import { collectDefaultMetrics, Registry } from '@prometheus-io/client';
+import { TIMER_MS_MAX } from '../scheduling/timer-limit.ts';
 
 /** `promtool check metrics` rejects these names of the library's default metrics. */
 const OMITTED = [
@@ -6,11 +7,10 @@ const OMITTED = [
   'nodejs_active_handles_total',
   'nodejs_active_requests_total',
   'nodejs_active_resources_total',
-  // These names contain their type.
+  // These names contain their type; see findings/prometheus-client-default-names.sh.
   'nodejs_eventloop_utilization_histogram',
   'nodejs_eventloop_utilization_summary',
 ];
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Returns a new registry with the `process_*` and `nodejs_*` metrics. */
 export function createProcessRegistry(): Registry {

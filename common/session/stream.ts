@@ -28,6 +28,7 @@ import {
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { failureOfCall, failureOfDetail, type CallEnd } from '../grpc/failure.ts';
 import { parsePosition, type CommitPosition } from '../model/commit-position.ts';
+import { TIMER_MS_MAX } from '../scheduling/timer-limit.ts';
 import { descriptionOf, pageOf, SERVER_TOO_OLD } from './stream-pages.ts';
 import type { SenderClock } from './route.ts';
 
@@ -75,7 +76,7 @@ export const MESSAGE_BYTES = 128 * 1_024;
 /** Upper bound for an encoded batch without its operations, its request ID and its prefix. */
 const BATCH_OVERHEAD_BYTES = 80;
 /** The sender resends a call whose deadline is later than this. */
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+const TIMEOUT_MS_MAX = TIMER_MS_MAX;
 const NO_BYTES = new Uint8Array(0);
 
 const ignore = (): void => undefined;
