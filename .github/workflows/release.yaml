@@ -212,6 +212,10 @@ jobs:
           SHA256: ${{ needs.site.outputs.sha256 }}
         run: |
           sha256sum --check <<<"$SHA256"
+          if tar -tvf site.tar | grep '^l'; then
+            echo "Remove these symbolic links, because the upload would follow them." >&2
+            exit 1
+          fi
           tar -xf site.tar -C .. dist/site
       # A deployment fails if two attempts of this job have used the same name.
       - uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0
