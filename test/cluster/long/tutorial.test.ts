@@ -56,6 +56,7 @@ it('the shop runs on Kubernetes as the tutorial shows', async () => {
   resources.defer(emptyCluster);
   const page = await resources.use(await launchChromium(join(bin.path, 'chromium'))).newPage();
   const visited = [];
+  const purchases = [];
   let printed = '';
   for (const step of tutorialSteps(2)) {
     const command = step.command.replace('HASH', /\w*$/.exec(printed.trim())?.[0] ?? '');
@@ -67,6 +68,7 @@ it('the shop runs on Kubernetes as the tutorial shows', async () => {
     else {
       printed = await shell(command, env);
       expect(printed).toMatch(step.output);
+      if (command.startsWith('kubectl logs load')) purchases.push(Number(/\d+/.exec(printed)));
     }
     for (const [key, visit] of Object.entries(VISITS).filter(([text]) => command.includes(text))) {
       await page.goto(SHOP);
@@ -75,6 +77,9 @@ it('the shop runs on Kubernetes as the tutorial shows', async () => {
     }
   }
   expect(visited).toEqual(Object.keys(VISITS));
+  // Customers that hang would also report no failure.
+  const [afterFailover = 0, afterScaling = 0] = purchases;
+  expect(afterScaling).toBeGreaterThan(afterFailover);
 });
 
 /** Writes programs that run in the network of the test cluster. */
