@@ -31,6 +31,9 @@ type Caller = (key: LoadKey) => {
   readonly send: () => Promise<HistoryResult>;
 };
 
+/** Resolves with the reply, or with undefined if the connection closes first. */
+type RedisCall = (...request: string[]) => Promise<string | undefined>;
+
 type Member = { readonly number: number; readonly port: number; readonly respPort: number };
 
 export class ReadLoad implements AsyncDisposable {
@@ -45,7 +48,7 @@ export class ReadLoad implements AsyncDisposable {
     this.#start(number, get(client, api.Consistency.CONSISTENCY_UNSPECIFIED));
     this.#start(number, get(client, api.Consistency.CONSISTENCY_MEMBER));
     this.#start(number, deniedAdd(client));
-    this.#start(number, redisGet(this.#connections.use(await RawClient.connect(respPort))));
+    this.#start(number, redisGet(await this.#connectRedis(respPort)));
   }
 
   startWriter({ number, port }: Member): void {
@@ -78,6 +81,18 @@ export class ReadLoad implements AsyncDisposable {
   #connect(port: number): Client {
     const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), CHANNEL_OPTIONS);
     return this.#connections.adopt(client, () => client.close());
+  }
+
+  /** Reconnects as clients do, because a member that cannot serve closes its Redis connections. */
+  async #connectRedis(port: number): Promise<RedisCall> {
+    let client = await RawClient.connect(port);
+    const close = (): void => client[Symbol.dispose]();
+    this.#connections.defer(close);
+    return async (...request) => {
+      if (client.isClosed) client = await RawClient.connect(port);
+      if (this.#connections.disposed) close();
+      return client.call(...request).catch(() => undefined);
+    };
   }
 
   #start(member: number, caller: Caller): void {
@@ -157,12 +172,12 @@ function deniedAdd(client: Client): Caller {
   });
 }
 
-function redisGet(client: RawClient): Caller {
+function redisGet(redis: RedisCall): Caller {
   return ({ name }) => ({
     call: { kind: 'get' },
     send: async () => {
-      const reply = await client.call('GET', name);
-      if (reply.startsWith('-')) return { outcome: 'failed' };
+      const reply = await redis('GET', name);
+      if (reply === undefined || reply.startsWith('-')) return { outcome: 'failed' };
       // A null reply has no digits, which counts as 0.
       const [, digits = ''] = reply.split('\r\n');
       return { outcome: 'ok', oldValue: BigInt(digits), exchanged: true };
