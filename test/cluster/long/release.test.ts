@@ -358,9 +358,9 @@ describe('from 0.3.0', () => {
     upgrade.upgradeOperator(),
   );
 
-  step("waits for old servers whose budget is below a user's limit", async () => {
+  step("holds back a user's limit that exceeds the budget of the old servers", async () => {
     await upgraded.patch({ users: [...USERS, { name: 'large', limits: { memory: '300Mi' } }] });
-    await upgraded.conditionIs('UsersReady', 'False/Propagating');
+    await upgraded.conditionIs('UsersReady', 'False/LimitsRejected');
   });
 
   step('refuses to skip 0.4.0 without a restart, and still backs up', async () => {
