@@ -118,11 +118,8 @@ export const DETAIL_STALL_RULES: {
     Propagating: NOT_LOADED,
     // Another controller may be about to create the Secret.
     SecretUnusable: overdue('create or correct the Secret, or change spec.users', 'retry'),
-    // The same edit may give the pods more memory.
-    LimitsRejected: overdue(
-      'lower the limits in spec.users, or give the pods more memory',
-      'retry',
-    ),
+    // The same edit may give the pods more memory. The message has the remedy.
+    LimitsRejected: { when: 'overdue', deadline: 'retry' },
     Unknown: SEE_READY,
   },
   Monitored: {
