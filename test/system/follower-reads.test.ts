@@ -136,11 +136,14 @@ it.each(GROUPS.map((versions) => [versions]))(
       for (const fault of [partition, pause]) {
         for (const minority of [[1], withLeader]) {
           await restoreLeader(group);
+          group.load.allowDisconnectsAt(minority);
           await fault(group, minority);
         }
       }
       await restoreLeader(group);
-      await rejoin(group, round % 2);
+      const removed = round % 2;
+      group.load.allowDisconnectsAt([removed]);
+      await rejoin(group, removed);
     }
 
     const { violations, undecided } = checkHistory(group.load.history());

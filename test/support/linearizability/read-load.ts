@@ -41,6 +41,7 @@ export class ReadLoad implements AsyncDisposable {
   readonly #connections = new DisposableStack();
   readonly #tallies: { readonly member: number; successes: number }[] = [];
   readonly #loops: Promise<void>[] = [];
+  #mayDisconnect: readonly number[] = [];
   #failure: Error | undefined;
 
   async startReaders({ number, port, respPort }: Member): Promise<void> {
@@ -48,7 +49,7 @@ export class ReadLoad implements AsyncDisposable {
     this.#start(number, get(client, api.Consistency.CONSISTENCY_UNSPECIFIED));
     this.#start(number, get(client, api.Consistency.CONSISTENCY_MEMBER));
     this.#start(number, deniedAdd(client));
-    this.#start(number, redisGet(await this.#connectRedis(respPort)));
+    this.#start(number, redisGet(await this.#connectRedis(number, respPort)));
   }
 
   startWriter({ number, port }: Member): void {
@@ -69,6 +70,11 @@ export class ReadLoad implements AsyncDisposable {
     };
   }
 
+  /** From now on, only these members may close a Redis connection. At another, the caller fails. */
+  allowDisconnectsAt(members: readonly number[]): void {
+    this.#mayDisconnect = members;
+  }
+
   history(): History {
     return this.#recorder.history();
   }
@@ -84,12 +90,15 @@ export class ReadLoad implements AsyncDisposable {
   }
 
   /** Reconnects as clients do, because a member that cannot serve closes its Redis connections. */
-  async #connectRedis(port: number): Promise<RedisCall> {
+  async #connectRedis(member: number, port: number): Promise<RedisCall> {
     let client = await RawClient.connect(port);
     const close = (): void => client[Symbol.dispose]();
     this.#connections.defer(close);
     return async (...request) => {
-      if (client.isClosed) client = await RawClient.connect(port);
+      if (client.isClosed) {
+        if (!this.#mayDisconnect.includes(member)) throw new Error('the Redis connection closed');
+        client = await RawClient.connect(port);
+      }
       if (this.#connections.disposed) close();
       return client.call(...request).catch(() => undefined);
     };
