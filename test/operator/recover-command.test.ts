@@ -174,6 +174,42 @@ describe('recover, before the operator has noticed the loss', () => {
   });
 });
 
+describe('recover, while the pod of a lost member is starting', () => {
+  beforeEach(async () => {
+    run.kubernetes.loseNodes(1, 2);
+    await run.clock.advance(5 * SECOND_MS);
+    run.breakPod('c0-2', { phase: 'Pending' });
+    await run.clock.advance(15 * SECOND_MS);
+  });
+
+  it('waits for its disk, and then prints the plan', async () => {
+    expect(recoveries(run)[0]?.status?.replicas?.[2]?.state).toBe('Starting');
+    const { ended } = run.start(['recover', 'plan', 'c0']);
+    await run.clock.advance(10 * SECOND_MS);
+    run.kubernetes.loseNodes(2);
+    run.down.clear();
+    await run.clock.advance(10 * SECOND_MS);
+    const { code, out } = await ended;
+    expect(code).toBe(0);
+    expect(out).not.toContain('--accept-missing');
+  });
+
+  it('prints the next steps if the pod does not start, and waits only once', async () => {
+    const { code, out, err } = await plan();
+    expect(code).toBe(1);
+    expect(err).toContain('waiting up to a minute for c0-2 to start');
+    expect(out).toContain('--accept-missing c0-2');
+    expect((await plan()).err).toBe('kubectl atomic: there is no plan for c0 yet');
+  });
+
+  it('prints the next steps at --timeout', async () => {
+    const startMs = run.clock.now();
+    const { out } = await run.follow(['recover', 'plan', 'c0', '--timeout', '5s']);
+    expect(out).toContain('--accept-missing c0-2');
+    expect(run.clock.now() - startMs).toBeLessThan(10 * SECOND_MS);
+  });
+});
+
 describe('recover, when a majority is unreachable', () => {
   beforeEach(() => loseContact(run));
 

@@ -17,6 +17,8 @@ type Target = {
   readonly states: readonly RecoveryState[];
   /** States from which none of `states` can be reached. */
   readonly tooLate?: readonly RecoveryState[];
+  /** Returns true to continue although the recovery is in one of `states`. */
+  readonly keepWaiting?: (recovery: RecoveryObject) => boolean;
   readonly timeoutMs: number;
 };
 
@@ -27,7 +29,7 @@ type Target = {
  */
 export async function follow(
   updated: RecoveryObject,
-  { states, tooLate = [], timeoutMs }: Target,
+  { states, tooLate = [], keepWaiting = () => false, timeoutMs }: Target,
   context: CommandContext,
 ): Promise<RecoveryObject> {
   const { deps } = context;
@@ -35,7 +37,7 @@ export async function follow(
     type: ATOMIC_CLUSTER_RECOVERY,
     noun: 'recovery',
     isDone: (recovery) => {
-      if (states.includes(stateOf(recovery))) return true;
+      if (states.includes(stateOf(recovery))) return !keepWaiting(recovery);
       requireReachable(recovery, tooLate, deps);
       return false;
     },

@@ -15,6 +15,7 @@ import { follow } from './follow.ts';
 import { recoveryText } from './recovery-text.ts';
 import { rejection } from './next-steps.ts';
 import { requireApprover, updateRecovery } from './update-recovery.ts';
+import { waitForPlan } from './wait-for-plan.ts';
 
 export type PlanRecoveryFlags = {
   readonly fromBackup?: string;
@@ -60,8 +61,7 @@ export async function planRecovery(
   if (fromBackup !== undefined && requested.spec?.fromBackup === undefined) {
     throw new PluginError('the CRDs are too old for --from-backup: upgrade them and the operator');
   }
-  const states = ['Planned', 'Incomplete', 'Completed'] as const;
-  const found = await follow(requested, { states, timeoutMs }, { deps, terminal: progress });
+  const found = await waitForPlan(requested, { cluster, timeoutMs }, { deps, terminal: progress });
   const renderContext = {
     targetFlags: deps.targetFlags,
     nowMs: deps.clock.wallTime().getTime(),

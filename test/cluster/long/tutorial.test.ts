@@ -4,11 +4,9 @@ import { expect } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
-import { messageOf } from '../../../common/model/error.ts';
 import { temporaryFolder } from '../../../scripts/deploy/temporary-folder.ts';
 import { clientCommand, isolatedEnvironment } from '../../../scripts/local-kubernetes/clients.ts';
 import { importProductImage } from '../../../scripts/local-kubernetes/image-import.ts';
-import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { launchChromium } from '../../support/chromium.ts';
 import { shell } from '../../support/documents/readme-commands.ts';
 import { buyInBrowser, openTerminal, tutorialSteps } from '../../support/documents/tutorial.ts';
@@ -68,7 +66,7 @@ it('the shop runs on Kubernetes as the tutorial shows', async () => {
     else if (command.startsWith('export PATH'))
       env.PATH = await shell(`${command}; printf %s "$PATH"`, env);
     else {
-      printed = await runAsReader(command, env);
+      printed = await shell(command, env);
       expect(printed).toMatch(step.output);
       if (command.startsWith('kubectl logs load')) purchases.push(Number(/\d+/.exec(printed)));
     }
@@ -83,21 +81,6 @@ it('the shop runs on Kubernetes as the tutorial shows', async () => {
   const [afterFailover = 0, afterScaling = 0] = purchases;
   expect(afterScaling).toBeGreaterThan(afterFailover);
 });
-
-/** Runs a command, and repeats it in the one case in which the tutorial says to. */
-async function runAsReader(command: string, env: NodeJS.ProcessEnv): Promise<string> {
-  let printed = '';
-  await eventually('the recovery has a plan', async () => {
-    try {
-      printed = await shell(command, env);
-      return true;
-    } catch (error) {
-      if (messageOf(error).includes('there is no plan for counters yet')) return false;
-      throw error;
-    }
-  });
-  return printed;
-}
 
 /** Writes programs that run in the network of the test cluster. */
 function writeWrappers(folder: string): void {
