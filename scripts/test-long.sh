@@ -80,7 +80,7 @@ run_by_suite() {
 # This test starts and stops the local Kubernetes cluster itself.
 stage_local() {
   start_searches
-  run_tests local npm test --silent -- "$LOCAL_TEST"
+  run_tests long npm test --silent -- "$LOCAL_TEST"
 }
 
 # Each of these tests needs the whole cluster.
