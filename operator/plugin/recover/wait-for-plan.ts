@@ -7,8 +7,8 @@ import { follow } from './follow.ts';
 const POD_START_MS = 60_000;
 
 /**
- * Waits until a recovery has a plan, or cannot have one without the administrator. Pods that are
- * starting get a minute, so that nobody gives up a disk that is about to be read.
+ * Waits until a recovery has a plan, or needs a decision from the administrator. Waits up to a
+ * minute for starting pods, because the operator can read their disks as soon as they run.
  * @throws PluginError as {@link follow} does.
  */
 export async function waitForPlan(
