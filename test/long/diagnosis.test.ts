@@ -1,25 +1,27 @@
 // Stages each cause of slow or failing calls on real servers. It needs a quiet machine.
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import type { ClusterView } from '../../server/ports/http/view.ts';
+import { restoreDisk, SLOW_DISK_NODE_FLAGS, slowDisk } from '../support/disk/slow-disk.ts';
 import { TcpProxy } from '../support/network/tcp-proxy.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
 const MEMBERS = [0, 1, 2];
-const PRELOADS = ['dial-through-proxies.ts', 'slow-syncs.ts'];
+const SLOW_SYNC_MS = 300;
 
 const cluster = new ClusterProcess({
   size: MEMBERS.length,
   resp: true,
   electionTimeoutMs: 3_000,
   flags: ['--memory_budget_mib=1'],
-  nodeFlags: PRELOADS.flatMap((name) => [
+  nodeFlags: [
+    ...SLOW_DISK_NODE_FLAGS,
     '--import',
-    join(import.meta.dirname, '../support/preloads', name),
-  ]),
+    join(import.meta.dirname, '../support/preloads/dial-through-proxies.ts'),
+  ],
 });
 const proxies: TcpProxy[] = [];
 const running = new AsyncDisposableStack();
@@ -86,7 +88,7 @@ beforeAll(async () => {
 
 afterEach(async () => {
   for (const proxy of proxies) proxy.restore();
-  for (const { dataPath } of cluster.servers) rmSync(`${dataPath}.slow`, { force: true });
+  for (const server of cluster.servers) restoreDisk(server);
   await cluster.until('the group is healthy', async () => (await view()).health.level === 'good');
 });
 
@@ -105,12 +107,12 @@ it('finds nothing slow in a start, a failover and waits for a lock', async () =>
 });
 
 it("names the leader's disk", async () => {
-  writeFileSync(`${leader.dataPath}.slow`, '');
+  slowDisk(leader, SLOW_SYNC_MS);
   expect(await diagnosis(leader, 'SlowDisk')).toContain('faster disk');
 });
 
 it("names the followers' disks, for which the leader waits", async () => {
-  for (const { dataPath } of followers()) writeFileSync(`${dataPath}.slow`, '');
+  for (const follower of followers()) slowDisk(follower, SLOW_SYNC_MS);
   for (const follower of followers()) await diagnosis(follower, 'SlowDisk');
   await diagnosis(leader, 'SlowPeers');
   const { stdout } = await cluster.atomic('status', `--conf=${cluster.conf}`);

@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { SLOW_DISK_NODE_FLAGS, slowDisk } from '../disk/slow-disk.ts';
 import { PASSWORD, SECRET, urlOf } from '../mixed-versions/member-caller.ts';
 import { ClusterProcess } from '../processes/cluster-process.ts';
 import { writeUsersFile } from '../processes/users.ts';
@@ -33,7 +34,7 @@ async function startServers(resources: AsyncDisposableStack) {
     size: 3,
     resp: true,
     electionTimeoutMs: 5_000,
-    nodeFlags: ['--import', join(import.meta.dirname, '../preloads/slow-syncs.ts')],
+    nodeFlags: SLOW_DISK_NODE_FLAGS,
     flagsOf: () => [`--auth_secret_file=${secretFile}`, `--users_file=${usersFile}`],
   });
   resources.defer(() => cluster.stop());
@@ -94,6 +95,6 @@ export async function stageIncidents(resources: AsyncDisposableStack) {
   for (let caller = 0; caller < 6; caller++)
     await keepCalling(causes.hotUser, `GET ${causes.hotKey}`);
   await keepCalling(causes.resettingUser, 'SET stock:42 0');
-  writeFileSync(`${cluster.server(causes.slowMember).dataPath}.slow`, '');
+  slowDisk(cluster.server(causes.slowMember), 300);
   return { cluster, causes, secretFile, url: urlOf('support', [cluster.server(0)]) };
 }
