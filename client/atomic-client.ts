@@ -86,11 +86,17 @@ import { AtomicError } from './errors/atomic-error.ts';
 import { errorOf } from './errors/failure.ts';
 import { runLocked, type Lock, type LockedWork } from './locks/lock.ts';
 import { Locks } from './locks/locks.ts';
-import { errorOfResults, operationNameOf, type ClientRequest } from './pipeline/call.ts';
+import {
+  errorOfResults,
+  keepsTrying,
+  operationNameOf,
+  type ClientRequest,
+} from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
 import { Reservation, type Amounts, type ReservationTerms } from './reservation.ts';
 import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
+import { Outage } from './routing/outage.ts';
 import { SeenPositions } from './routing/seen-positions.ts';
 import { ServerFinder } from './routing/server-finder.ts';
 import { SequenceCache } from './sequence-cache.ts';
@@ -136,6 +142,7 @@ export class AtomicClient implements AsyncDisposable {
   /** Dispatches reads with `member` consistency. */
   readonly #members: Dispatcher;
   readonly #guard: LineageGuard;
+  readonly #outage: Outage;
   readonly #positions = new SeenPositions();
   readonly #timeoutMs: number;
   /** Notifies the reservations that have timers. */
@@ -158,7 +165,10 @@ export class AtomicClient implements AsyncDisposable {
       lineage: percentEncoded(lineage),
       clusterId: percentEncoded(clusterId),
     });
-    const shared = { group, guard, pool, credentials, positions: this.#positions };
+    const outage = new Outage(() =>
+      Promise.all(addresses.candidates().map((address) => this.#dispatcher.probe(address))),
+    );
+    const shared = { group, guard, pool, credentials, outage, positions: this.#positions };
     const finder = new ServerFinder({
       ...shared,
       addresses,
@@ -170,6 +180,7 @@ export class AtomicClient implements AsyncDisposable {
     });
     this.#pool = pool;
     this.#guard = guard;
+    this.#outage = outage;
     this.#timeoutMs = rest.timeoutMs;
     this.#finder = finder;
     this.#dispatcher = new Dispatcher({ ...rest, ...shared, finder, preference: 'leader' });
@@ -181,7 +192,7 @@ export class AtomicClient implements AsyncDisposable {
     this.#throttles = new Throttles(rest.operationsWaitingMax, (operation, timeoutMsMin) => {
       const timeoutMs = Math.max(timeoutMsMin, this.#timeoutMs);
       return this.#send(
-        () => ({ operations: [operation], path: 'write' }),
+        () => ({ operations: [operation], path: 'write', keepsTrying: true }),
         { timeoutMs },
         resultAt,
       );
@@ -198,6 +209,7 @@ export class AtomicClient implements AsyncDisposable {
     });
     this.#locks = new Locks({
       dispatcher: this.#dispatcher,
+      outage,
       clock: this.#clock,
       timeoutMs: rest.timeoutMs,
       reservationOf: (terms) => this.#reservationOf(terms),
@@ -348,7 +360,10 @@ export class AtomicClient implements AsyncDisposable {
     if (waitMs === undefined || !canWait(operation)) {
       return this.#run(operation, options, CLIENT_OPERATIONS.throttle.api.result, () => operation);
     }
-    return traced('throttle', () => this.#throttles.wait(operation, { waitMs, timeoutMs, signal }));
+    return traced('throttle', () => {
+      const rejection = waitMs === 0 ? this.#outage.rejectionOf(timeoutMs) : undefined;
+      return rejection ?? this.#throttles.wait(operation, { waitMs, timeoutMs, signal });
+    });
   }
 
   /**
@@ -555,6 +570,8 @@ export class AtomicClient implements AsyncDisposable {
   #page(query: ListQuery, options: CallOptions): Promise<ServicePage> {
     const { signal } = options;
     const deadline = this.#admit(this.#dispatcher, options);
+    const rejection = this.#outage.rejectionOf(options.timeoutMs ?? this.#timeoutMs);
+    if (rejection !== undefined) return rejection;
     const { promise, resolve, reject } = Promise.withResolvers<ServicePage>();
     const call = this.#dispatcher.sender.list({
       ...query,
@@ -610,6 +627,7 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
+    this.#outage[Symbol.dispose]();
     const returned = this.#allowances.close();
     const refunded = this.#throttles.close();
     const unlocked = this.#locks.close();
@@ -648,7 +666,12 @@ export class AtomicClient implements AsyncDisposable {
   #change(build: () => RowOperation[], options: WriteOptions): Promise<boolean> {
     const request = (): ClientRequest<RowOperation> => {
       checkNames('options', options, OPTION_NAMES.write);
-      return { operations: build(), path: 'write', requestId: requestIdOf(options) };
+      return {
+        operations: build(),
+        path: 'write',
+        requestId: requestIdOf(options),
+        keepsTrying: true,
+      };
     };
     return this.#submit(request, options, (results, at) => results.statuses[at] === DONE);
   }
@@ -692,13 +715,20 @@ export class AtomicClient implements AsyncDisposable {
       const request = build();
       const { path, operations, transaction, requestId } = request;
       const dispatcher = path === 'member' ? this.#members : this.#dispatcher;
+      const deadline = this.#admit(dispatcher, options);
+      const timeoutMs = keepsTrying(request) ? Infinity : (options.timeoutMs ?? this.#timeoutMs);
+      const rejection = this.#outage.rejectionOf(timeoutMs, requestId);
+      if (rejection !== undefined) {
+        resolve(rejection);
+        return;
+      }
       const rows = encodeRows(operations);
       const call = dispatcher.sender.enqueue({
         path,
         rows,
         transaction,
         requestId,
-        deadline: this.#admit(dispatcher, options),
+        deadline,
         succeeded: (results, _position, at) => {
           unwatch?.();
           const error = errorOfResults(request, results, at);

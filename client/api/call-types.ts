@@ -29,7 +29,10 @@ export type ReadConsistency = 'linearizable' | 'lease' | 'member';
 
 /** The time limit and the cancellation of one call. */
 export type CallOptions = {
-  /** Timeout in milliseconds, including retries. Default: that of the client. */
+  /**
+   * Timeout in milliseconds, including retries. Default: that of the client. If the client has
+   * reached no leader for longer than this, and for five seconds, most calls fail at once.
+   */
   readonly timeoutMs?: number | undefined;
   /** Cancels the call. A write that was sent may still be applied; see `AtomicError.outcome`. */
   readonly signal?: AbortSignal | undefined;

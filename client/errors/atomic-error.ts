@@ -3,7 +3,7 @@
  * - `invalidArgument`: An argument or option is invalid; nothing has changed.
  * - `unauthenticated`: The credentials are missing or wrong, or the user was removed.
  * - `permissionDenied`: The caller may not make this call, such as a write of a read-only user.
- * - `timeout`: The deadline passed.
+ * - `timeout`: The deadline passed, or the client has reached no leader for longer than the timeout.
  * - `cancelled`: The caller's AbortSignal fired.
  * - `connectionLost`: The stream broke while the call was in progress.
  * - `lostLeadership`: The server proposed the write but does not know if it will commit.
@@ -69,5 +69,16 @@ export class AtomicError extends Error {
     this.code = code;
     this.outcome = details.outcome ?? 'notProposed';
     this.reason = details.reason;
+  }
+}
+
+/** The error of a call that was not sent, because the client has long reached no leader. */
+export class OutageError extends AtomicError {
+  /** When the outage began, in `performance.now()` milliseconds. */
+  readonly since: number;
+
+  constructor(message: string, since: number) {
+    super('timeout', message);
+    this.since = since;
   }
 }

@@ -5,12 +5,14 @@ import { checkNames } from '../api/option-names.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { errorOf } from '../errors/failure.ts';
 import type { Reservation, ReservationTerms } from '../reservation.ts';
+import type { Outage } from '../routing/outage.ts';
 import { briefly } from '../waiting/briefly.ts';
 import { LockWait, type Grant, type WaitDependencies } from './lock-wait.ts';
 import { Lock, lockLost } from './lock.ts';
 import { newToken } from './token.ts';
 
 type Dependencies = WaitDependencies & {
+  readonly outage: Outage;
   readonly reservationOf: (terms: ReservationTerms) => Reservation;
   /** Ends a token's grant or rank. It never rejects. */
   readonly unlock: (token: string) => Promise<unknown>;
@@ -36,6 +38,9 @@ export class Locks {
     const wait = this.#waitOf(name, options);
     const { renew = true, signal } = options;
     checkType('renew', renew, 'boolean');
+    const { outage, timeoutMs } = this.#deps;
+    const rejection = options.waitMs === 0 ? outage.rejectionOf(timeoutMs) : undefined;
+    if (rejection !== undefined) return rejection;
     const cancel = (): void => {
       wait.stop('cancelled', 'the caller cancelled the wait for the lock');
     };

@@ -21,7 +21,18 @@ export type ClientRequest<Row extends RowOperation = Operation> = Pick<
   'path' | 'transaction' | 'requestId'
 > & {
   readonly operations: readonly Row[];
+  /** The call settles, renews or waits, so the client sends it even in a known outage. */
+  readonly keepsTrying?: boolean;
 };
+
+/** Returns whether a call is sent in a known outage. A refund and a debt are settlements too. */
+export function keepsTrying(request: ClientRequest<RowOperation>): boolean {
+  return request.keepsTrying ?? request.operations.some(correctsRate);
+}
+
+function correctsRate(operation: RowOperation): boolean {
+  return operation.type === 'throttle' && (operation.cost < 0n || operation.allowDebt === true);
+}
 
 /** Returns the name of a call in a trace. */
 export function operationNameOf({ operations, transaction }: ClientRequest<RowOperation>): string {

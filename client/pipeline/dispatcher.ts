@@ -1,5 +1,7 @@
 import type { Failure } from '../../common/counters/failure.ts';
+import { encodeRows } from '../../common/counters/row-writer.ts';
 import type { Call, CounterService, LinkService } from '../../common/counters/service.ts';
+import type { CommitPosition } from '../../common/model/commit-position.ts';
 import type { PendingCall } from '../../common/session/batch.ts';
 import type { Route, RoutedBatch } from '../../common/session/route.ts';
 import { Sender } from '../../common/session/sender.ts';
@@ -21,6 +23,7 @@ export type DispatcherOptions = Omit<LinkOptions, 'clock' | 'sender'> & {
 const RELEASE_TIMEOUT_MS = 1_000;
 /** Longer than the pause between retries, so a failure that persists is never older. */
 const RECENT_FAILURE_MS = 2_000;
+const PROBE_TIMEOUT_MS = 1_000;
 
 const CLOSED = clientFailure('closed', 'the client was closed');
 const CANCELLED = clientFailure('cancelled', 'the caller cancelled the call');
@@ -98,6 +101,17 @@ export class Dispatcher implements Route {
     };
   }
 
+  /** Asks a server for the leader. If that does not end the outage, a read shows whether it has ended. */
+  async probe(address: string): Promise<void> {
+    const { finder, outage } = this.#options;
+    if ((await finder.verify(address)) === undefined || !outage.isKnown) return;
+    await new Promise((done) => {
+      const rows = encodeRows([{ type: 'get', key: 0n }]);
+      const deadline = this.#clock.now() + PROBE_TIMEOUT_MS;
+      this.sender.enqueue({ path: 'linearizable', rows, deadline, succeeded: done, failed: done });
+    });
+  }
+
   /** Fails the calls in progress at once, and then makes one attempt to release the session. */
   async close(): Promise<void> {
     const { sender } = this;
@@ -153,7 +167,8 @@ export class Dispatcher implements Route {
     if (this.sender.isIdle) this.#link.cancelSearch();
   }
 
-  beforeResult(): void {
+  beforeResult(_position?: CommitPosition, failure?: Failure): void {
+    this.#options.outage.recordResult(failure);
     this.#lastFailure = undefined;
   }
 

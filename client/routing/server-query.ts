@@ -3,6 +3,7 @@ import { performance } from 'node:perf_hooks';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import type { GetLeaderResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { hasOrigin, reportedOrigin } from '../../common/grpc/call-metadata.ts';
+import { OUTCOME_TRAILER } from '../../common/grpc/failure.ts';
 import { acceptsConnections } from '../connection/tcp-probe.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import type { Credentials } from '../connection/credentials.ts';
@@ -10,6 +11,7 @@ import { noConnectionText } from '../errors/failure.ts';
 import { uninstrumented } from '../tracing/spans.ts';
 import { addressOf, type AddressBook } from './address-book.ts';
 import type { LineageGuard, LineageMismatch } from './lineage-guard.ts';
+import type { Outage } from './outage.ts';
 
 /** What a client needs to call the servers of its group. */
 export type GroupAccess = {
@@ -17,6 +19,7 @@ export type GroupAccess = {
   readonly pool: ConnectionPool;
   readonly guard: LineageGuard;
   readonly credentials: Credentials;
+  readonly outage: Outage;
 };
 
 /** A server of the group that knows a leader. */
@@ -73,6 +76,8 @@ export class ServerQueries implements Disposable {
   readonly #inProgress = new Map<string, Promise<QueryResult>>();
   /** The results of the addresses that are not queried again for now. */
   readonly #paused = new Map<string, { readonly result: QueryResult; readonly until: number }>();
+  /** The given addresses that accepted no connection when they were last checked. */
+  readonly #unreachable = new Set<string>();
   readonly #closed = new AbortController();
 
   constructor(access: GroupAccess, addresses: AddressBook) {
@@ -110,7 +115,9 @@ export class ServerQueries implements Disposable {
     if (!isGiven && !(await this.#isReachable(address))) return this.#avoid(address);
     if (this.#closed.signal.aborted) return UNUSABLE;
     const checkOrigin = this.#access.guard.beginCall(address);
+    const redial = isGiven && this.#access.outage.isKnown ? this.#redial(address) : undefined;
     const reply = await this.#getLeader(address, isGiven);
+    if (reply.error !== null) await redial;
     // The guard must not learn a lineage from a server of another group.
     if (!isGiven && !this.#isMember(address, reply)) return this.#avoid(address);
     const hasLeader = reply.error === null;
@@ -122,6 +129,16 @@ export class ServerQueries implements Disposable {
     const { signal } = this.#closed;
     if (this.#access.pool.isConnected(address)) return true;
     return !signal.aborted && acceptsConnections(address, { timeoutMs: QUERY_TIMEOUT_MS, signal });
+  }
+
+  /**
+   * Replaces the channel once its address accepts connections again. The channel's backoff, or an
+   * attempt whose packets were lost, could otherwise outlast an outage by many seconds.
+   */
+  async #redial(address: string): Promise<void> {
+    const { pool } = this.#access;
+    if (!(await this.#isReachable(address))) this.#unreachable.add(address);
+    else if (this.#unreachable.delete(address) && !pool.isConnected(address)) pool.drop(address);
   }
 
   #isMember(address: string, { error, metadata }: Reply): boolean {
@@ -175,20 +192,29 @@ export class ServerQueries implements Disposable {
     });
   }
 
+  #resultOfError(address: string, error: ServiceError): QueryResult {
+    const { outage } = this.#access;
+    const isSilent = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
+    const message = `${address}${noConnectionText(error) ?? `: ${error.details}`}`;
+    const code = DENIAL_CODES[error.code];
+    // Only a server's own rejection, as for a limit on connections, has the outcome trailer.
+    if (code !== undefined || error.metadata.get(OUTCOME_TRAILER).length > 0) outage.end();
+    else if (isSilent || error.metadata.get('raft-error')[0] === 'EAGAIN')
+      outage.recordMiss(message);
+    if (code !== undefined) return this.recordDenial(address, { type: 'denied', code, message });
+    if (error.code === status.NOT_FOUND) return { type: 'notFound', message };
+    return { type: isSilent ? 'silent' : 'rejected', message };
+  }
+
   #resultOf(address: string, { error, response }: Reply): QueryResult {
-    if (error !== null) {
-      const isSilent = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
-      const message = `${address}${noConnectionText(error) ?? `: ${error.details}`}`;
-      const code = DENIAL_CODES[error.code];
-      if (code !== undefined) return this.recordDenial(address, { type: 'denied', code, message });
-      if (error.code === status.NOT_FOUND) return { type: 'notFound', message };
-      return { type: isSilent ? 'silent' : 'rejected', message };
-    }
+    if (error !== null) return this.#resultOfError(address, error);
     if (response === undefined) return UNUSABLE;
     if (this.#addresses.update(response)) {
       this.#access.guard.invalidate('the disks of all members of the group were replaced');
     }
     const leader = response.leaderId;
-    return { type: 'found', server: { address, leader, isLeader: addressOf(leader) === address } };
+    const isLeader = addressOf(leader) === address;
+    this.#access.outage.recordLeader(isLeader);
+    return { type: 'found', server: { address, leader, isLeader } };
   }
 }

@@ -1,14 +1,17 @@
+import { performance } from 'node:perf_hooks';
 import { checkCallOptions, NO_OPTIONS, OPTION_NAMES } from '../api/arguments.ts';
 import type { CallOptions } from '../api/call-types.ts';
 import { checkNames } from '../api/option-names.ts';
-import { AtomicError } from '../errors/atomic-error.ts';
+import { AtomicError, OutageError } from '../errors/atomic-error.ts';
 
 /** A call in a queue. `resolve` and `reject` remove it, and have no effect once it has left. */
 export type Waiter<Value, Request> = {
   readonly request: Request;
   /** The number of calls that have arrived before it. */
   readonly rank: number;
-  readonly hasTimeout: boolean;
+  /** Its own timeout, if it has one. */
+  readonly timeoutMs: number | undefined;
+  readonly arrivedAt: number;
   readonly resolve: (value: Value) => void;
   readonly reject: (error: unknown) => void;
 };
@@ -61,7 +64,8 @@ export class Waiters<Value, Request = undefined> {
     const waiter: Waiter<Value, Request> = {
       request,
       rank: this.#arrivals++,
-      hasTimeout: timeoutMs !== undefined,
+      timeoutMs,
+      arrivedAt: performance.now(),
       resolve: (value) => {
         leave();
         resolve(value);
@@ -79,12 +83,14 @@ export class Waiters<Value, Request = undefined> {
 
   /**
    * Passes the error of a shared write to the calls whose rank is below `arrivals`. A call with its
-   * own timeout outlasts the write's.
+   * own timeout outlasts the write's, unless it has arrived in an outage that was already longer.
    */
   fail(error: unknown, arrivals = this.#arrivals): void {
     const isTimeout = error instanceof AtomicError && error.code === 'timeout';
-    for (const { rank, hasTimeout, reject } of this.#waiters) {
-      if (rank < arrivals && !(isTimeout && hasTimeout)) reject(error);
+    const outageSince = error instanceof OutageError ? error.since : Infinity;
+    for (const { rank, timeoutMs, arrivedAt, reject } of this.#waiters) {
+      const outlasts = isTimeout && timeoutMs !== undefined && arrivedAt - outageSince <= timeoutMs;
+      if (rank < arrivals && !outlasts) reject(error);
     }
   }
 

@@ -89,6 +89,9 @@ export const STOPPING: Failure = notProposed({
   message: 'the server is stopping',
 });
 
+/** Ends the message of a member that is cut off from the leader. Clients recognize the text. */
+export const CUT_OFF_REMEDY = '; connect to another member';
+
 /** The cause and the remedy of the status MEMORY_FULL. */
 const MEMORY_FULL_TEXT =
   "the new key, text or reservation does not fit in the group's memory budget or the keyspace's limit; " +

@@ -40,7 +40,7 @@ export type Route = {
   /** Runs every 10 ms while the sender has calls, and once afterwards. */
   tick(): void;
   /** Runs before the sender accepts the result of an attempt. It can still fail the calls. */
-  beforeResult?(position?: CommitPosition): void;
+  beforeResult?(position?: CommitPosition, failure?: Failure): void;
   /** Returns the newest log entry that a member knows of; see common/counters/arrivals.ts. */
   newestEntry?(): EntryId;
 };

@@ -1,6 +1,11 @@
 import type { ProblemKind } from '../../../common/model/problem.ts';
 import type { Logger, NodeApi, NodeStatus, PeerId, Problems } from '../../raft/index.ts';
-import { STOPPING, notProposed, type Failure } from '../../../common/counters/failure.ts';
+import {
+  CUT_OFF_REMEDY,
+  STOPPING,
+  notProposed,
+  type Failure,
+} from '../../../common/counters/failure.ts';
 import { LeaderProbe, type Ping } from './leader-probe.ts';
 
 /** Time is counted in ticks, so a pause of this process does not make the leader seem absent. */
@@ -185,7 +190,7 @@ export function cutOffMs({ electionTimeoutMs }: NodeStatus): number {
 }
 
 function unavailable(cause: string): Failure {
-  const message = `${cause}; connect to another member`;
+  const message = cause + CUT_OFF_REMEDY;
   return notProposed({ code: 'unavailable', reason: 'EAGAIN', message });
 }
 
