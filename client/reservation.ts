@@ -9,7 +9,7 @@ import { untraced } from './tracing/spans.ts';
 /** One amount for all keys of a reservation, or one for each. */
 export type Amounts = Int64 | readonly Int64[];
 
-type Clock = Pick<ElapsedClock, 'now'>;
+type Clock = Pick<ElapsedClock, 'now' | 'jumpMsSince'>;
 
 type Dependencies = {
   readonly client: {
@@ -31,8 +31,8 @@ export type ReservationTerms = ReserveResult & {
   readonly renew: boolean;
   /** The clock's time before the first attempt. The TTL cannot have started earlier. */
   readonly sentAt: number;
-  /** Returns the signal's reason, in place of `reservationLost`. */
-  readonly errorOf?: (loss: Loss) => AtomicError;
+  /** Returns the signal's reason, in place of `reservationLost`. `text` replaces that of the loss. */
+  readonly errorOf?: (loss: Loss, text?: string) => AtomicError;
 };
 
 const LOSSES: Readonly<Record<Loss, string>> = {
@@ -45,6 +45,8 @@ const LOSSES: Readonly<Record<Loss, string>> = {
 const TRUSTED_SHARE = 0.9;
 /** The leader rounds group time down to this unit. */
 const STAMP_MS = 1;
+/** A jump of the wall clock is the cause of an expiry if it exceeds this share of the TTL. */
+const JUMP_SHARE = 0.25;
 const RENEWALS_PER_TTL = 3;
 /** After a failed extension, renewal waits this share of the time until the signal aborts. */
 const RETRY_SHARE = 0.25;
@@ -84,6 +86,8 @@ export class Reservation implements AsyncDisposable {
   #extensionsInDoubt = 0;
   /** The shortest TTL since no extension was in doubt. */
   #shortestTtlMs: number;
+  /** When the last call that has set the TTL was started. */
+  #confirmedAt = 0;
 
   /** Use `AtomicClient.reserve`. */
   constructor(deps: Dependencies, terms: ReservationTerms) {
@@ -205,6 +209,7 @@ export class Reservation implements AsyncDisposable {
 
   /** Records that a call which started at `sentAt` has set the TTL. */
   #confirm(sentAt: number): void {
+    this.#confirmedAt = sentAt;
     this.#trustUntil(trustedEnd(sentAt, this.#shortestTtlMs));
     this.#renewAt(sentAt + this.#shortestTtlMs / RENEWALS_PER_TTL);
   }
@@ -223,18 +228,21 @@ export class Reservation implements AsyncDisposable {
   }
 
   readonly #onExpiry = (): void => {
-    this.#lose('expiring');
+    const jumpMs = this.#deps.clock.jumpMsSince(this.#confirmedAt);
+    this.#lose('expiring', jumpMs > this.#ttlMs * JUMP_SHARE ? jumpText(jumpMs) : undefined);
   };
 
   readonly #onClose = (): void => {
     this.#lose('closed');
   };
 
-  #lose(loss: Loss, text = LOSSES[loss]): void {
+  #lose(loss: Loss, text?: string): void {
     if (!this.#isWatched) return;
     this.#unwatch();
-    const message = `the reservation ${JSON.stringify(this.id)} ${text}`;
-    this.#lost.abort(this.#terms.errorOf?.(loss) ?? new AtomicError('reservationLost', message));
+    const message = `the reservation ${JSON.stringify(this.id)} ${text ?? LOSSES[loss]}`;
+    this.#lost.abort(
+      this.#terms.errorOf?.(loss, text) ?? new AtomicError('reservationLost', message),
+    );
   }
 
   #unwatch(): void {
@@ -243,6 +251,14 @@ export class Reservation implements AsyncDisposable {
     this.#renewal.clear();
     this.#deps.onClose.delete(this.#onClose);
   }
+}
+
+/** The client cannot tell a step of the clock from a suspension, during which the TTL has run on. */
+function jumpText(jumpMs: number): string {
+  return (
+    `may have expired, because this machine's wall clock jumped forward by ${Math.round(jumpMs / 100) / 10} s; ` +
+    'stop the work, and check whether the clock was set or the machine was suspended'
+  );
 }
 
 /** Returns a text that is equal for amounts that have the same effect. */

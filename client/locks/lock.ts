@@ -15,8 +15,8 @@ const LOSSES: Readonly<Record<Loss, string>> = {
 };
 
 /** The outcome is `unknown`, because the holder's work has started and may not be safe to repeat. */
-export function lockLost(name: string, loss: Loss): AtomicError {
-  const message = `the lock ${JSON.stringify(name)} ${LOSSES[loss]}`;
+export function lockLost(name: string, loss: Loss, text = LOSSES[loss]): AtomicError {
+  const message = `the lock ${JSON.stringify(name)} ${text}`;
   return new AtomicError('lockLost', message, { outcome: 'unknown' });
 }
 

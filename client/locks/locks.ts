@@ -89,7 +89,7 @@ export class Locks {
       ttlMs,
       renew,
       sentAt,
-      errorOf: (loss) => lockLost(name, loss),
+      errorOf: (loss, text) => lockLost(name, loss, text),
     });
     return new Lock(name, fence, reservation);
   }

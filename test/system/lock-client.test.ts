@@ -1,5 +1,5 @@
 // Locks through the client, on real servers.
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { once } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Lock } from '../../client/index.ts';
@@ -214,4 +214,14 @@ it('an outage aborts the signal of a holder, and ends only the waits with a limi
   expect(held.signal.reason).toMatchObject(LOST);
   for (const server of cluster.servers) cluster.restart(server);
   expect((await waiting).fence).toBeGreaterThan(held.fence);
+});
+
+it('names the wall clock if its step ends a lock', async () => {
+  const lock = await client.lock('stepped');
+  const stepped = jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 60_000);
+  const reason: unknown = lock.signal.reason;
+  stepped.mockRestore();
+  await lock.release();
+  expect(reason).toMatchObject(LOST);
+  expect(String(reason)).toMatch(/the lock "stepped" may have expired, .* wall clock jumped/);
 });

@@ -121,6 +121,33 @@ describe('the signal', () => {
     expect(signal.aborted).toBe(true);
   });
 
+  it('names the clock if it has jumped, also while an extension was in flight', async () => {
+    const { hold, signal, extend } = reserved({ ttlMs: 30_000 });
+    extend.mockImplementation(() => {
+      jest.setSystemTime(Date.now() + 60_000);
+      return Promise.resolve(true);
+    });
+    await hold.extend(30_000);
+    await pass(1);
+    expect(String(signal.reason)).toMatch(/wall clock jumped forward by 60 s.*suspended/);
+    expect(String(signal.reason)).not.toContain('ttlMs');
+  });
+
+  it.each([
+    ['a jump that an extension has outlasted', 10_000, true],
+    ['a small jump', 200, false],
+    ['a clock that is set back', -60_000, false],
+  ])('does not blame %s', async (_, stepMs, extendsLater) => {
+    const { hold, signal } = reserved({ ttlMs: 30_000 });
+    jest.setSystemTime(stepMs);
+    await pass(2_000);
+    if (extendsLater) await hold.extend(30_000);
+    await pass(24_000);
+    expect(signal.aborted).toBe(false);
+    await pass(3_000);
+    expect(String(signal.reason)).toContain('use a longer ttlMs');
+  });
+
   it('counts an extension from when it was sent', async () => {
     const { hold, signal, extend } = reserved();
     const response = Promise.withResolvers<boolean>();
