@@ -1,4 +1,4 @@
-import type { Arrival } from '../counters/arrivals.ts';
+import type { Arrival, SharedArrival } from '../counters/arrivals.ts';
 import type { EntryId } from '../model/ids.ts';
 import type { Failure } from '../counters/failure.ts';
 import type { Payload } from '../counters/procedures.ts';
@@ -33,6 +33,7 @@ export type Caller = Omit<WriteCall, 'succeeded' | 'batch'> & {
   readonly path?: string;
   readonly rows?: Rows | RowWriter;
   readonly procedure?: Payload;
+  readonly arrival?: SharedArrival;
   succeeded(value: unknown, position: CommitPosition | undefined, at: number): void;
 };
 
@@ -58,8 +59,8 @@ export type PendingCall = {
  */
 export type BatchState = 'forming' | 'held' | 'postponed' | 'sent' | 'done';
 
-/** A barrier must go through the log, but changes nothing. */
-const BARRIER_ROWS = encodeRows([{ type: 'get', key: 0n }]);
+/** The rows of a write that must go through the log, but changes nothing. */
+export const BARRIER_ROWS = encodeRows([{ type: 'get', key: 0n }]);
 
 const NO_PROCEDURE = new Uint8Array(0);
 
@@ -86,6 +87,8 @@ export class Batch {
   link: LinkService | undefined;
   failures = 0;
   lastFailure: Failure | undefined;
+  /** Whether an earlier attempt had the same numbers and more calls. */
+  isShortened = false;
   #hadUnknownOutcome = false;
   #rows: Rows | undefined;
 
@@ -146,20 +149,22 @@ export class Batch {
 
   /**
    * Removes the calls that have ended, whose callers were told that they had no effect. Only for a
-   * batch that cannot have been applied.
+   * batch that cannot have been applied. It keeps its numbers, so that the session applies either the
+   * remaining calls or a copy of the earlier attempt that a proxy has replayed.
    */
   dropSettled(): void {
     if (this.awaited === this.size) return;
     this.calls = this.calls.filter(({ isSettled }) => !isSettled);
     this.size = this.awaited;
     if (!this.isBarrier) this.#rows = undefined;
-    this.releaseNumbers();
+    this.isShortened = this.numbers !== undefined;
   }
 
   /** Records that the batch will not be sent with its numbers again. */
   releaseNumbers(): void {
     this.numbers?.numbering.release(this.numbers);
     this.numbers = undefined;
+    this.isShortened = false;
   }
 
   recordFailure(failure: Failure): void {
@@ -181,6 +186,12 @@ export class Batch {
     return (this.#rows ??= joinRows(this.calls.map(({ caller }) => caller.rows ?? BARRIER_ROWS)));
   }
 
+  latestDeadline(): number {
+    let deadline = 0;
+    for (const { caller } of this.calls) deadline = Math.max(deadline, caller.deadline);
+    return deadline;
+  }
+
   /** Makes one attempt, which lasts until the latest deadline of the calls. */
   deliver(link: LinkService, succeeded: Call<unknown>['succeeded'], failed: Caller['failed']) {
     const { request, numbers } = this;
@@ -188,7 +199,7 @@ export class Batch {
     const isAwaited = (): boolean => this.state !== 'done';
     const isOnlyCopy = this.#isOnlyCopy();
     const requests = this.calls.length;
-    const deadline = this.#latestDeadline();
+    const deadline = this.latestDeadline();
     const arrivals = this.#arrivals();
     switch (request.type) {
       case 'write': {
@@ -266,12 +277,6 @@ export class Batch {
       first += size;
     }
     return arrivals;
-  }
-
-  #latestDeadline(): number {
-    let deadline = 0;
-    for (const { caller } of this.calls) deadline = Math.max(deadline, caller.deadline);
-    return deadline;
   }
 
   #isOnlyCopy(): boolean {

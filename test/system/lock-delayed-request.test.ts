@@ -11,6 +11,10 @@ import { loadLua } from '../support/resp/retried-calls.ts';
 
 const MEMBERS = [0, 1, 2];
 const SCRIPT = 'EVAL return_redis.call(unpack(ARGV)) 0';
+/** Together, these scripts take longer than one round at the leader. */
+const SLOW_SCRIPTS = 'EVAL for_i=1,2e5_do_end 0; '.repeat(40);
+/** On a busy machine, a command can reach its deadline before it is denied. */
+const DENIED = /\$-1$|^-ERR (not applied|outcome unknown)/;
 
 const cluster = new ClusterProcess({
   size: MEMBERS.length,
@@ -30,6 +34,7 @@ beforeAll(async () => {
   await cluster.start();
   using redis = await RawClient.connect(cluster.server(0).respPort);
   await loadLua(redis);
+  await redis.call('SET', 'text', 'hello');
 });
 
 afterAll(async () => {
@@ -79,6 +84,59 @@ it.each([
   expect(await proxy.release()).toBeGreaterThan(0);
   expect(await call(leader, `INCR ready; EXISTS ${name}`)).toBe(':0');
   expect(await call(group[role], lock)).toMatch(/^:\d+$/);
+});
+
+it.each([
+  ['beside a read of a text', 'GET text; $lock'],
+  ['beside the unlock of another token', 'GET text; ATOMIC.UNLOCK another; $lock'],
+  ['in a transaction that reads a text', 'MULTI; GET text; $lock; EXEC'],
+  ['behind its own unlock', 'MULTI; GET text; ATOMIC.UNLOCK $token; $lock; EXEC'],
+  ['behind slow scripts', `${SLOW_SCRIPTS}${SCRIPT} $lock`],
+  [
+    'behind an unlock and slow scripts',
+    `${SCRIPT} PING; ATOMIC.UNLOCK another; ${SLOW_SCRIPTS}$lock`,
+  ],
+])('denies a request %s, which the follower sends again', async (_, form) => {
+  const { leader, follower, other, proxy, name } = await delayRequests();
+  const token = randomUUID();
+  const lock = `ATOMIC.LOCK ${name} ${token} ${HOUR_MS}`;
+  using redis = await RawClient.connect(follower.respPort);
+  const reply = lastReply(redis, form.replace('$lock', lock).replace('$token', token));
+  await cluster.until('the request is on its way', () => proxy.heldChunks > 0);
+  expect(await call(other, `ATOMIC.UNLOCK ${token}`)).toBe(':0');
+  await proxy.release();
+  expect(await reply).toMatch(DENIED);
+  expect(await call(leader, `INCR ready; EXISTS ${name}`)).toBe(':0');
+});
+
+it('denies a request that has waited for the barrier of its connection', async () => {
+  const { leader, follower, other, proxy, name } = await delayRequests();
+  const token = randomUUID();
+  using redis = await RawClient.connect(follower.respPort);
+  expect(await lastReply(redis, `INCR ${name}:count`)).toContain('outcome unknown');
+  await proxy.release();
+  proxy.cut();
+  const reply = lastReply(redis, `ATOMIC.LOCK ${name} ${token} ${HOUR_MS} WAIT 100`);
+  await call(follower, 'PING');
+  expect(await call(other, `ATOMIC.UNLOCK ${token}`)).toBe(':0');
+  proxy.restore();
+  expect(await reply).toMatch(DENIED);
+  expect(await call(leader, `INCR ready; EXISTS ${name}`)).toBe(':0');
+});
+
+it.each([
+  ['a command', 'GET text; $unlock; $lock'],
+  ['a script', `${SCRIPT} $unlock; ${SLOW_SCRIPTS}${SCRIPT} $lock`],
+  ['a stored script', `EVALSHA $digest 0 $token; ${SLOW_SCRIPTS}${SCRIPT} $lock`],
+])('grants a request that is pipelined behind an unlock by %s', async (_, form) => {
+  const follower = cluster.server(((await cluster.leader()).number + 1) % 3);
+  const token = randomUUID();
+  const loaded = await call(follower, "SCRIPT LOAD return_redis.call('atomic.unlock',ARGV[1])");
+  const commands = form
+    .replace('$digest', loaded.slice('$40 '.length))
+    .replace('$unlock', 'ATOMIC.UNLOCK $token')
+    .replace('$lock', `ATOMIC.LOCK ${randomUUID()} $token ${HOUR_MS}`);
+  expect(await call(follower, commands.replaceAll('$token', token))).toMatch(/^:\d+$/);
 });
 
 it('the next leader denies a gRPC wait whose token was unlocked before the failover', async () => {

@@ -5,10 +5,13 @@ import {
   isRejection,
   RELEASE_PENDING,
 } from '../../../common/counters/results.ts';
+import { RowReader } from '../../../common/counters/row-reader.ts';
+import type { Rows } from '../../../common/counters/rows.ts';
 import type { EvaluatedWrites } from './command.ts';
 import { fingerprintOf, type LoggedBatch } from './fingerprint.ts';
 import type { Keyspace } from './keyspace.ts';
 import type { Keyspaces } from './keyspaces.ts';
+import { isUnlock } from './reservations/reservations.ts';
 import { ScratchResults, type Results } from './results.ts';
 import { withholdOutdatedNumbers } from './sequences/replayed-numbers.ts';
 import type { Pausable } from './pausable.ts';
@@ -48,6 +51,7 @@ export function* executeBatch(keyspaces: Keyspaces, execution: Execution): Pausa
   const memberBytes = keyspace.sessions.bytesOf(true);
   const session = keyspace.sessions.admit(writeId, numbered, index);
   if (session === undefined) {
+    reportUnlocks(keyspace, rows);
     if (keyspace.sequences.length > 0)
       withholdOutdatedNumbers((row) => keyspace.counters.sequenceOfAdd(row), execution);
     return;
@@ -73,7 +77,10 @@ export function executeEvaluated(
   const numbered = { sequence: writeId.sequence, count: 1, fingerprint: 0, results, at };
   const memberBytes = sessions.bytesOf(true);
   const session = sessions.admit(writeId, numbered, index);
-  if (session === undefined) return undefined;
+  if (session === undefined) {
+    reportUnlocks(keyspace, rows);
+    return undefined;
+  }
   keyspace.resetQuota();
   const written = WRITTEN.take(rows.count);
   const isDone = counters.executeAtomically(rows, written, 0, 'atRejection');
@@ -83,6 +90,16 @@ export function executeEvaluated(
   sessions.record(session, numbered);
   keyspaces.limitSessions(keyspace, session.isMember, memberBytes);
   return written;
+}
+
+/**
+ * The first entry of a resent unlock can have an older term than the arrival of a request that it must
+ * cancel, if that request's member had entries of a term that was never committed.
+ */
+function reportUnlocks(keyspace: Keyspace, rows: Rows): void {
+  for (const row = new RowReader(rows.bytes); row.next();) {
+    if (isUnlock(row)) keyspace.onUnlock(row.database, row.key());
+  }
 }
 
 function* executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Execution): Pausable {

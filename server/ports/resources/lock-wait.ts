@@ -7,7 +7,9 @@ import type { Clock } from '../../raft/index.ts';
 /** The time for the last attempt of a wait that ends early. It is within the time that a shutdown allows. */
 const LAST_ATTEMPT_MS = 2_000;
 
-type Terms = Pick<LockCall, 'request' | 'deadline' | 'seen'> & { readonly waitMs: number };
+type Terms = Pick<LockCall, 'request' | 'deadline' | 'seen' | 'arrival'> & {
+  readonly waitMs: number;
+};
 
 /** The wait of one Redis command or unary gRPC call for a lock. */
 export class LockWait {
@@ -22,8 +24,8 @@ export class LockWait {
     clock: Clock,
     terms: Terms,
   ): Promise<Acquisition> {
-    const { waitMs, ...rest } = terms;
-    const call = { ...rest, waitsUntil: clock.now() + waitMs, arrival: {}, isPinned: true };
+    const { waitMs, arrival = {}, ...rest } = terms;
+    const call = { ...rest, waitsUntil: clock.now() + waitMs, arrival, isPinned: true };
     let result = await acquireLock(service, { ...call, signal: this.#attempt.signal });
     if (isFailure(result) && this.isCutShort && !this.#isCancelled) {
       // A grant may have been in flight, and only another call can tell.

@@ -1,6 +1,7 @@
 import { ResultReader } from '../../../common/counters/result-reader.ts';
 import { holdsBytes, isRejection, type ResultColumns } from '../../../common/counters/results.ts';
-import type { RowWriter } from '../../../common/counters/row-writer.ts';
+import { RowReader } from '../../../common/counters/row-reader.ts';
+import { sizeOf, type RowWriter } from '../../../common/counters/row-writer.ts';
 import type { Failure } from '../../../common/counters/failure.ts';
 import { NONE, appended } from '../resources/short-list.ts';
 import {
@@ -141,6 +142,20 @@ export class CommandBatch {
   /** Call it after the last command. It lets a read that finds a text undo the writes. */
   seal(): void {
     if (this.readsAndWrites) this.rows.linkAfter(0);
+  }
+
+  /**
+   * Whether the rows can be undone, and both lock and unlock one token. The leader remembers an unlock
+   * that was undone, so it would deny the lock in the procedure that repeats the commands.
+   */
+  mayDenyOwnLock(): boolean {
+    if (!this.readsAndWrites) return false;
+    const tokens = { lock: new Set<string>(), settle: new Set<string>() };
+    for (const row = new RowReader(this.rows.buffer.subarray(0, sizeOf(this.rows))); row.next();) {
+      const { type } = row.layout;
+      if (type === 'lock' || type === 'settle') tokens[type].add(String(row.key()));
+    }
+    return [...tokens.lock].some((token) => tokens.settle.has(token));
   }
 
   /** Whether the rows have had no effect, and only a procedure can give each command its reply. */

@@ -1,5 +1,8 @@
 import { expect, it } from '@jest/globals';
+import { unlockOperations } from '../../../../common/counters/locks.ts';
+import { DIALECT } from '../../../../client/api/arguments.ts';
 import { RecentUnlocks } from '../../../../server/atomic/recent-unlocks.ts';
+import { StateLog } from '../../../support/counters/state-log.ts';
 
 const at = (index: number, term = 2) => ({ term, index });
 
@@ -23,4 +26,15 @@ it('admits no old request after an eviction or a snapshot', () => {
   unlocks.skipTo(at(60_000));
   expect(unlocks.check('other', 0, 'token', at(59_999))).toBe('unknown');
   expect(unlocks.check('other', 0, 'token', at(60_000))).toBe('no');
+});
+
+it('records a resent unlock again, because a request can be dated between its two entries', () => {
+  const log = new StateLog().configure().useNewestFormat();
+  const writeId = { sessionId: log.register(), sequence: 1, lowestPending: 1 };
+  log.write(unlockOperations('token', DIALECT), { writeId });
+  const check = (index: number) => log.machine.unlocks.check('default', 0, 'token', at(index, 1));
+  const first = log.index;
+  expect([check(first - 1), check(first)]).toEqual(['yes', 'no']);
+  log.write(unlockOperations('token', DIALECT), { writeId });
+  expect([check(first), check(log.index)]).toEqual(['yes', 'no']);
 });

@@ -338,7 +338,7 @@ describe('merged calls', () => {
     member.leader = B;
     await member.clock.advance(RETRY_MS);
     const resent = member.next('write');
-    expect([keysOf(resent), resent.batch?.writeId?.sequence]).toEqual([['long'], 4]);
+    expect([keysOf(resent), resent.batch?.writeId?.sequence]).toEqual([['long'], 2]);
     resent.succeed();
     expect(long.result).toBe('succeeded');
   });
