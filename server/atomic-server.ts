@@ -297,7 +297,10 @@ export class AtomicServer {
       version: this.#version,
       joinFresh: (group, old) => this.#joinFresh(group, old),
       stateHash: async (group) => this.#groupOf(group)?.stateMachine.settledStateHash(),
-      usersStatus: () => this.#users.status,
+      serverStatus: (group) => ({
+        ...this.#users.status,
+        slowLeader: this.#groupOf(group)?.callProblems.survey.slowLeader,
+      }),
       origin: (group) => this.#groupOf(group)?.origin.current(),
       restart: (group, reason) => {
         this.#requestStop(`group ${group}: ${reason}`);

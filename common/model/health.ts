@@ -36,6 +36,7 @@ const HEADLINES: readonly (readonly [ProblemKind, Health['level'], title: string
   // A leader sees the slow disks and processors of its followers as slow peers.
   ['SlowProcessor', 'warn', 'Slow processor'],
   ['SlowDisk', 'warn', 'Slow disk'],
+  ['SlowLeader', 'warn', 'Slow leader'],
   ['SlowPeers', 'warn', 'Slow peers'],
 ];
 
@@ -56,13 +57,15 @@ export function healthOf({ leader, term, members }: GroupFacts): Health {
   const reachable = voters.filter(({ status }) => status !== undefined);
   const count = `${reachable.length} of ${voters.length} voters reachable`;
   if (leader === null) {
-    const text = `${count}. Nothing is accepted until a majority elects a leader.`;
+    // Every member reports that it has no leader, which explains nothing.
+    const causes = notesOn(active.filter(({ kind }) => kind !== 'LeaderUnreachable'));
+    const text = `${[count, ...causes].join('; ')}. Nothing is accepted until a majority elects a leader.`;
     return { level: 'bad', title: 'No leader', text };
   }
   const unavailable = members.find(({ peer }) => peer === leader)?.status?.unavailableVoters ?? [];
   const notes = [
-    ...unavailable.map((peer) => `${shortName(peer)} cannot acknowledge writes`),
-    ...new Set(active.map(({ peer, kind }) => `${kind} on ${shortName(peer)}`)),
+    ...unavailable.map((peer) => `${shortName(peer)} does not count in the fault tolerance`),
+    ...notesOn(active),
   ];
   const text = `${[`${shortName(leader)} leads term ${term}`, count, ...notes].join('; ')}.`;
   const headline = HEADLINES.find(([kind]) => has(kind));
@@ -73,6 +76,10 @@ export function healthOf({ leader, term, members }: GroupFacts): Health {
   return notes.length > 0 || members.some(({ status }) => status === undefined)
     ? { level: 'warn', title: 'Degraded', text }
     : { level: 'good', title: 'Healthy', text };
+}
+
+function notesOn(problems: readonly { readonly kind: string; readonly peer: string }[]): string[] {
+  return [...new Set(problems.map(({ peer, kind }) => `${kind} on ${shortName(peer)}`))];
 }
 
 function shortName(peer: string): string {

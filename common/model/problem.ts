@@ -6,11 +6,13 @@ export const SLOW_KINDS = [
   'SlowProcessor',
   /** Syncs of the log are slow. */
   'SlowDisk',
+  /** The leader responds slowly to followers that reach each other quickly. */
+  'SlowLeader',
   /** This member waits long for the responses of other members. */
   'SlowPeers',
 ] as const;
 
-/** The faults that a member detects in itself or, as the leader, in a follower. */
+/** The faults that a member detects in itself or in another member. */
 export const PROBLEM_KINDS = [
   /** The state in memory does not match its own hash, or the hash of the majority. */
   'StateCorrupt',
@@ -28,6 +30,8 @@ export const PROBLEM_KINDS = [
   'DiskFull',
   /** This member has no leader or cannot forward calls to it, so it rejects them. */
   'LeaderUnreachable',
+  /** Followers that acknowledge writes cannot connect to each other, as an election requires. */
+  'LinkBroken',
   /** Client connections are rejected to keep file descriptors or memory for storage and peers. */
   'ConnectionLimit',
   /** Log lines could not be written and were dropped. */
@@ -46,7 +50,7 @@ export type ProblemKind = (typeof PROBLEM_KINDS)[number];
 /** A fault that is active, or was resolved recently. */
 export type Problem = {
   readonly kind: ProblemKind;
-  /** The affected follower if the leader reports it; empty if the reporting member is affected. */
+  /** The affected member; empty if that is the reporting member. */
   readonly peer: string;
   /** The cause and the remedy. */
   readonly message: string;

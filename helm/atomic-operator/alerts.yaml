@@ -185,8 +185,8 @@ groups:
       - alert: AtomicCallsSlow
         expr: |
           max by (namespace, atomicraft_dev_cluster, kind) (
-            atomic_problems{kind=~"SlowScripts|SlowProcessor|SlowDisk|SlowPeers", state="active"}
-            or atomic_cluster_problems{kind=~"SlowScripts|SlowProcessor|SlowDisk|SlowPeers", state="active"}
+            atomic_problems{kind=~"SlowScripts|SlowProcessor|SlowDisk|SlowLeader|SlowPeers", state="active"}
+            or atomic_cluster_problems{kind=~"SlowScripts|SlowProcessor|SlowDisk|SlowLeader|SlowPeers", state="active"}
           ) > 0
         for: 10m
         labels:

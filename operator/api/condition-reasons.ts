@@ -64,6 +64,7 @@ export const CONDITIONS = {
       MajorityMissing:
         'A majority of the voters has been unavailable for longer than the grace period; see ' +
         'the RecoveryRequired condition.',
+      LinkBroken: 'Followers cannot connect to each other, which lowers the fault tolerance.',
       LeaderUnreachable: 'Every voter is participating, but some cannot forward calls.',
       CertificateExpired:
         "The members' certificate has expired, so they cannot reconnect to each other.",
@@ -215,6 +216,7 @@ export const CONDITIONS = {
       SlowScripts: 'The scripts of a keyspace delay other calls.',
       SlowProcessor: 'A member is busy, or gets too little CPU time.',
       SlowDisk: 'A member syncs its log slowly.',
+      SlowLeader: 'The leader responds slowly, while the followers reach each other quickly.',
       SlowPeers: 'Calls wait long for other members or for the network.',
       Unknown: 'The operator could not observe the cluster.',
     },

@@ -338,7 +338,7 @@ describe('status', () => {
     expect(second).toMatch(new RegExp(String.raw`^127\.0\.0\.1:${CLOSED_PORT}:0:0 +UNREACHABLE`));
   });
 
-  it('lists problems and the voters that cannot acknowledge writes', async () => {
+  it('lists problems and the voters that do not count', async () => {
     const { peerId } = server;
     const problems = [
       { kind: 'SyncStalled', message: 'check the disk', active: true },
@@ -351,7 +351,9 @@ describe('status', () => {
     const exit = await atomic('status', CONF);
     server.adminReplies.delete('getStatus');
     expect(exit.stdout.split('\n').slice(3)).toEqual([
-      expect.stringMatching(/^Degraded: .*cannot acknowledge writes; SyncStalled on [\d.:]+$/),
+      expect.stringMatching(
+        /^Degraded: .*does not count in the fault tolerance; SyncStalled on [\d.:]+$/,
+      ),
       expect.stringContaining(`${peerId}: does not count in the fault tolerance: it is behind`),
       `${peerId}: SyncStalled: check the disk`,
       'b:1:0:0: LogRegressed (resolved): an older copy',

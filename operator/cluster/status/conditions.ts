@@ -12,7 +12,7 @@ import { isActive, tlsOutage } from '../../observation/pods/pod-tls.ts';
 import { upgradeAdvice } from '../../observation/template/skipped-release.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 import { fullDisks, problemsOf } from './member-problems.ts';
-import { cutOffMembers, dataIntact, outOfResources } from './problem-conditions.ts';
+import { brokenLinks, cutOffMembers, dataIntact, outOfResources } from './problem-conditions.ts';
 import { restored } from './restore-condition.ts';
 import { readyExceptSequences, sequencesReady } from './sequences-condition.ts';
 import { readOnlyText, participatingText, shortfallOf } from './shortfall.ts';
@@ -214,6 +214,8 @@ function degraded(observed: Observed, plan: Plan): ConditionState {
   }
   const tolerance = Math.max(0, faultTolerance(group));
   const message = toleranceText(tolerance);
+  const links = brokenLinks(observed);
+  if (links !== undefined) return yes('LinkBroken', `${message}; ${links}`);
   if (participating(group).length < group.voters.length) return yes('MembersMissing', message);
   const cutOff = cutOffMembers(observed);
   if (cutOff !== undefined) return yes('LeaderUnreachable', cutOff);

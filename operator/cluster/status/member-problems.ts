@@ -31,7 +31,7 @@ function runningProblem(observed: Observed, pod: PodView): string | undefined {
   const detected = activeProblem(pod, [...DATA_PROBLEMS, 'SyncStalled']);
   if (detected !== undefined) return detected.message;
   if (pod.diskFull === true) return DISK_FULL;
-  const cutOff = activeProblem(pod, ['LeaderUnreachable']);
+  const cutOff = activeProblem(pod, ['LeaderUnreachable', 'LinkBroken']);
   if (cutOff !== undefined) return cutOff.message;
   return pod.ready ? participationProblem(observed, ordinal) : unreadyProblem(observed, pod);
 }

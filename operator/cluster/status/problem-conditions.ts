@@ -74,6 +74,11 @@ export function cutOffMembers(observed: Observed): string | undefined {
   return summarize(observed, ['LeaderUnreachable'], isActive)?.message;
 }
 
+/** Describes the broken links between followers, or returns undefined if there is none. */
+export function brokenLinks(observed: Observed): string | undefined {
+  return summarize(observed, ['LinkBroken'], isActive)?.message;
+}
+
 function isActive({ active }: ProblemView): boolean {
   return active;
 }

@@ -1,7 +1,7 @@
 import type { ReplicaStatus } from '../../../client/index.ts';
 import { PROBLEM_KINDS, type ProblemKind } from '../../../common/model/problem.ts';
 import { quorumOf } from '../../api/voters.ts';
-import { ordinalOfPeer, type ClusterName } from '../../api/names.ts';
+import { ordinalOfPeer, podName, type ClusterName } from '../../api/names.ts';
 import { participating, podOf } from './membership.ts';
 import type { GroupView, Observed, PodView, ProblemView } from '../observed.ts';
 
@@ -33,8 +33,22 @@ export function problemViews(
   return PROBLEM_KINDS.flatMap((kind) => {
     const ofKind = reported.filter((problem) => problem.kind === kind);
     const found = ofKind.find(({ active }) => active) ?? ofKind[0];
-    return found === undefined ? [] : [{ kind, message: found.message, active: found.active }];
+    if (found === undefined) return [];
+    return [{ kind, message: withPluginCommand(cluster, found.message), active: found.active }];
   });
+}
+
+/** Replaces the command that a server suggests for SlowLeader with the one for Kubernetes. */
+function withPluginCommand(cluster: ClusterName, message: string): string {
+  const { name, namespace } = cluster;
+  return message.replace(
+    /atomic admin transfer_leader [^`]*--peer=([^`]+)/,
+    (command, peer: string) => {
+      const ordinal = ordinalOfPeer(cluster, peer);
+      if (ordinal === undefined) return command;
+      return `kubectl atomic transfer-leader ${name} -n ${namespace} --to ${podName(name, ordinal)}`;
+    },
+  );
 }
 
 /** Returns the pod's active problem of the first of `kinds` that it has. */

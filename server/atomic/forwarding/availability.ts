@@ -22,7 +22,12 @@ const NOT_READY_PROBLEMS: readonly ProblemKind[] = [
   'SyncStalled',
 ];
 
-const NO_QUORUM = 'no leader is known: this member cannot reach a quorum';
+const NO_QUORUM = 'no leader is known: this member cannot reach a quorum that can elect one';
+const ELECTIONS_FAIL = 'no leader is known: this member reaches a quorum, but no election finishes';
+const DISK_STALLED = 'no leader is known: this member cannot vote while its disk is stalled';
+const CHECK_DISKS = 'look for a voter with a slow or stalled disk, or a starved processor';
+const CHECK_LINKS =
+  'check the other members, the network in both directions, the certificates and the shared secret';
 const REMOVED = 'this server is not a member of the group';
 const PREPARED = 'a reset of the peers is prepared on this member';
 const CLOSED_STATES: Partial<Record<NodeStatus['state'], string>> = {
@@ -52,6 +57,9 @@ export class Availability {
   readonly #probe: LeaderProbe;
   #leaderlessMs = 0;
   #hasSeenLeader = false;
+  #term: number | undefined;
+  /** The time since the term last rose without a leader, which takes a quorum of pre-votes. */
+  #sinceElectionMs = Infinity;
   /** The member has become ready since it started or last rejected calls. */
   #isEstablished = false;
   #notReadyReason: string | undefined;
@@ -99,6 +107,7 @@ export class Availability {
   tick(): void {
     if (this.#hasStopped) return;
     this.#leaderlessMs += TICK_INTERVAL_MS;
+    this.#sinceElectionMs += TICK_INTERVAL_MS;
     this.#probe.tick(this.#deps.node.status().leader, TICK_INTERVAL_MS);
     this.#decide();
   }
@@ -115,10 +124,7 @@ export class Availability {
   #decide(): void {
     if (this.#hasStopped) return;
     const status = this.#deps.node.status();
-    if (status.leader !== undefined) {
-      this.#leaderlessMs = 0;
-      this.#hasSeenLeader = true;
-    }
+    this.#observeElections(status);
     const departure = departureOf(status);
     const cutOff = this.#cutOffCause(status);
     const cause = departure ?? cutOff;
@@ -129,6 +135,16 @@ export class Availability {
     this.#isBehind = isImpaired(status) || status.knownAppliedIndex < this.#probe.dueIndex;
     this.#decideReadiness(status, cause);
     this.#report(departure === undefined && status.identity.joined ? cutOff : undefined);
+  }
+
+  #observeElections(status: NodeStatus): void {
+    if (status.term > (this.#term ?? Infinity)) this.#sinceElectionMs = 0;
+    this.#term = status.term;
+    if (status.leader !== undefined) {
+      this.#leaderlessMs = 0;
+      this.#sinceElectionMs = Infinity;
+      this.#hasSeenLeader = true;
+    }
   }
 
   /** Elections and lag do not end readiness, or load balancers would lose all backends at once. */
@@ -158,10 +174,18 @@ export class Availability {
 
   #cutOffCause(status: NodeStatus): string | undefined {
     const limitMs = cutOffMs(status);
-    if (this.#leaderlessMs >= limitMs) return NO_QUORUM;
+    if (this.#leaderlessMs >= limitMs) return this.#leaderlessCause(status);
     if (this.#probe.silentMs < limitMs || status.leader === status.peer) return undefined;
     const { failure = 'the leader does not respond' } = this.#probe;
     return `this member cannot forward calls (${failure})`;
+  }
+
+  #leaderlessCause(status: NodeStatus): string {
+    const isStalled = status.problems.some(({ kind, active }) => active && kind === 'SyncStalled');
+    if (isStalled) return DISK_STALLED;
+    // Candidates back off, so the terms can be far apart.
+    const isElecting = status.state === 'candidate' || this.#sinceElectionMs < 2 * cutOffMs(status);
+    return isElecting ? ELECTIONS_FAIL : NO_QUORUM;
   }
 
   #mayBeRemoved({ electionTimeoutMs }: NodeStatus): boolean {
@@ -176,9 +200,8 @@ export class Availability {
       if (wasCutOff) problems.resolve('LeaderUnreachable');
       return;
     }
-    const message =
-      `${cutOffCause}, so it is not ready and sends its clients elsewhere; check the other ` +
-      'members, the network in both directions, the certificates and the shared secret';
+    const remedy = [ELECTIONS_FAIL, DISK_STALLED].includes(cutOffCause) ? CHECK_DISKS : CHECK_LINKS;
+    const message = `${cutOffCause}, so it is not ready and sends its clients elsewhere; ${remedy}`;
     problems.raise('LeaderUnreachable', message);
     if (!wasCutOff) logger.warn(message, { group: node.group });
   }

@@ -1,20 +1,20 @@
 import type { SequenceRule } from '../../../common/counters/sequences.ts';
-import { SLOW_KINDS } from '../../../common/model/problem.ts';
 import type { RouterStats } from '../../atomic/forwarding/router.ts';
 import type { OperationCounts } from '../../atomic/service/operation-counts.ts';
 import { ROUND_MS } from '../../atomic/service/procedures/evaluations.ts';
 import type { AtomicState } from '../../atomic/state/atomic-state.ts';
 import type { Logger, NodeStatus, ProblemKind, Problems } from '../../raft/index.ts';
+import { brokenLinks } from '../../raft/node/fault-tolerance.ts';
+import { LeaderSurvey, type SurveyDependencies } from './leader-survey.ts';
 import { Shortages } from './shortages.ts';
-import { slowCause, type ProcessTimes } from './slow-cause.ts';
+import { SLOW_MS, slowCause, slowDisk, type ProcessTimes } from './slow-cause.ts';
 import { Symptom } from './symptom.ts';
 
 const OVERLOADED =
   'calls are rejected as busy, because they arrive faster than they finish; fix any cause of slow ' +
   'calls first, then find the busiest callers with `atomic top`, and have them send less at once';
 
-type Dependencies = {
-  readonly group: string;
+type Dependencies = SurveyDependencies & {
   /** The rules of --sequences. */
   readonly rules: readonly SequenceRule[];
   readonly problems: Problems;
@@ -24,7 +24,7 @@ type Dependencies = {
 /** A member at the end of an interval. The counts are totals since its start. */
 type MemberFacts = {
   readonly times: ProcessTimes;
-  readonly status: Pick<NodeStatus, 'state' | 'term' | 'leader'>;
+  readonly status: NodeStatus;
   readonly isReady: boolean;
   readonly state: Pick<AtomicState, 'keyspaces' | 'sequences'>;
   readonly counts: OperationCounts;
@@ -38,17 +38,22 @@ function newInterval() {
   return { waits: 0, waitMaxMs: 0, pingMaxMs: 0, syncs: 0, syncMs: 0, syncMaxMs: 0, scriptMs };
 }
 
-/** Raises, logs and resolves the problems that make a member's calls fail or slow. */
+/** Raises, logs and resolves the problems that make a member's calls fail or slow, and LinkBroken. */
 export class CallProblems {
+  readonly survey: LeaderSurvey;
   readonly #deps: Dependencies;
   readonly #shortages = new Shortages();
   readonly #symptoms = new Map<ProblemKind, Symptom>();
-  readonly #active = new Set<ProblemKind>();
+  /** The affected member of each active problem, which is empty for this member. */
+  readonly #active = new Map<ProblemKind, string>();
+  /** The duration of the latest sync of a directory while there was no leader. */
+  #electionSyncMs = 0;
   #interval = newInterval();
   #before = { term: 0, forwarded: 0, rejected: 0 };
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.survey = new LeaderSurvey(deps);
   }
 
   /** Records the time for which calls have waited for a commit or for a quorum's confirmation. */
@@ -65,6 +70,11 @@ export class CallProblems {
     this.#interval.syncs++;
     this.#interval.syncMs += durationMs;
     this.#interval.syncMaxMs = Math.max(this.#interval.syncMaxMs, durationMs);
+  }
+
+  /** Storing a vote syncs a directory, and during an election nothing else measures the disk. */
+  recordDirectorySync(durationMs: number): void {
+    this.#electionSyncMs = durationMs;
   }
 
   /** Records a keyspace's part of a round of scripts and transactions. */
@@ -85,6 +95,8 @@ export class CallProblems {
     const sequences = this.#shortages.describeSequences(state, counts, this.#deps.rules);
     this.#observe('SequenceStopped', isLeader ? sequences : undefined);
 
+    this.#observeLinks(status);
+
     const isSettled = this.#isSettled(facts);
     const rejected = counts.busyRejections + routing.rejected + facts.rejectedCalls;
     this.#observe(
@@ -93,7 +105,7 @@ export class CallProblems {
     );
     // A forwarded call may wait for a lock, so the pings on its connection stand in for it.
     if (routing.forwarded > this.#before.forwarded) this.recordWait(this.#interval.pingMaxMs);
-    this.#observeTimings(facts.times, { isLeader, isSettled });
+    this.#observeTimings(facts, { isLeader, isSettled });
     this.#before = { term: status.term, forwarded: routing.forwarded, rejected };
     this.#interval = newInterval();
   }
@@ -104,8 +116,18 @@ export class CallProblems {
     return isReady && hasLeader && status.term === this.#before.term;
   }
 
+  #observeLinks(status: NodeStatus): void {
+    const links = brokenLinks(status);
+    const [first] = links;
+    const message =
+      `${links.map(({ text }) => text).join(', and ')}, so a new leader may not be elected; ` +
+      'check the network between them in both directions, and their certificates';
+    const lasting = this.#lasting('LinkBroken', first && message);
+    this.#report('LinkBroken', first && lasting && message, first?.peer);
+  }
+
   #observeTimings(
-    times: ProcessTimes,
+    { times, status }: MemberFacts,
     { isLeader, isSettled }: { readonly isLeader: boolean; readonly isSettled: boolean },
   ): void {
     const { waits, syncs, syncMs } = this.#interval;
@@ -116,28 +138,57 @@ export class CallProblems {
       isLeader,
       syncMeanMs: syncMs / Math.max(1, syncs),
     };
-    const cause = isSettled && hasWork ? slowCause(timings) : undefined;
-    for (const kind of SLOW_KINDS) {
-      const isMeasured = kind === 'SlowDisk' ? syncs > 0 : hasWork;
-      this.#observe(kind, cause?.kind === kind ? cause.message : undefined, isMeasured);
-    }
+    if (status.leader !== undefined) this.#electionSyncMs = 0;
+    const syncMaxMs = this.#electionSyncMs;
+    const ofElection = syncMaxMs >= SLOW_MS ? slowDisk({ syncMaxMs }) : undefined;
+    const cause = isSettled && hasWork ? slowCause(timings) : ofElection;
+    const messageOf = (kind: ProblemKind) => (cause?.kind === kind ? cause.message : undefined);
+    this.#observe('SlowScripts', messageOf('SlowScripts'), hasWork);
+    this.#observe('SlowProcessor', messageOf('SlowProcessor'), hasWork);
+    this.#observe('SlowDisk', messageOf('SlowDisk'), syncs > 0);
+    this.#observePeers(status, messageOf('SlowPeers'), hasWork);
+  }
+
+  /** Reports long waits for other members as SlowLeader if the survey finds so, or as SlowPeers. */
+  #observePeers(status: NodeStatus, message: string | undefined, isMeasured: boolean): void {
+    const { survey } = this;
+    // Waits for a former leader say nothing about the present one.
+    if (status.term !== this.#before.term) this.#symptoms.delete('SlowPeers');
+    const lasting = this.#lasting('SlowPeers', message, isMeasured);
+    const isSlow = (message ?? lasting) !== undefined || this.#interval.pingMaxMs >= SLOW_MS;
+    survey.endInterval(status, isSlow);
+    // Lost packets delay only some calls, so the problem stays while the survey confirms it.
+    const isNoticed = lasting !== undefined || this.#active.has('SlowLeader');
+    const finding = isNoticed ? survey.finding : undefined;
+    this.#report(
+      'SlowLeader',
+      finding?.message,
+      finding?.peer === status.peer ? '' : finding?.peer,
+    );
+    this.#report('SlowPeers', finding !== undefined || survey.isUndecided ? undefined : lasting);
   }
 
   #observe(kind: ProblemKind, message: string | undefined, isMeasured = true): void {
-    const symptom = this.#symptoms.get(kind) ?? new Symptom();
-    this.#symptoms.set(kind, symptom);
-    this.#report(kind, symptom.observe(message, isMeasured));
+    this.#report(kind, this.#lasting(kind, message, isMeasured));
   }
 
-  #report(kind: ProblemKind, message: string | undefined): void {
+  #lasting(kind: ProblemKind, message: string | undefined, isMeasured = true): string | undefined {
+    const symptom = this.#symptoms.get(kind) ?? new Symptom();
+    this.#symptoms.set(kind, symptom);
+    return symptom.observe(message, isMeasured);
+  }
+
+  #report(kind: ProblemKind, message: string | undefined, peer = ''): void {
     const { group, problems, logger } = this.#deps;
-    if (message === undefined) {
-      problems.resolve(kind);
-      if (this.#active.delete(kind)) logger.info(`problem ${kind} is resolved`, { group });
-      return;
+    const affected = this.#active.get(kind);
+    if (affected !== undefined && (message === undefined || peer !== affected)) {
+      problems.resolve(kind, affected);
+      this.#active.delete(kind);
+      logger.info(`problem ${kind} is resolved`, { group });
     }
-    problems.raise(kind, message);
+    if (message === undefined) return;
+    problems.raise(kind, message, peer);
     if (!this.#active.has(kind)) logger.warn(`problem ${kind}`, { group, reason: message });
-    this.#active.add(kind);
+    this.#active.set(kind, peer);
   }
 }

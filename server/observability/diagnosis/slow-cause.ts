@@ -1,6 +1,6 @@
 import type { SLOW_KINDS } from '../../../common/model/problem.ts';
 
-const SLOW_MS = 100;
+export const SLOW_MS = 100;
 /** A write can wait for several turns of the event loop, or for the sync before its own. */
 const STEPS_PER_CALL = 3;
 /** The part of the time in long rounds from which scripts queue up. The leader allows them half. */
@@ -81,9 +81,9 @@ function slowProcessor({ loopDelayMaxMs, cpuMs, intervalMs }: Timings): SlowCaus
   return { kind: 'SlowProcessor', message };
 }
 
-function slowDisk({ syncMaxMs }: Timings): SlowCause {
+export function slowDisk({ syncMaxMs }: Pick<Timings, 'syncMaxMs'>): SlowCause {
   const message =
-    `syncs of the log take up to ${Math.round(syncMaxMs)} ms; use a faster disk, raise the ` +
+    `syncs take up to ${Math.round(syncMaxMs)} ms; use a faster disk, raise the ` +
     "volume's IOPS limit, or move other work off the disk";
   return { kind: 'SlowDisk', message };
 }

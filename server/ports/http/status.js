@@ -255,10 +255,12 @@ function keyspaceColumns(keyspace) {
 }
 
 function drawProblems(view) {
-  const lines = problemsOf(view).map(
+  const reported = problemsOf(view).map(
     ({ peer, kind, active, message }) =>
       `${shortName(peer)}: ${kind}${active ? '' : ' (resolved)'}: ${message}`,
   );
+  // Several members may report the same problem of the leader.
+  const lines = [...new Set(reported)];
   const list = element('problems');
   list.parentElement.hidden = lines.length === 0;
   // Redrawing unchanged text would clear the selection of a user who is copying a command.

@@ -36,8 +36,10 @@ export type CliServiceOptions = {
   readonly joinFresh?: (group: string, old: Incarnation) => Promise<void>;
   /** Returns the current state hash of the group's only node. */
   readonly stateHash?: (group: string) => Promise<StateHashAt | undefined>;
-  /** Returns the part of the status that describes the server's users file. */
-  readonly usersStatus?: () => Pick<wire.GetStatusResponse, 'usersRevision' | 'memoryBudgetBytes'>;
+  /** Returns the part of the status that the node does not know. */
+  readonly serverStatus?: (
+    group: string,
+  ) => Pick<wire.GetStatusResponse, 'usersRevision' | 'memoryBudgetBytes' | 'slowLeader'>;
   /** Returns the origin metadata to send with GetLeader and ListPeers responses. */
   readonly origin?: (group: string) => Metadata | undefined;
   /**
@@ -200,7 +202,7 @@ function inspectionHandlers(options: CliServiceOptions, guarded: Guarded, find: 
         return {
           ...statusToWire(node.status(), options.version),
           ...(linearizable && positionsOf(node, position)),
-          ...options.usersStatus?.(),
+          ...options.serverStatus?.(node.group),
         };
       },
     ),

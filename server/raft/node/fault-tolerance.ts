@@ -36,19 +36,43 @@ export function unavailableVoters(status: NodeStatus): PeerId[] {
   return all.filter((peer) => !counted.includes(peer));
 }
 
+/** Describes the links for which `peer` does not count, although it acknowledges writes. */
+export function brokenLinks(
+  status: NodeStatus,
+): { readonly peer: PeerId; readonly text: string }[] {
+  const unavailable = unavailableVoters(status).filter((peer) => isAvailable(status, peer));
+  const others = [...status.stableFollowers.keys()].filter((peer) => isAvailable(status, peer));
+  return unavailable.map((peer) => {
+    if (misses(status, peer, peer)) return { peer, text: `${peer} cannot connect to any voter` };
+    const links = others.flatMap((other) => [[other, peer] as const, [peer, other] as const]);
+    const texts = links
+      .filter(([from, to]) => misses(status, from, to) && !misses(status, from, from))
+      .map(([from, to]) => `${from} cannot connect to ${to}`);
+    return { peer, text: texts.join(', and ') };
+  });
+}
+
+function misses(status: NodeStatus, from: PeerId, to: PeerId): boolean {
+  return status.stableFollowers.get(from)?.unreachableVoters.includes(to) === true;
+}
+
 /**
  * Drops voters until the rest all reach each other, so that any quorum of them can elect a leader.
  * The voter with the most broken links goes first.
  */
 function fullyConnected(status: NodeStatus, voters: readonly PeerId[]): readonly PeerId[] {
-  const misses = (from: PeerId, to: PeerId): boolean =>
-    status.stableFollowers.get(from)?.unreachableVoters.includes(to) === true;
   // A voter that has just restarted is the target of outdated reports, so incoming links weigh more.
-  const weightOf = (peer: PeerId): number =>
-    voters.reduce(
-      (sum, other) => sum + 2 * Number(misses(other, peer)) + Number(misses(peer, other)),
-      0,
-    );
+  const weightOf = (peer: PeerId): number => {
+    const weight = voters
+      .filter((other) => other !== peer)
+      .reduce(
+        (sum, other) =>
+          sum + 2 * Number(misses(status, other, peer)) + Number(misses(status, peer, other)),
+        0,
+      );
+    // A voter that reports itself reaches nobody, so the broken links are its own fault.
+    return weight > 0 && misses(status, peer, peer) ? Infinity : weight;
+  };
   const weights = voters.map(weightOf);
   const highest = Math.max(0, ...weights);
   return highest === 0

@@ -49,7 +49,7 @@ export type PeerStatus = {
   readonly impaired: boolean;
   /** The peer acknowledges new entries within the stall timeout and has lost none. */
   readonly keepsUp: boolean;
-  /** The other voters that do not respond to the peer. */
+  /** The other voters that do not respond to the peer, and the peer itself if no voter does. */
   readonly unreachableVoters: readonly PeerId[];
 };
 

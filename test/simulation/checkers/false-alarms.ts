@@ -21,6 +21,7 @@ function isJustified({ suffered, diskIsFaulty }: SimulatedServer, kind: ProblemK
     SyncStalled: true,
     DiskFull: true,
     LeaderUnreachable: true,
+    LinkBroken: true,
     ConnectionLimit: true,
     LogLinesDropped: true,
     MemoryFull: true,
@@ -29,6 +30,7 @@ function isJustified({ suffered, diskIsFaulty }: SimulatedServer, kind: ProblemK
     SlowScripts: true,
     SlowProcessor: true,
     SlowDisk: true,
+    SlowLeader: true,
     SlowPeers: true,
   };
   return justified[kind];

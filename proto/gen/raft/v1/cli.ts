@@ -381,7 +381,8 @@ export interface GetStatusResponse {
   problems: MemberProblem[];
   /**
    * Set only by the leader: the voters that do not count towards the fault tolerance, because they
-   * could not acknowledge a write now. The leader itself may be one of them.
+   * could not acknowledge a write now, or have a broken link to another follower. The leader
+   * itself may be one of them.
    */
   unavailableVoters: string[];
   /**
@@ -400,19 +401,23 @@ export interface GetStatusResponse {
     | string
     | undefined;
   /** The server's own memory budget, which the limits in its users file must not exceed. */
-  memoryBudgetBytes?: number | undefined;
+  memoryBudgetBytes?:
+    | number
+    | undefined;
+  /** The peer ID of the leader, if this follower reaches it much more slowly than the other voters. */
+  slowLeader?: string | undefined;
 }
 
 /** A fault that the member has detected. It stays listed for 15 minutes after it is resolved. */
 export interface MemberProblem {
   /**
    * The kind of fault: StateCorrupt, StorageCorrupt, LogRegressed, HistoryConflict, ClientAhead,
-   * SyncStalled, DiskFull, LeaderUnreachable, ConnectionLimit, LogLinesDropped, MemoryFull,
-   * SequenceStopped, Overloaded, SlowScripts, SlowProcessor, SlowDisk or SlowPeers. Later versions
-   * may add kinds.
+   * SyncStalled, DiskFull, LeaderUnreachable, LinkBroken, ConnectionLimit, LogLinesDropped,
+   * MemoryFull, SequenceStopped, Overloaded, SlowScripts, SlowProcessor, SlowDisk, SlowLeader or
+   * SlowPeers. Later versions may add kinds.
    */
   kind: string;
-  /** The affected follower if the leader reports it; empty if the reporting member is affected. */
+  /** The affected member; empty if that is the reporting member. */
   peer: string;
   /** The cause and the remedy. */
   message: string;
@@ -3047,6 +3052,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     lacksPosition: undefined,
     usersRevision: undefined,
     memoryBudgetBytes: undefined,
+    slowLeader: undefined,
   };
 }
 
@@ -3144,6 +3150,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     if (message.memoryBudgetBytes !== undefined) {
       writer.uint32(248).uint64(message.memoryBudgetBytes);
+    }
+    if (message.slowLeader !== undefined) {
+      writer.uint32(258).string(message.slowLeader);
     }
     return writer;
   },
@@ -3409,6 +3418,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             message.memoryBudgetBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 32: {
+            if (tag !== 258) {
+              break;
+            }
+
+            message.slowLeader = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3457,6 +3474,7 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     message.lacksPosition = object.lacksPosition ?? undefined;
     message.usersRevision = object.usersRevision ?? undefined;
     message.memoryBudgetBytes = object.memoryBudgetBytes ?? undefined;
+    message.slowLeader = object.slowLeader ?? undefined;
     return message;
   },
 };

@@ -159,11 +159,12 @@ function problemLines(rows: readonly Row[]): readonly string[] {
         `${peer || peerId}: ${kind}${active ? '' : ' (resolved)'}: ${message}`,
     ),
   );
-  return [...unavailable, ...problems];
+  // Several members may report the same problem of the leader.
+  return [...unavailable, ...new Set(problems)];
 }
 
 const USUAL_CAUSES =
-  'it is behind, its disk fails, or another member cannot reach it; fix any problem below first';
+  'it is behind, its disk fails, or a link to another follower is broken; fix any problem below first';
 
 function unavailableLine(member: MemberStatus, leader: MemberStatus): string {
   const { peerId, lineage, incarnation } = member;

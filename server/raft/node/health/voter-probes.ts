@@ -14,6 +14,9 @@ const PROBE_TERM = Term(0);
 /**
  * Finds the voters that a follower cannot reach. Followers exchange no messages while they have a
  * leader, so a broken link between them would otherwise show only when they must elect a new one.
+ *
+ * A follower that misses all other followers also probes the leader. If the leader does not respond
+ * either, the fault is the follower's own, and it adds itself to the report.
  */
 export class VoterProbes {
   readonly #state: RaftState;
@@ -31,6 +34,8 @@ export class VoterProbes {
     if (state.now < this.#nextProbeAt) return;
     this.#nextProbeAt = state.now + stallTimeoutMs(state) / MISSED_PROBES_MAX;
     const voters = otherFollowingVoters(state);
+    const missesAll = voters.length > 0 && voters.every((peer) => this.#missed.has(peer));
+    if (missesAll && state.leader !== undefined) voters.push(state.leader);
     this.#missed = new Map(voters.map((peer) => [peer, (this.#missed.get(peer) ?? 0) + 1]));
     this.#report();
     this.#driver.sendNow(voters.map((peer) => probeOf(state, peer)));
@@ -45,9 +50,14 @@ export class VoterProbes {
   }
 
   #report(): void {
-    const voters = [...this.#missed].flatMap(([peer, probes]) =>
-      probes > MISSED_PROBES_MAX ? [peer] : [],
-    );
+    const { leader, options } = this.#state;
+    const missed = (peer: PeerId): number => this.#missed.get(peer) ?? 0;
+    const others = otherFollowingVoters(this.#state);
+    const voters = others.filter((peer) => missed(peer) > MISSED_PROBES_MAX);
+    // The probes of the leader start one round later.
+    const missesLeader = leader !== undefined && missed(leader) >= MISSED_PROBES_MAX;
+    if (missesLeader && voters.length > 0 && voters.length === others.length)
+      voters.push(options.id);
     if (voters.length === 0 && this.#state.unreachableVoters.length === 0) return;
     this.#driver.submit({ type: 'setUnreachable', voters });
   }

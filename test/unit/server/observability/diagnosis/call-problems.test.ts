@@ -26,7 +26,14 @@ function member() {
   const state = new AtomicState();
   const counts = new OperationCounts(() => true);
   const problems = new Problems(systemClock);
-  const calls = new CallProblems({ group: 'Atomic', rules: [], problems, logger: silentLogger });
+  const calls = new CallProblems({
+    group: 'Atomic',
+    rules: [],
+    fetchStatus: () => Promise.reject(new Error('unreachable')),
+    now: () => 0,
+    problems,
+    logger: silentLogger,
+  });
   const routing = { forwarded: 0, rejected: 0 };
   const status = { ...LEADER_STATUS };
   const facts = { times: TIMES, status, isReady: true, state, counts, routing, rejectedCalls: 0 };
@@ -161,4 +168,14 @@ it('does not blame a sequence that has numbers for the rejections of another', (
   expect(after(5, rejectAdd)).toContain('the sequence "shop/orders" until');
   orders?.grant({ ...orders.image, from: 0n, to: 100n, isRecorded: false });
   expect(after(30, rejectAdd)).toContain('the sequence "shop/bills" until');
+});
+
+it('reports a disk that stores votes slowly, but only while there is no leader', () => {
+  const { calls, facts, after } = member();
+  calls.recordDirectorySync(400);
+  expect(after(9)).toBe('');
+  Object.assign(facts.status, { state: 'candidate', leader: undefined });
+  expect(after(9)).toBe('');
+  calls.recordDirectorySync(400);
+  expect(after(5)).toMatch(/^SlowDisk: .* 400 ms/);
 });
