@@ -50,6 +50,8 @@ export type Failure = {
   readonly message: string;
   /** Peer ID of the leader, if it is known and is not the member that reports the failure. */
   readonly leader?: string | undefined;
+  /** Marks a timeout while no leader accepted the call. It is not sent to other processes. */
+  readonly isOutage?: true;
 };
 
 /** Tells a failure from a result or a response, which has no `outcome`. */
@@ -82,6 +84,14 @@ export const DEADLINE_PASSED: Failure = notProposed({
   reason: 'ETIMEDOUT',
   message: 'the deadline has passed',
 });
+
+/** Explains a timeout for which `isSlowness` holds. */
+export const SLOW_GROUP = 'the group responds too slowly, as with slow disks or too much load';
+
+/** Whether a call has timed out while it waited for a leader's response, or behind calls that did. */
+export function isSlowness({ reason, isOutage }: Failure): boolean {
+  return reason === 'ETIMEDOUT' && isOutage !== true;
+}
 
 export const STOPPING: Failure = notProposed({
   code: 'unavailable',

@@ -18,7 +18,7 @@ export type LaneRules = {
   /** A call that would exceed one of these limits starts another batch. */
   readonly operationsMax: number;
   readonly bytesMax: number;
-  /** While this many batches of a lane are incomplete, the next one grows. */
+  /** While this many batches of a lane are incomplete, the next one grows; see `Lane.tick`. */
   readonly inFlightMax: number;
   /** A call with less time is not sent: "not applied" is more useful than an unknown outcome. */
   readonly marginMs: number;
@@ -27,6 +27,9 @@ export type LaneRules = {
 
 /** Upper bound for an encoded operation without its name. */
 export const OPERATION_BYTES_MAX = 96;
+
+/** How long writes wait for the batches in flight, unless those are large. */
+const WAIT_MS_MAX = 100;
 
 /**
  * Merges consecutive calls of one kind into batches. Many callers with one operation each then cost
@@ -41,12 +44,19 @@ export class Lane {
   #open: Batch | undefined;
   #openBytes = 0;
   readonly #waiting = { requests: 0, operations: 0 };
+  readonly #isRead: boolean;
   #inFlight = 0;
+  #operationsInFlight = 0;
+  /** The first tick since the last release at which a batch was waiting. */
+  #waitsSince = Infinity;
 
   constructor(rules: LaneRules, isRead: boolean, release: (batch: Batch) => void) {
     this.#rules = rules;
     this.#release = release;
-    this.#pacer = rules.createPacer(this.#flush, isRead);
+    this.#isRead = isRead;
+    this.#pacer = rules.createPacer(() => {
+      this.#flush();
+    }, isRead);
   }
 
   /** Returns the batch that a new call must join. A call that `isAlone` gets one of its own. */
@@ -66,6 +76,18 @@ export class Lane {
     return batch;
   }
 
+  /**
+   * Releases a batch beyond `inFlightMax` if commits are slow. Its calls would otherwise spend their
+   * time on two commits. Reads keep the limit, which bounds the memory of their results.
+   */
+  tick(now: number): void {
+    this.#dropDone();
+    const isWaiting = !this.#isRead && this.#forming.length > 0;
+    this.#waitsSince = isWaiting ? Math.min(this.#waitsSince, now) : Infinity;
+    if (now - this.#waitsSince < WAIT_MS_MAX) return;
+    if (this.#operationsInFlight < this.#rules.operationsMax) this.#flush(1);
+  }
+
   #fits(operations: number, bytes: number): boolean {
     const { operationsMax, bytesMax } = this.#rules;
     return operations <= operationsMax && this.#openBytes + bytes <= bytesMax;
@@ -76,8 +98,9 @@ export class Lane {
     this.#pacer.schedule(this.#waiting);
   }
 
-  readonly #flush = (): void => {
-    const released = this.#forming.splice(0, this.#rules.inFlightMax - this.#inFlight);
+  readonly #flush = (count = this.#rules.inFlightMax - this.#inFlight): void => {
+    const released = this.#forming.splice(0, count);
+    if (released.length > 0) this.#waitsSince = Infinity;
     this.#countWaiting();
     for (const batch of released) if (batch.state === 'forming') this.#start(batch);
     this.#schedule();
@@ -86,9 +109,11 @@ export class Lane {
   #start(batch: Batch): void {
     const load = { requests: batch.calls.length, operations: batch.size };
     this.#inFlight++;
+    this.#operationsInFlight += load.operations;
     this.#pacer.started?.(load);
     batch.onDone = (): void => {
       this.#inFlight--;
+      this.#operationsInFlight -= load.operations;
       this.#pacer.finished?.(load, this.#waiting);
       this.#schedule();
     };

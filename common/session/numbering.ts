@@ -15,6 +15,8 @@ export class Numbering {
   #nextSequence = 1;
   /** The first sequence number of each pending batch, in ascending order. */
   readonly #pending = new LinkedList<number>();
+  /** The first sequence number of the newest batch in which a write has had an unknown outcome. */
+  #newestUnknown = 0;
 
   /** @param window - see window.ts. */
   constructor(sessionId: number, window: number) {
@@ -22,9 +24,9 @@ export class Numbering {
     this.#window = window;
   }
 
-  /** Whether all numbers are released. */
-  get isIdle(): boolean {
-    return this.#lowestPending() === this.#nextSequence;
+  /** Whether a write that is numbered now makes the group reject all those with unknown outcomes. */
+  get isPastUnknown(): boolean {
+    return this.#lowestPending() > this.#newestUnknown;
   }
 
   /** Whether `count` more numbers are within the window. */
@@ -37,6 +39,11 @@ export class Numbering {
     const link = this.#pending.add(this.#nextSequence);
     this.#nextSequence += count;
     return { numbering: this, link };
+  }
+
+  /** Records that a caller has been told that its write under `numbers` may still be applied. */
+  markUnknown({ link }: Numbers): void {
+    this.#newestUnknown = Math.max(this.#newestUnknown, link.item);
   }
 
   /** Records that no attempt will use `numbers` again. Idempotent. */

@@ -3,6 +3,7 @@ import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
 import { PARTS, WORKLOAD_NAMES, type Part, type Workload } from './comparison/workloads.ts';
 import { LOCK_PARTS, type LockPart } from './modes/locks.ts';
 import { DIMENSIONS, type Dimension } from './modes/scale.ts';
+import { ZONE_PARTS, type ZonePart } from './zones/zones.ts';
 
 export type Flags = {
   readonly peer?: 'etcd';
@@ -22,7 +23,7 @@ export type Flags = {
   readonly overload?: number;
   readonly locks?: true | LockPart;
   readonly users?: true;
-  readonly zones?: true;
+  readonly zones?: true | ZonePart;
   readonly watched?: true;
   readonly turns?: RegExp;
   readonly operator?: number;
@@ -157,9 +158,11 @@ function modeOptions(): readonly Option[] {
       "compare authenticated with anonymous INCR, a sequence with a plain key, and scripts in 32 keyspaces with one, and measure one caller beside another user's flood; the first build requires Go",
     ),
     new Option(
-      '--zones',
-      "delay the members' links and syncs, and compare latency, bytes and CPU time with 0.4.0 and etcd; requires strace and Go",
-    ).conflicts('servers'),
+      '--zones [part]',
+      "delay the members' links and syncs, and compare latency, bytes and CPU time with 0.4.0 and etcd (usual-disks; requires strace), and Redis calls during syncs of 200 ms with 0.5.0 (slow-disks); default: both; requires Go",
+    )
+      .choices(ZONE_PARTS)
+      .conflicts('servers'),
     new Option(
       '--watched',
       'compare with --baseline the CPU time and throughput of INCR, without and with `atomic top`; requires Go',

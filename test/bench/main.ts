@@ -43,7 +43,7 @@ function measureServers(flags: Flags, options: ModeOptions): Promise<Outcome> {
 
 function compare(flags: Flags, options: ModeOptions): Promise<Outcome> {
   const { starts, footprint, baseline: baselineCommit } = flags;
-  if (flags.zones === true) return measureZones(options);
+  if (flags.zones !== undefined) return measureZones(options, flags.zones);
   if (flags.watched === true && baselineCommit !== undefined)
     return measureWatched(options, baselineCommit);
   if (footprint !== undefined && baselineCommit !== undefined)

@@ -92,7 +92,7 @@ requires('root', 'memoryCgroup')('compares the footprint with a baseline', async
 });
 
 requires('strace')('measures across zones, and gives a verdict for each target', async () => {
-  const data = await resultsOf('--zones', '--slot-seconds=0.3');
+  const data = await resultsOf('--zones=usual-disks', '--slot-seconds=0.3');
   const { scenarios } = data as {
     readonly scenarios: readonly { readonly rows: readonly Row[] }[];
   };
@@ -104,6 +104,12 @@ requires('strace')('measures across zones, and gives a verdict for each target',
   expect(rows.filter(({ figure }) => figure === 'bytesPerCall')).toMatchObject(
     Array(4).fill({ own: { value: atLeast(10) } }),
   );
+});
+
+it('compares slow disks with a release', async () => {
+  const data = await resultsOf('--zones=slow-disks', '--slot-seconds=0.2');
+  const result = { verdicts: { share: 'met', median: 'inconclusive' } };
+  expect(data).toMatchObject({ slowDisks: [result, result] });
 });
 
 /** Runs each mode at a small size and checks its JSON output. */

@@ -2,8 +2,10 @@ import { laterEntry } from '../../../common/counters/arrivals.ts';
 import type { EntryId } from '../../../common/model/ids.ts';
 import {
   DEADLINE_PASSED,
+  SLOW_GROUP,
   STOPPING,
   TOO_MANY_OPERATIONS,
+  isSlowness,
   notProposed,
   type Failure,
 } from '../../../common/counters/failure.ts';
@@ -90,6 +92,8 @@ type KeyspaceRoute = {
   /** False if no attempt is in flight at `local`. */
   hasUsedLocal: boolean;
   stream: LeaderStream | undefined;
+  /** Whether the latest attempt to complete has failed, other than by a timeout. */
+  isRetrying: boolean;
   /** The lineage in which the sender has registered its session. */
   lineage: string;
 };
@@ -208,6 +212,7 @@ export class ForwardingRouter {
       local: this.#options.local(keyspace),
       hasUsedLocal: false,
       stream: undefined,
+      isRetrying: false,
       lineage: this.#origin.lineage,
       sender: this.#createSender({
         admit: (caller, operations, bytes) => this.#admit(route, caller, operations, bytes),
@@ -216,13 +221,17 @@ export class ForwardingRouter {
           route.hasUsedLocal ||= link === route.local;
           return link;
         },
-        redirect: (link, _failure, batch) => this.#redirect(route, link, batch),
-        timeout: timeoutOf,
+        redirect: (link, failure, batch) => {
+          route.isRetrying = !isSlowness(failure);
+          return this.#redirect(route, link, batch);
+        },
+        timeout: (batch) => timeoutOf(batch, this.#leader === undefined || route.isRetrying),
         tick: () => {
           this.#tick(route);
         },
         // A result from before a reset must not be reported under the new lineage.
         beforeResult: (position) => {
+          route.isRetrying = false;
           this.#observeOrigin();
           this.#observePosition(position);
         },
@@ -454,8 +463,11 @@ function formingBytes({ operations }: Sender): number {
   return operations.forming * FORMING_OPERATION_BYTES;
 }
 
-function timeoutOf({ state, lastFailure }: RoutedBatch): Failure {
-  if (state !== 'held' && state !== 'postponed') return DEADLINE_PASSED;
-  const cause = lastFailure?.message ?? 'the group has no leader that is ready';
-  return { ...DEADLINE_PASSED, message: `${DEADLINE_PASSED.message} (${cause})` };
+/** With a leader, a batch is also held behind a barrier, a registration or a full window. */
+function timeoutOf({ state, lastFailure }: RoutedBatch, lacksLeader: boolean): Failure {
+  const noLeader = lacksLeader ? 'the group has no leader that is ready' : undefined;
+  const rejection = lastFailure && !isSlowness(lastFailure) ? lastFailure.message : undefined;
+  const outage = state === 'sent' ? undefined : (rejection ?? noLeader);
+  const message = `${DEADLINE_PASSED.message} (${outage ?? SLOW_GROUP})`;
+  return { ...DEADLINE_PASSED, message, ...(outage !== undefined && { isOutage: true }) };
 }

@@ -42,5 +42,10 @@ export class RowsBackoff {
 }
 
 function isEligible(batch: Batch): boolean {
-  return batch.readsAndWrites && batch.operations <= OPERATIONS_MAX && batch.bytes <= BYTES_MAX;
+  return batch.readsAndWrites && fitsProcedure(batch);
+}
+
+/** Whether a batch is small enough to become a procedure although rows may suffice. */
+export function fitsProcedure(batch: Batch): boolean {
+  return batch.operations <= OPERATIONS_MAX && batch.bytes <= BYTES_MAX;
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import type { TlsParts } from '../../../common/security/tls-identity.ts';
 import { TestAuthority, writeTlsFolder } from '../../../scripts/certificate-authority.ts';
+import { SLOW_DISK_NODE_FLAGS } from '../../support/disk/slow-disk.ts';
 import { leasePorts } from '../../support/network/port-lease.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
 import { EtcdServers } from '../systems/etcd-servers.ts';
@@ -16,7 +17,12 @@ const MEMBER_NAME = 'member.test';
 const OFFSETS = { advertised: 0, grpc: 10, etcdPeer: 20 };
 
 export type System = 'own' | 'baseline' | 'etcd';
-export type Layout = { readonly size: number; readonly hasSlowFollower: boolean };
+export type Layout = {
+  readonly size: number;
+  readonly hasSlowFollower: boolean;
+  /** Replaces the fixed delay of syncs, so that the group can elect its leader with fast disks. */
+  readonly obeysSlowDisk?: boolean;
+};
 
 type Identity = TlsParts & { readonly path: string };
 
@@ -69,7 +75,7 @@ export async function createFiles(
 export async function startAtomicraft(
   running: AsyncDisposableStack,
   files: Files,
-  { size, hasSlowFollower }: Layout,
+  { size, hasSlowFollower, obeysSlowDisk = false }: Layout,
   baselineProgram?: string,
 ): Promise<Group> {
   const { ports, links, grpcAddresses } = await startNetwork(running, size, OFFSETS.grpc);
@@ -79,13 +85,14 @@ export async function startAtomicraft(
       size,
       ports,
       resp: true,
+      nodeFlags: obeysSlowDisk ? SLOW_DISK_NODE_FLAGS : [],
       ...(baselineProgram !== undefined && { program: baselineProgram }),
       flags: [`--tls_path=${files.member.path}`, `--tls_peer_names=${MEMBER_NAME}`],
       flagsOf: (number) => [`--port=${ports.at(OFFSETS.grpc + number)}`],
       hosts: {
         addressOf: () => HOST,
         commandOn: (number, command) => [
-          ...syncDelayPrefix(isSlow(number) ? SLOW_SYNC_MS : SYNC_MS),
+          ...(obeysSlowDisk ? [] : syncDelayPrefix(isSlow(number) ? SLOW_SYNC_MS : SYNC_MS)),
           ...command,
         ],
       },

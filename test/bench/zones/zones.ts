@@ -6,10 +6,14 @@ import { cpuTimeUs } from '../systems/process-usage.ts';
 import type { SlotLength } from '../systems/target.ts';
 import { buildPeers } from '../systems/targets.ts';
 import { ROUND_TRIP_MS, SYNC_MS } from './delays.ts';
-import { createFiles, startAtomicraft, startEtcd, type Group } from './groups.ts';
+import { createFiles, startAtomicraft, startEtcd, type Files, type Group } from './groups.ts';
 import type { Load } from './loads.ts';
 import { BASELINE, rowsOf, tableOf, type Row, type Slot, type Slots } from './report.ts';
 import { SCENARIOS, type Workload } from './scenarios.ts';
+import { measureSlowDisks } from './slow-disks.ts';
+
+export const ZONE_PARTS = ['usual-disks', 'slow-disks'] as const;
+export type ZonePart = (typeof ZONE_PARTS)[number];
 
 /** The warm-ups before the first round, as multiples of a slot's warm-up. */
 const COLD_WARM_UPS = { short: 6, long: 60 };
@@ -20,14 +24,25 @@ const HEADING =
   '± is a 95 % confidence interval.';
 
 /** Compares this tree with a release and etcd, as if each member had its own zone and a network disk. */
-export async function measureZones(options: ModeOptions): Promise<Outcome> {
+export async function measureZones(options: ModeOptions, part: true | ZonePart): Promise<Outcome> {
+  await using shared = new AsyncDisposableStack();
+  const files = await createFiles(shared, await buildPeers(options.print));
+  const outcomes: Outcome[] = [];
+  if (part !== 'slow-disks') outcomes.push(await measureScenarios(files, options));
+  if (part !== 'usual-disks') outcomes.push(await measureSlowDisks(files, options));
+  return {
+    table: outcomes.map(({ table }) => table).join('\n\n'),
+    data: Object.fromEntries(outcomes.flatMap(({ data }) => Object.entries(data))),
+    failures: outcomes.reduce((sum, { failures }) => sum + failures, 0),
+  };
+}
+
+async function measureScenarios(files: Files, options: ModeOptions): Promise<Outcome> {
   const { print } = options;
   await run('strace', ['--version']).catch((cause: unknown) => {
     throw new Error('--zones needs strace to delay syncs; install it', { cause });
   });
   const baseline = await buildCommit(BASELINE.commit, print);
-  await using shared = new AsyncDisposableStack();
-  const files = await createFiles(shared, await buildPeers(print));
   const scenarios: { title: string; rows: readonly Row[] }[] = [];
   for (const { title, workloads, ...layout } of SCENARIOS) {
     print(title);

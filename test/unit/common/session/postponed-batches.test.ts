@@ -106,13 +106,25 @@ it('resends one of many waiting calls at a time', async () => {
 it('keeps a batch that may be applied unchanged, and lets all but barriers pass it', async () => {
   const rig = new Rig();
   rig.rejection = RESULT_WITHHELD;
+  const batch = { rows: encodeRows([{ type: 'add', key: 'late', delta: 1n }]) };
+  rig.sender.write({ ...rig.callOf('late'), deadline: 100, batch, mayMerge: true });
   await rig.add('a', 'orders');
   rig.rejection = SEQUENCES_UNDECIDED;
   rig.sender.enqueue({ ...rig.callOf('barrier'), path: 'barrier' });
   await rig.add('b');
-  for (const batch of rig.rejected) expect(batch).toEqual(rig.rejected[0]);
+  for (const copy of rig.rejected) expect(copy).toEqual(rig.rejected[0]);
   await rig.decide();
-  expect(rig.ended).toEqual(['b', 'a', 'orders', 'barrier']);
+  expect(rig.ended).toEqual(['late unknown', 'b', 'a', 'orders', 'barrier']);
+});
+
+it('lets a barrier pass a batch whose callers all still wait', async () => {
+  const rig = new Rig();
+  rig.rejection = RESULT_WITHHELD;
+  await rig.add('a', 'orders');
+  rig.rejection = SEQUENCES_UNDECIDED;
+  rig.sender.enqueue({ ...rig.callOf('barrier'), path: 'barrier' });
+  await rig.add('b');
+  expect(rig.ended.toSorted()).toEqual(['b', 'barrier']);
 });
 
 it('fails a waiting call at its deadline', async () => {

@@ -298,7 +298,9 @@ describe('timeouts', () => {
 
   it('fails a batch that is still waiting for other calls at its deadline', async () => {
     const { server, client } = connected();
-    for (let count = 0; count < 10; count++) await new Client(server).send('INCR k');
+    // Only large calls make later ones wait for long.
+    const pipeline = Array.from({ length: 1_024 }, () => 'INCR k');
+    for (let count = 0; count < 4; count++) await new Client(server).send(...pipeline);
     await client.send('INCR k');
     await server.clock.advance(2_900, 100);
     expect(client.lines()).toEqual([NOT_APPLIED]);
