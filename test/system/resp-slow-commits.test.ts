@@ -18,6 +18,8 @@ const WRITES: readonly ((redis: Redis, key: string) => Promise<unknown>)[] = [
   async (redis, key) => (await redis.multi().incr(key).get(key).exec())?.[0]?.[1],
 ];
 
+const INCR_ONLY = WRITES.slice(0, 1);
+
 // An election would fail commands that these tests do not repeat.
 const cluster = new ClusterProcess({
   size: 3,
@@ -76,7 +78,7 @@ async function callWithSyncsOf(
 }
 
 it.each([
-  { what: 'INCR', syncMs: 400, writes: WRITES.slice(0, 1) },
+  { what: 'INCR', syncMs: 400, writes: INCR_ONLY },
   { what: 'write of a mix', syncMs: 200, writes: WRITES },
 ])('applies every $what, in order, with syncs of $syncMs ms', async ({ syncMs, writes }) => {
   const sums = Array.from({ length: 180 }, (_, at) => at + 1);
@@ -84,7 +86,7 @@ it.each([
 });
 
 it('keeps applying some writes with syncs of 800 ms, and names slowness for the others', async () => {
-  for (const replies of await callWithSyncsOf(800, 420)) {
+  for (const replies of await callWithSyncsOf(800, 420, INCR_ONLY)) {
     const sums = replies.filter((reply) => typeof reply === 'number');
     expect(sums).toEqual([...new Set(sums)].sort((first, second) => first - second));
     const lastHalf = replies.slice(replies.length / 2);
