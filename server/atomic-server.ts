@@ -127,7 +127,11 @@ export class AtomicServer {
       logger,
       secret,
       tls: dialing,
-      limits: { bufferedBytesMax: SEND_QUEUE_BYTES },
+      limits: {
+        bufferedBytesMax: SEND_QUEUE_BYTES,
+        // A handshake takes about four round trips, and a working group's take less than the election timeout.
+        connectTimeoutMaxMs: 4 * Math.max(options.electionTimeoutMs, 1_000),
+      },
     });
     this.#relay = new AdminRelay({
       findNode: (group) => this.#groupOf(group)?.node,

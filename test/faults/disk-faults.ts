@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { pauseFor } from '../../server/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
+import { restoreDisk, slowDisk } from '../support/disk/slow-disk.ts';
 import type { SmallDisk } from '../support/disk/small-disk.ts';
 import type { ServerProcess } from '../support/processes/cluster-process.ts';
 import { chooseTarget, kill, namesOf } from './process-faults.ts';
@@ -12,6 +13,9 @@ import type { Fault } from './tally.ts';
  * killed.
  */
 const EXIT_TIMEOUT_MS = 5_000;
+
+const SLOW_SYNC_MS = { min: 100, max: 1_000 };
+const SLOW_DISK_FACTOR = 5;
 
 type DiskFault = {
   readonly what: Fault;
@@ -64,6 +68,23 @@ export async function stallingDisk(
   await disk.stall(() => pauseFor(forMs, stop));
   processes.release(server);
   tally.add('stalling disks');
+}
+
+/** Delays each sync of one server, or of all. It lasts long enough for other faults to cause an election. */
+export async function slowDisks(
+  context: FaultContext,
+  random: SimulationRandom,
+  forMs: number,
+): Promise<void> {
+  const { cluster, tally, journal, stop } = context;
+  const one = chooseTarget(context, random, cluster.servers);
+  const chosen = one === undefined || random.chance(0.3) ? cluster.servers : [one];
+  const syncMs = random.integer(SLOW_SYNC_MS.min, SLOW_SYNC_MS.max);
+  journal(`each sync of ${namesOf(chosen)} takes ${String(syncMs)} ms`);
+  for (const server of chosen) slowDisk(server, syncMs);
+  tally.add('slow disks');
+  await pauseFor(SLOW_DISK_FACTOR * forMs, stop);
+  for (const server of chosen) restoreDisk(server);
 }
 
 /** Simulates a power loss on all servers at once. Only synced data survives. */

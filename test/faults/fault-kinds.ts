@@ -19,6 +19,7 @@ const PORTABLE_FAULTS = {
   killAll: { inject: processes.killAll, weight: 1 },
   pause: { inject: processes.pauseOne, weight: 5 },
   clock: { inject: processes.jumpClock, weight: 2 },
+  slowDisk: { inject: disks.slowDisks, weight: 2 },
   roll: { inject: processes.roll, weight: 1 },
   transfer: { inject: members.transfer, weight: 1 },
   membership: { inject: members.changeMembers, weight: 3 },

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { ReadConsistency } from '../../client/api/call-types.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { SLOW_DISK_NODE_FLAGS } from '../support/disk/slow-disk.ts';
 import { SmallDisk } from '../support/disk/small-disk.ts';
 import { FaultyGroup, type FaultyGroupOptions } from './faulty-group.ts';
 import { missingCoverage, type Report } from './report.ts';
@@ -43,7 +44,7 @@ function clusterOf(size: number, { consistency, network, disks }: Setting): Clus
     resp: true,
     flags: consistency === 'lease' ? [...FLAGS, ...LEASES] : FLAGS,
     ...(network !== undefined && { hosts: network }),
-    nodeFlags: ['--import=./test/faults/jumping-clock.ts'],
+    nodeFlags: ['--import=./test/faults/jumping-clock.ts', ...SLOW_DISK_NODE_FLAGS],
     dataPathOf: (number) => {
       const disk = disks[number];
       return disk && join(disk.path, 'data');

@@ -19,6 +19,7 @@ export type Fault =
   | 'full disks'
   | 'failing disks'
   | 'stalling disks'
+  | 'slow disks'
   | 'power cuts'
   | 'clock jumps'
   | 'request storms'

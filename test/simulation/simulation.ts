@@ -4,6 +4,7 @@ import { parsePeerId } from '../../common/model/peer-id.ts';
 import { resetPeer } from '../../server/raft/admin/effective-commands.ts';
 import { faultTolerance } from '../../server/raft/node/fault-tolerance.ts';
 import { checkTolerance } from './checkers/fault-tolerance.ts';
+import { checkLiveness } from './checkers/liveness.ts';
 import { disagreement } from './checkers/agreement.ts';
 import { checkAlarm } from './checkers/false-alarms.ts';
 import { isExpectedStop } from './checkers/unexpected-stop.ts';
@@ -256,6 +257,7 @@ class Simulation {
       if (this.#verifier.failure() === undefined) {
         for (const box of this.#blackBoxes.values()) box.check();
       }
+      await this.#checkLiveness();
       await this.#formStaleMajority();
       await this.#shutDownAll();
     } catch (error) {
@@ -564,6 +566,23 @@ class Simulation {
     });
     this.#probe.stop();
     if (stopped > 0) this.#toleranceChecks++;
+  }
+
+  /** Gives the healed group faults that do not end, and heals it again after the check. */
+  async #checkLiveness(): Promise<void> {
+    if (this.#verifier.failure() !== undefined || this.#recovery !== undefined) return;
+    this.#probe.start();
+    await checkLiveness({
+      targets: this.#faultTargets(),
+      random: new SimulationRandom(this.#settings.seed, 'liveness'),
+      start: this.#processes.start,
+      advance: () => this.#advance(),
+    });
+    this.#probe.stop();
+    if (this.#verifier.failure() !== undefined) return;
+    this.#clearFaults();
+    for (const server of this.#servers) this.#restart(server);
+    await this.#runUntilResolved(() => this.#disagreement());
   }
 
   async #formStaleMajority(): Promise<void> {

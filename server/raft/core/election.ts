@@ -14,13 +14,25 @@ import {
   counts,
   heartbeatIntervalMs,
   reconnectTimeoutMs,
+  isSavingHardState,
   isSticky,
   isUpToDate,
   mayCampaign,
   resetElectionDeadline,
 } from './state.ts';
-import type { Candidate, Leader, PreCandidate, RaftState, Tally } from './state.ts';
+import type { Leader, PreCandidate, RaftState, RoleState, Tally } from './state.ts';
 import { becomeFollower, reasonOf, setRole } from './step-down.ts';
+
+/**
+ * Advances the time. The election timer stops while a node without a leader saves its term or vote,
+ * because its requests or its vote leave only afterwards. See docs/design/node.md#slow-members.
+ */
+export function advanceTime(state: RaftState, now: MonotonicMs): void {
+  if (state.leader === undefined && isSavingHardState(state)) {
+    state.electionDeadline = MonotonicMs(state.electionDeadline + now - state.now);
+  }
+  state.now = now;
+}
 
 /**
  * Starts a campaign. With pre-vote, the node increments its term only after a quorum has indicated
@@ -50,6 +62,7 @@ export function startCampaign(
     triggered: options.triggered,
     retryAt: MonotonicMs(state.now + heartbeatIntervalMs(state)),
     disrupted: undefined,
+    votes: votesOf(state.role),
   };
   setRole(state, out, { role, leader: undefined, reason: options.reason });
   requestPreVotes(state, out, role);
@@ -113,15 +126,16 @@ export function handleVoteResponse(state: RaftState, out: Outbox, response: Vote
   }
   const { role } = state;
   if (!counts(state, response.from, response.fromIncarnation)) return;
+  const votes = votesOf(role);
   if (role.type === 'preCandidate' && response.preVote) {
     if (response.requestTerm !== state.hardState.term + 1) return;
     record(role.tally, response);
     role.disrupted ??= response.disrupted;
     concludePreVote(state, out, role);
-  } else if (role.type === 'candidate' && !response.preVote) {
+  } else if (votes !== undefined && !response.preVote) {
     if (response.requestTerm !== state.hardState.term) return;
-    record(role.tally, response);
-    concludeVote(state, out, role);
+    record(votes, response);
+    concludeVote(state, out, votes);
   } else if (role.type === 'follower') {
     handleLatePreVote(state, out, response);
   }
@@ -160,15 +174,22 @@ export function handlePeerDisconnected(state: RaftState, peer: PeerId): void {
 
 /** Counts the candidate's own vote once it is durable (figure 2). */
 export function handleOwnVoteDurable(state: RaftState, out: Outbox): void {
-  const { role, hardState, durableHardState } = state;
-  if (role.type !== 'candidate' || role.tally.granted.has(state.options.id)) return;
+  const { hardState, durableHardState } = state;
+  const votes = votesOf(state.role);
+  if (votes === undefined || votes.granted.has(state.options.id)) return;
   if (durableHardState.term !== hardState.term) return;
   assert(
     hardState.votedFor === state.options.id,
     () => `the candidate of term ${hardState.term} voted for ${hardState.votedFor ?? 'no node'}`,
   );
-  role.tally.granted.set(state.options.id, state.options.incarnation);
-  concludeVote(state, out, role);
+  votes.granted.set(state.options.id, state.options.incarnation);
+  concludeVote(state, out, votes);
+}
+
+/** Returns the votes for this node in the current term, as long as it can win that term. */
+function votesOf(role: RoleState): Tally | undefined {
+  if (role.type === 'candidate') return role.tally;
+  return role.type === 'preCandidate' ? role.votes : undefined;
 }
 
 function becomeCandidate(state: RaftState, out: Outbox, disrupted?: DisruptedLeader): void {
@@ -176,7 +197,7 @@ function becomeCandidate(state: RaftState, out: Outbox, disrupted?: DisruptedLea
   const term = Term(state.hardState.term + 1);
   state.hardState = { term, votedFor: id, votedIncarnation: incarnation };
   out.hardStateChanged();
-  // Voters respond immediately or not at all, so retry a split vote before a full timeout (§5.2).
+  // Retry a split vote before a full timeout (§5.2). The retry's pre-vote waits for slow voters.
   const share = CANDIDATE_TIMEOUT_MIN + state.prng.next() * CANDIDATE_TIMEOUT_SPREAD;
   state.electionDeadline = MonotonicMs(state.now + share * state.timing.electionTimeoutMs);
   const reason = reasonOf('ERAFTTIMEDOUT', `campaigning in term ${term}`);
@@ -234,6 +255,9 @@ function becomeLeader(state: RaftState, out: Outbox, votes: Tally['granted']): v
 }
 
 function handlePreVote(state: RaftState, out: Outbox, request: VoteRequest): void {
+  // A grant would start another election before this node's vote has reached the present one, and a
+  // rejection would move the requester to a term whose candidate may be slow. The requester asks again.
+  if (request.term >= state.hardState.term && isSavingHardState(state)) return;
   const upToDate = isUpToDate(state, request.lastLog);
   if (request.term <= state.hardState.term || !upToDate) {
     return rejectVote(state, out, request, false);
@@ -328,8 +352,7 @@ function concludePreVote(state: RaftState, out: Outbox, role: PreCandidate): voi
   }
 }
 
-function concludeVote(state: RaftState, out: Outbox, { tally }: Candidate): void {
-  const { granted } = tally;
+function concludeVote(state: RaftState, out: Outbox, { granted }: Tally): void {
   const elected =
     granted.has(state.options.id) &&
     hasQuorum(configurationOfState(state), (peer) => granted.has(peer));

@@ -26,7 +26,7 @@ import {
 } from './replication.ts';
 import { heartbeatIntervalMs, stallTimeoutMs, type Leader, type RaftState } from './state.ts';
 import { becomeFollower, reasonOf } from './step-down.ts';
-import { advanceTransfer, expireTransfer } from './transfer.ts';
+import { advanceTransfer, blocksOtherQuorum, expireTransfer } from './transfer.ts';
 
 /** Appends the accepted proposals as one batch of entries (§5.3; braft apply). */
 export function handlePropose(state: RaftState, out: Outbox, proposals: readonly Proposal[]): void {
@@ -151,12 +151,10 @@ export function handleSnapshotSendFailed(state: RaftState, peer: PeerId): void {
  */
 export function tickLeader(state: RaftState, out: Outbox, leader: Leader, lateByMs: number): void {
   if (lateByMs > 0) discountStall(leader, lateByMs);
-  if (state.options.checkQuorum && !heardQuorum(state, leader)) {
+  const cause = state.options.checkQuorum ? causeToStepDown(state, leader) : undefined;
+  if (cause !== undefined) {
     const { term } = state.hardState;
-    const reason = reasonOf(
-      'ERAFTTIMEDOUT',
-      'no response from a majority within the election timeout',
-    );
+    const reason = reasonOf('ERAFTTIMEDOUT', cause);
     return becomeFollower(state, out, { term, leader: undefined, reason });
   }
   for (const progress of leader.progress.values()) trackLag(state, progress);
@@ -164,6 +162,12 @@ export function tickLeader(state: RaftState, out: Outbox, leader: Leader, lateBy
   const mayRaise = state.configurations.latest().formatVersion < state.options.formatVersionMax;
   if (expireTransfer(state, out, leader) || mayRaise) refreshConfiguration(state, out, leader);
   advanceCatchUp(state, out, leader);
+}
+
+function causeToStepDown(state: RaftState, leader: Leader): string | undefined {
+  if (!heardQuorum(state, leader)) return 'no response from a majority within the election timeout';
+  if (!blocksOtherQuorum(state, leader)) return undefined;
+  return 'this leader cannot commit, and a follower reaches voters that it does not';
 }
 
 type Responder = { readonly leader: Leader; readonly progress: Progress };

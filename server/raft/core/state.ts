@@ -42,6 +42,8 @@ export type PreCandidate = {
   /** When to resend the request to the voters that have not granted it. */
   retryAt: MonotonicMs;
   disrupted: DisruptedLeader | undefined;
+  /** The votes of the current term, if this node was its candidate. A late vote can still elect it. */
+  readonly votes: Tally | undefined;
 };
 
 export type Candidate = { readonly type: 'candidate'; readonly tally: Tally };
@@ -69,8 +71,9 @@ export type ReadRound = {
 /** A leadership transfer in progress (dissertation §3.10). */
 export type Transfer = {
   readonly target: PeerId;
-  readonly deadline: MonotonicMs;
-  sent: boolean;
+  readonly startedAt: MonotonicMs;
+  /** When TimeoutNow was sent; undefined until the target holds the whole log. */
+  sentAt: MonotonicMs | undefined;
 };
 
 /** A membership change in progress, with braft's stages. */
@@ -323,6 +326,11 @@ export function mayCampaign(state: RaftState): boolean {
 export function isUpToDate({ log, configurations, lostEntry }: RaftState, lastLog: LogId): boolean {
   const required = [log.lastId(), configurations.leaderLogMin(), lostEntry];
   return required.every((id) => id === undefined || compareLogIds(lastLog, id) >= 0);
+}
+
+/** Whether the term or the vote has changed and is not on disk yet. */
+export function isSavingHardState({ hardState, durableHardState: durable }: RaftState): boolean {
+  return durable.term < hardState.term || durable.votedFor !== hardState.votedFor;
 }
 
 /** Returns how long a voter rejects votes after hearing a leader (dissertation §4.2.3, §6.4.1). */

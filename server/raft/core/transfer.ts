@@ -1,11 +1,12 @@
 import { isVoter } from './configuration.ts';
 import type { RequestId } from './event.ts';
-import { MonotonicMs, type PeerId } from '../../../common/model/ids.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
 import { envelope, type Outbox } from './outbox.ts';
 import { isRegressed, type Progress } from './progress.ts';
 import { hasQuorum } from './quorum.ts';
 import type { RaftErrorCode, Rejection } from '../../../common/model/rejection.ts';
-import { configurationOfState, type Leader, type RaftState } from './state.ts';
+import { configurationOfState, stallTimeoutMs } from './state.ts';
+import type { Leader, RaftState, Transfer } from './state.ts';
 import { becomeFollower, reasonOf, setTransfer } from './step-down.ts';
 
 /**
@@ -41,10 +42,10 @@ export function handleTransfer(
 /** Sends TimeoutNow as soon as the target holds the whole log. */
 export function advanceTransfer(state: RaftState, out: Outbox, leader: Leader): void {
   const { transfer } = leader;
-  if (transfer === undefined || transfer.sent) return;
+  if (transfer === undefined || transfer.sentAt !== undefined) return;
   const progress = leader.progress.get(transfer.target);
   if (progress?.matchIndex !== state.log.lastIndex()) return;
-  transfer.sent = true;
+  transfer.sentAt = state.now;
   sendTimeoutNow(state, out, leader, transfer.target);
 }
 
@@ -54,7 +55,7 @@ export function advanceTransfer(state: RaftState, out: Outbox, leader: Leader): 
  */
 export function expireTransfer(state: RaftState, out: Outbox, leader: Leader): boolean {
   const { transfer } = leader;
-  if (transfer === undefined || state.now < transfer.deadline) return false;
+  if (transfer === undefined || !isOverdue(state, leader, transfer)) return false;
   // A higher id invalidates a delayed TimeoutNow. The lease is blocked until the target
   // acknowledges that id.
   leader.transferId++;
@@ -63,6 +64,22 @@ export function expireTransfer(state: RaftState, out: Outbox, leader: Leader): b
   const reason = reasonOf('ERAFTTIMEDOUT', `transfer to ${transfer.target} timed out`);
   setTransfer(state, out, { leader, transfer: undefined, reason });
   return true;
+}
+
+/**
+ * A transfer gets an election timeout. While the target seems to wait only for its disk, each of its
+ * two steps gets up to the stall timeout: syncing the last entries, and syncing its own vote.
+ */
+function isOverdue(state: RaftState, leader: Leader, transfer: Transfer): boolean {
+  const { target, startedAt, sentAt } = transfer;
+  const { electionTimeoutMs } = state.timing;
+  const progress = leader.progress.get(target);
+  if (state.now - startedAt < electionTimeoutMs) return false;
+  if (progress === undefined || progress.consecutiveErrors > 0) return true;
+  if (state.now - (sentAt ?? startedAt) >= stallTimeoutMs(state)) return true;
+  if (sentAt === undefined) return !isReplicating(state, progress);
+  // A candidate does not respond until its vote is durable, so a late response means a lost TimeoutNow.
+  return progress.lastContact - sentAt > electionTimeoutMs / 2;
 }
 
 /**
@@ -85,8 +102,7 @@ export function resign(
 
 function startTransfer(state: RaftState, out: Outbox, leader: Leader, target: Progress): void {
   leader.transferId++;
-  const deadline = MonotonicMs(state.now + state.timing.electionTimeoutMs);
-  const transfer = { target: target.peer, deadline, sent: false };
+  const transfer = { target: target.peer, startedAt: state.now, sentAt: undefined };
   const reason = reasonOf('ETRANSFERLEADERSHIP', `transferring leadership to ${target.peer}`);
   setTransfer(state, out, { leader, transfer, reason });
   advanceTransfer(state, out, leader);
@@ -153,6 +169,31 @@ export function followersCanTakeOver(state: RaftState): boolean {
     const progress = leader.progress.get(peer);
     return progress !== undefined && !progress.impaired && isReplicating(state, progress);
   });
+}
+
+/**
+ * Whether this leader cannot commit, although one of its followers reaches a quorum that might. That
+ * quorum includes voters that the leader does not hear, and its heartbeats keep them from electing anyone.
+ */
+export function blocksOtherQuorum(state: RaftState, leader: Leader): boolean {
+  // By then, the followers' probes would have reported a voter that is down.
+  const since = state.now - 2 * stallTimeoutMs(state);
+  const all = [...leader.progress.values()];
+  const silent = all.filter(({ lastContact }) => lastContact < since).map(({ peer }) => peer);
+  if (silent.length === 0) return false;
+  const configuration = configurationOfState(state);
+  const working = all.filter((progress) => !progress.impaired && isReplicating(state, progress));
+  const works = (peer: PeerId): boolean =>
+    peer === state.options.id ? !state.impaired : working.some((one) => one.peer === peer);
+  if (hasQuorum(configuration, works)) return false;
+  return working.some(
+    ({ peer: follower, unreachableVoters }) =>
+      isVoter(configuration, follower) &&
+      hasQuorum(
+        configuration,
+        (peer) => works(peer) || (silent.includes(peer) && !unreachableVoters.includes(peer)),
+      ),
+  );
 }
 
 /**

@@ -20,6 +20,11 @@ export type NodeStorage = {
   readonly dropSafetyCopy?: (planHash: string) => Promise<void>;
   /** If absent, a planned reset cannot replace the member's data. */
   readonly replacement?: Replacement;
+  /**
+   * Returns a number that rises whenever the oldest pending sync returns. If absent, a whole write
+   * must finish within the stall timeout.
+   */
+  readonly syncProgress?: () => number;
   /** Closes the files and releases the directory lock. Called last. */
   close(): Promise<void>;
 };

@@ -1,5 +1,6 @@
 import { makeDurableDirectory } from './fs/durable-directory.ts';
 import type { FileSystem } from './fs/file-system.ts';
+import { observeSyncs } from './fs/sync-progress.ts';
 import { hasLostDurableMark, LOST_MARK_MESSAGE } from './lost-mark.ts';
 import type { NodeStorage } from './node-storage.ts';
 import { replacementOf, installReplacement } from './replacement.ts';
@@ -46,10 +47,8 @@ export type OpenStorage = Required<NodeStorage>;
  * @throws RaftError EBUSY if it is in use; EINVAL if it belongs to another group, peer or cluster
  * or has another format; EIO if it is corrupt or unreadable.
  */
-export async function openStorage(
-  fileSystem: FileSystem,
-  options: StorageOptions,
-): Promise<OpenStorage> {
+export async function openStorage(disk: FileSystem, options: StorageOptions): Promise<OpenStorage> {
+  const { fileSystem, syncProgress } = observeSyncs(disk);
   const { dataPath, acceptLostVote = false } = options;
   await makeDurableDirectory(fileSystem, dataPath);
   const unlock = await options.lock?.(dataPath);
@@ -91,6 +90,7 @@ export async function openStorage(
       safetyCopy,
       dropSafetyCopy,
       replacement,
+      syncProgress,
       close,
     };
   } catch (error) {

@@ -5,6 +5,18 @@ import { unsynced } from './disks.ts';
 import { POWER_CUTS, type Mutant } from './mutant.ts';
 import { sendEarly, rewriteIncoming, received } from './steps.ts';
 
+/** The election of version 0.5.0: timers and pre-votes ignore the disk, and late votes do not count. */
+const impatientElection: typeof step = (state, event) => {
+  if ('now' in event && event.now > state.now) state.now = event.now;
+  if (state.role.type === 'preCandidate') state.role = { ...state.role, votes: undefined };
+  if (received(event, 'voteRequest')?.preVote !== true) return step(state, event);
+  const { durableHardState } = state;
+  state.durableHardState = state.hardState;
+  const effects = step(state, event);
+  state.durableHardState = durableHardState;
+  return effects;
+};
+
 /** Bugs in elections: votes, terms and the election restriction (§5.2, §5.4.1). */
 export const ELECTIONS: readonly Mutant[] = [
   {
@@ -78,5 +90,10 @@ export const ELECTIONS: readonly Mutant[] = [
         return [{ type: 'persist', hardState, write: { entries: [] }, thenSend: [] }, ...effects];
       },
     },
+  },
+  {
+    name: 'does not wait for slow disks in an election',
+    bug: { step: impatientElection },
+    settings: { servers: 3 },
   },
 ];

@@ -1,7 +1,13 @@
+import type { PeerId } from '../../../common/model/ids.ts';
+import type { Leader } from '../../../server/raft/core/state.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from './bug.ts';
 import type { Mutant } from './mutant.ts';
-import { ignoringTransfer } from './steps.ts';
+import { ignoringTransfer, rewriteIncoming } from './steps.ts';
+
+function silentPeers({ progress }: Leader): PeerId[] {
+  return [...progress.values()].filter((one) => one.consecutiveErrors > 0).map(({ peer }) => peer);
+}
 
 /** Bugs in task handling and leadership transfer (dissertation §3.10). */
 export const LEADERSHIP: readonly Mutant[] = [
@@ -13,6 +19,16 @@ export const LEADERSHIP: readonly Mutant[] = [
       machine: (machine) => replaced(machine, { onLeaderStop: () => undefined }),
     },
     settings: { faultKinds: new Set(['transfer', 'latency']), faultIntervalMs: 400, latencyMs: 20 },
+  },
+  {
+    name: 'keeps leading while it blocks a quorum that could commit',
+    bug: {
+      step: rewriteIncoming('heartbeatResponse', (response, { role }) => ({
+        ...response,
+        unreachableVoters: role.type === 'leader' ? silentPeers(role) : [],
+      })),
+    },
+    settings: { servers: 3, clients: 3, faultKinds: new Set(['kill']), faultIntervalMs: 30_000 },
   },
   {
     // A promise cannot settle twice, so the only possible bug is that it never settles.

@@ -32,8 +32,12 @@ export type SendObserver = (from: PeerId, message: AddressedMessage) => void;
 /** The cause of a cut. A link stays cut until all causes are removed. */
 type CutBy = 'fault' | 'loss';
 
+/** What one link loses and delays, in addition to the quality of the whole network. */
+type Degradation = { readonly lossChance: number; readonly delayMs: number };
+
 type Link = {
   cut: boolean;
+  degradation: Degradation | undefined;
   readonly cutBy: Set<CutBy>;
   /** Incremented when the connection breaks, which drops the messages in flight. */
   epoch: number;
@@ -116,12 +120,18 @@ export class SimulatedNetwork {
     link.epoch++;
   }
 
+  /** Degrades the link from `from` to `to` until `restoreAll` is called. */
+  degrade(from: PeerId, to: PeerId, degradation: Degradation): void {
+    this.#link(from, to).degradation = degradation;
+  }
+
   /** Restores every link. */
   restoreAll(): void {
     for (const links of this.#links.values()) {
       for (const link of links.values()) {
         link.cutBy.clear();
         link.cut = false;
+        link.degradation = undefined;
       }
     }
   }
@@ -166,6 +176,7 @@ export class SimulatedNetwork {
     const target = this.#endpoints.get(to);
     if (target === undefined || link.cut || !target.gate.isAlive()) return false;
     if (this.#random.chance(this.quality.lossChance)) return false;
+    if (link.degradation && this.#random.chance(link.degradation.lossChance)) return false;
     const epoch = link.epoch;
     this.#scheduler.after(this.#arrivalMs(link) - this.#scheduler.now(), () => {
       if (link.cut || link.epoch !== epoch) return;
@@ -177,7 +188,7 @@ export class SimulatedNetwork {
   }
 
   #arrivalMs(link: Link): number {
-    const arrival = this.#scheduler.now() + this.delayMs();
+    const arrival = this.#scheduler.now() + this.delayMs() + (link.degradation?.delayMs ?? 0);
     if (this.#random.chance(this.quality.reorderChance)) {
       return arrival + this.#random.between(0, REORDER_SPREAD_MS);
     }
@@ -288,6 +299,7 @@ export class SimulatedNetwork {
     if (link === undefined) {
       link = {
         cut: false,
+        degradation: undefined,
         cutBy: new Set(),
         epoch: 0,
         lastArrivalMs: 0,

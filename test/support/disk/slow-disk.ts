@@ -8,15 +8,21 @@ export const SLOW_DISK_NODE_FLAGS = [
   join(import.meta.dirname, '../preloads/slow-syncs.ts'),
 ];
 
-type Server = { readonly dataPath: string };
+type Server = { readonly log: string };
 
-/** Delays each sync of a server by `delayMs`, also after a restart, until `restoreDisk`. */
-export function slowDisk({ dataPath }: Server, delayMs: number): void {
-  // The server must never read a half-written file.
-  writeFileSync(`${dataPath}.slower`, String(delayMs));
-  renameSync(`${dataPath}.slower`, `${dataPath}.slow`);
+/** The file that holds a server's delay. It is beside its log, because the data volume may be faulty. */
+export function slowDiskFile({ log }: Server): string {
+  return `${log}.slow`;
 }
 
-export function restoreDisk({ dataPath }: Server): void {
-  rmSync(`${dataPath}.slow`, { force: true });
+/** Delays each sync of a server by `delayMs`, also after a restart, until `restoreDisk`. */
+export function slowDisk(server: Server, delayMs: number): void {
+  const file = slowDiskFile(server);
+  // The server must never read a half-written file.
+  writeFileSync(`${file}.new`, String(delayMs));
+  renameSync(`${file}.new`, file);
+}
+
+export function restoreDisk(server: Server): void {
+  rmSync(slowDiskFile(server), { force: true });
 }

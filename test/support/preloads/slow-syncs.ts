@@ -1,12 +1,10 @@
-// Preloaded into a server with --import. While the file DATA_PATH.slow exists, each sync of a file
+// Preloaded into a server with --import. While the file SLOW_DISK_FILE exists, each sync of a file
 // or a directory takes as many milliseconds longer as that file says. See ../disk/slow-disk.ts.
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
 
-const FLAG = '--data_path=';
-const dataPath = process.argv.find((argument) => argument.startsWith(FLAG)) ?? '';
-const marker = `${dataPath.slice(FLAG.length)}.slow`;
+const marker = process.env['SLOW_DISK_FILE'] ?? '';
 const { fdatasync } = fs;
 const { open } = fs.promises;
 

@@ -4,6 +4,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SERVER_ENVIRONMENT } from '../../../scripts/server-environment.ts';
+import { slowDiskFile } from '../disk/slow-disk.ts';
 import { leasePorts, type PortLease } from '../network/port-lease.ts';
 import { programFile, TEST_NODE_FLAGS } from './programs.ts';
 import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
@@ -258,7 +259,7 @@ export class ClusterProcess {
       ...last,
     ];
     const [program = '', ...args] = this.#hosts.commandOn(number, command);
-    const env = this.#environment();
+    const env = { ...this.#environment(), SLOW_DISK_FILE: slowDiskFile({ log }) };
     const detached = this.#options.ownProcessGroup ?? false;
     const child = spawn(program, args, { stdio: ['ignore', output, output], env, detached });
     closeSync(output);

@@ -58,12 +58,13 @@ export class HealthMonitor {
 
   /** Call it after every tick. The time for which the process was paused does not count. */
   check(lateByMs: number, isApplyBlocked: boolean): void {
-    const { state, persist, submit } = this.#deps;
+    const { state, persist, storage, submit } = this.#deps;
     const elapsedMs = Math.max(0, state.now - this.#checkedAt - lateByMs);
     this.#checkedAt = state.now;
     const timeoutMs = stallTimeoutMs(state);
     const { queued, finished } = persist.progress();
-    const syncing = { isWaiting: queued > finished, progress: finished, elapsedMs };
+    const progress = finished + (storage.syncProgress?.() ?? 0);
+    const syncing = { isWaiting: queued > finished, progress, elapsedMs };
     this.#setSyncStalled(this.#sync.observe(syncing, timeoutMs));
     const { commitIndex, appliedIndex } = state;
     const applying = { isWaiting: commitIndex > appliedIndex, progress: appliedIndex, elapsedMs };
@@ -127,7 +128,7 @@ export class HealthMonitor {
       ? followersCanTakeOver(state)
       : successor !== undefined;
     if (!shouldTransfer) return;
-    // A transfer blocks writes for up to an election timeout, so pause after one that fails.
+    // A transfer blocks writes, so pause after one that fails.
     this.#nextTransferAt = state.now + 2 * stallTimeoutMs(state);
     transferLeadership(successor);
   }

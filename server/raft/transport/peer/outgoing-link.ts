@@ -1,7 +1,7 @@
 import { MonotonicMs, type PeerId } from '../../../../common/model/ids.ts';
 import { peerAddress } from '../../../../common/model/peer-id.ts';
 import { PairMap, type Pair } from './pair-map.ts';
-import { OutgoingStream, type LossCause } from './outgoing-stream.ts';
+import { OutgoingStream, type LossCause, type OutgoingEvents } from './outgoing-stream.ts';
 import { SendQueue } from './send-queue.ts';
 import type { TransportContext } from './transport-context.ts';
 import type { AddressedMessage } from '../transport.ts';
@@ -25,6 +25,7 @@ export class OutgoingLink {
   #attemptStartedAt = 0;
   /** Consecutive attempts that did not complete the handshake. */
   #failures = 0;
+  #connectTimeoutMs: number;
   #lastLoss: LossCause | undefined;
   #closed = false;
   #lastUsedAt: MonotonicMs;
@@ -35,6 +36,7 @@ export class OutgoingLink {
     this.#peer = peer;
     this.#received = received;
     this.#queue = new SendQueue(context.limits);
+    this.#connectTimeoutMs = context.limits.connectTimeoutMs;
     this.#lastUsedAt = context.clock.now();
   }
 
@@ -86,7 +88,7 @@ export class OutgoingLink {
   #connect(): void {
     const { clock, traffic } = this.#context;
     this.#attemptStartedAt = clock.now();
-    this.#stream = new OutgoingStream(this.#context, this.#peer, {
+    const events: OutgoingEvents = {
       opened: () => {
         if (this.#lastLoss === 'cut') traffic.count('connected');
         else traffic.info('connected', 'connected to a server', peerAddress(this.#peer));
@@ -100,7 +102,8 @@ export class OutgoingLink {
       lost: (reason, cause) => {
         this.#lost(reason, cause);
       },
-    });
+    };
+    this.#stream = new OutgoingStream(this.#context, this.#peer, events, this.#connectTimeoutMs);
   }
 
   #pump(): void {
@@ -113,6 +116,8 @@ export class OutgoingLink {
     this.#stream = undefined;
     this.#logLoss(reason, cause);
     this.#lastLoss = cause;
+    const longerMs = Math.min(2 * this.#connectTimeoutMs, limits.connectTimeoutMaxMs);
+    this.#connectTimeoutMs = Math.max(limits.connectTimeoutMs, cause === 'timedOut' ? longerMs : 0);
     this.#queue.dropStale(MonotonicMs(clock.now() - limits.messageLifeMs));
     this.#cancelRetry = clock.after(this.#retryDelayMs(cause), () => {
       this.#cancelRetry = undefined;

@@ -22,9 +22,10 @@ const LINGER_MS = 1_000;
 /**
  * `cut`: the stream ended after a successful handshake, with any status.
  * `denied`: the peer rejected our secret or certificate.
+ * `timedOut`: the handshake did not finish in time.
  * `failed`: there was no successful handshake for another reason.
  */
-export type LossCause = 'cut' | 'denied' | 'failed';
+export type LossCause = 'cut' | 'denied' | 'timedOut' | 'failed';
 
 export type OutgoingEvents = {
   /** The handshake is complete, and frames may be sent. */
@@ -58,8 +59,13 @@ export class OutgoingStream {
   #silentMs = 0;
   #lastCheckAt: number | undefined;
 
-  constructor(context: TransportContext, peer: PeerId, events: OutgoingEvents) {
-    const { addresses, clock, limits, secret, tls, traffic } = context;
+  constructor(
+    context: TransportContext,
+    peer: PeerId,
+    events: OutgoingEvents,
+    timeoutMs = context.limits.connectTimeoutMs,
+  ) {
+    const { addresses, clock, secret, tls, traffic } = context;
     const { host, port } = peerFields(peer);
     const { signal } = this.#socket;
     this.#context = context;
@@ -76,7 +82,7 @@ export class OutgoingStream {
         ...this.#target.channelOptions,
         'grpc.default_authority': this.#address,
         // Otherwise grpc-js can connect again before it reports that the first attempt has failed.
-        'grpc.initial_reconnect_backoff_ms': 2 * limits.connectTimeoutMs,
+        'grpc.initial_reconnect_backoff_ms': 2 * timeoutMs,
       },
     );
     this.#call = this.#client.makeBidiStreamRequest(
@@ -99,10 +105,10 @@ export class OutgoingStream {
     // A status event follows every error.
     this.#call.on('error', () => undefined);
     this.#call.on('status', (end: StatusObject) => {
-      this.#lose(reasonOf(end), end.code === status.PERMISSION_DENIED);
+      this.#lose(reasonOf(end), end.code === status.PERMISSION_DENIED ? 'denied' : 'failed');
     });
-    this.#cancelTimeout = clock.after(limits.connectTimeoutMs, () => {
-      this.#lose(`no connection within ${limits.connectTimeoutMs} ms`);
+    this.#cancelTimeout = clock.after(timeoutMs, () => {
+      this.#lose(`no connection within ${timeoutMs} ms`, 'timedOut');
     });
     // Sent without waiting for response headers, which a proxy may hold until the first message.
     this.sendHello();
@@ -198,14 +204,14 @@ export class OutgoingStream {
     return `the address leads to ${[...addresses].join(', ')}`;
   }
 
-  #lose(reason: string, isDenied = false): void {
+  #lose(reason: string, whileConnecting: LossCause = 'failed'): void {
     const state = this.#state;
     this.#destroy();
     if (state === 'open') {
       this.#events.lost(reason, 'cut');
     } else if (state === 'connecting') {
       this.#context.addresses.failed(this.#host, this.#observed);
-      this.#events.lost(reason, isDenied ? 'denied' : 'failed');
+      this.#events.lost(reason, whileConnecting);
     }
   }
 

@@ -2,6 +2,11 @@
 export type TransportLimits = {
   /** The timeout for connecting and completing the handshake. */
   readonly connectTimeoutMs: number;
+  /**
+   * The timeout doubles up to this whenever it expires, because a starved processor can make every
+   * handshake slow. Kept short, because an attempt that hangs delays the end of a partition.
+   */
+  readonly connectTimeoutMaxMs: number;
   /** The delay before the first reconnect. It doubles up to the maximum. */
   readonly reconnectDelayMinMs: number;
   /** Kept short, because attempts are cheap and a restarted peer should be reached quickly. */
@@ -26,12 +31,13 @@ export type TransportLimits = {
   readonly incomingMax: number;
   /** Concurrent snapshot chunk reads for all peers. Further reads are rejected with EBUSY. */
   readonly copyReadsMax: number;
-  /** The timeout for one snapshot chunk. */
+  /** The first timeout for one snapshot chunk. */
   readonly copyTimeoutMs: number;
 };
 
 export const DEFAULT_TRANSPORT_LIMITS: TransportLimits = {
   connectTimeoutMs: 1_000,
+  connectTimeoutMaxMs: 4_000,
   reconnectDelayMinMs: 20,
   reconnectDelayMaxMs: 200,
   silenceMaxMs: 2_000,

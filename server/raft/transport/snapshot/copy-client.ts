@@ -11,6 +11,9 @@ import { raftErrorFrom } from '../grpc-status.ts';
 import type { MemberChannels } from '../member-channels.ts';
 import type { SnapshotCopyClient } from '../transport.ts';
 
+/** The timeout doubles whenever it expires, up to this multiple. */
+const TIMEOUT_FACTOR_MAX = 8;
+
 export type CopyTarget = {
   readonly group: string;
   readonly peer: PeerId;
@@ -29,11 +32,13 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
   readonly #channels: MemberChannels;
   /** The client of the latest call. */
   #latest: Client | undefined;
+  #timeoutMs: number;
   #isClosed = false;
   #isUrgent = false;
 
   constructor(target: CopyTarget) {
     this.#target = target;
+    this.#timeoutMs = target.timeoutMs;
     this.#address = peerAddress(target.peer);
     this.#channels = target.members.separate();
   }
@@ -80,7 +85,8 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
     signal: AbortSignal,
   ): Promise<Response> {
     if (signal.aborted || this.#isClosed) return Promise.reject(cancelled());
-    const { timeoutMs, clock, peer } = this.#target;
+    const { clock, peer } = this.#target;
+    const timeoutMs = this.#timeoutMs;
     const { promise, resolve, reject } = Promise.withResolvers<Response>();
     const client = this.#channels.to(this.#address);
     this.#latest = client;
@@ -99,6 +105,8 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
     const cancelTimeout = clock.after(timeoutMs, () => {
       reject(new RaftError('ETIMEDOUT', `no response from ${peer} within ${timeoutMs} ms`));
       call.cancel();
+      // Otherwise a link on which every chunk takes longer would never deliver the snapshot.
+      this.#timeoutMs = Math.min(2 * timeoutMs, TIMEOUT_FACTOR_MAX * this.#target.timeoutMs);
       // The connection may be dead, but an earlier timeout may already have replaced it.
       if (client === this.#latest) this.#channels.drop(this.#address);
     });

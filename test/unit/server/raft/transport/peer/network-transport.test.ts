@@ -380,6 +380,18 @@ describe('NetworkTransport when the network fails', () => {
     await heartbeatUntil(a, peer, () => b.receiver.messages.length > 0);
   });
 
+  it('connects although every handshake takes longer than the first timeout', async () => {
+    const limits = { connectTimeoutMs: 100, connectTimeoutMaxMs: 20_000 };
+    await using a = await TransportHost.start({ limits });
+    const proxyPort = leasePort();
+    const peer = peerId(`127.0.0.1:${proxyPort}`);
+    await using b = await TransportHost.start({ peer });
+    await using proxy = await TcpProxy.listen(proxyPort, () => b.port);
+    proxy.delay(150);
+    await heartbeatUntil(a, peer, () => b.receiver.messages.length > 0);
+    expect(a.logger.lines.join()).toContain('no connection within 100 ms');
+  });
+
   it('closes the socket of an attempt that has timed out', async () => {
     await using a = await TransportHost.start({ limits: { connectTimeoutMs: 500 } });
     // Like a frozen process: the kernel accepts the connection, and nothing is ever sent or closed.

@@ -279,6 +279,18 @@ describe('a snapshot copied over gRPC', () => {
     client.close();
   });
 
+  it('waits longer if every response takes longer than the first timeout', async () => {
+    const proxyPort = leasePort();
+    const peer = peerId(`127.0.0.1:${proxyPort}`);
+    await using host = await TransportHost.start({ peer, limits: { copyTimeoutMs: 400 } });
+    await using proxy = await TcpProxy.listen(proxyPort, () => host.port);
+    proxy.delay(250);
+    host.receiver.copies.set('id', sourceOf({ data: patterned(100) }));
+    const client = host.transport.openCopy({ group: 'g', local: peer, peer, copyId: 'id' });
+    const listed = listSnapshotFiles({ client, clock, signal }).finally(() => client.close());
+    await expect(listed).resolves.toMatchObject([{ name: 'data', size: 100 }]);
+  });
+
   it('retries on a new connection if the first one never responds', async () => {
     const proxyPort = leasePort();
     const peer = peerId(`127.0.0.1:${proxyPort}`);
