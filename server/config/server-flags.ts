@@ -186,7 +186,7 @@ const TIMING_FLAGS = section('Timing', {
   ),
   catchUpTimeoutMs: integer(
     { min: 0, max: DAY_MS, fallback: 5000 },
-    'Adding a member fails if it does not respond for this long. 0 means the election timeout.',
+    'Adding a member fails if it is unreachable for this long. 0 means the election timeout.',
   ),
   raftEnableLeaderLease: boolean(
     false,

@@ -35,7 +35,10 @@ describe('§6 cluster membership changes', () => {
     cluster.run(300);
     const before = cluster.state('a').log.lastIndex();
     const requestId = cluster.change('a', { target: { type: 'addVoter', peer: peer('z') } });
-    cluster.run(3_000);
+    // Without a connection error, the peer may be waiting for its disk.
+    cluster.run(6_000);
+    expect(cluster.results.get(requestId)).toBeUndefined();
+    cluster.run(1_100);
     const rejection = { code: 'ECATCHUP', outcome: 'notProposed' };
     expect(cluster.results.get(requestId)).toMatchObject({ type: 'rejected', rejection });
     expect(cluster.state('a').log.lastIndex()).toBe(before);

@@ -693,6 +693,7 @@ class Simulation {
       server.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
       server.speed.syncMs = this.#settings.syncMs;
       server.speed.otherMs = OTHER_MS;
+      server.speed.isSteady = false;
       server.failingSyncs = 0;
       server.resumeSyncs();
       server.gate()?.resume();

@@ -9,7 +9,7 @@ import { ANNOUNCEMENT_GRACE_MS, commonFormat, formatMismatch } from './format-ve
 import type { Rejection } from '../../../common/model/rejection.ts';
 import type { Outbox } from './outbox.ts';
 import { appendAsLeader, replicate, syncProgress } from './replication.ts';
-import { progressOf, type Change, type Leader, type RaftState } from './state.ts';
+import { progressOf, stallTimeoutMs, type Change, type Leader, type RaftState } from './state.ts';
 import { reasonOf } from './step-down.ts';
 import { resign } from './transfer.ts';
 
@@ -244,7 +244,9 @@ function catchUpVerdict(
   const close = progress.matchIndex + catchUpMarginEntries >= state.log.lastIndex();
   if (close && progress.mode === 'replicate') return 'caughtUp';
   const timeoutMs = catchUpTimeoutMs === 0 ? state.timing.electionTimeoutMs : catchUpTimeoutMs;
-  const silent = state.now - Math.max(progress.lastContact, change.startedAt) > timeoutMs;
+  // A new member saves its identity and the term before it responds, which takes four syncs.
+  const diskMs = progress.consecutiveErrors === 0 ? 2 * stallTimeoutMs(state) : 0;
+  const silent = state.now - Math.max(progress.lastContact, change.startedAt) > timeoutMs + diskMs;
   const tooLong = state.now - change.startedAt > catchUpTotalTimeoutMs;
   return silent || tooLong ? 'failed' : 'waiting';
 }

@@ -61,6 +61,7 @@ export function startCampaign(
     tally: emptyTally(),
     triggered: options.triggered,
     retryAt: MonotonicMs(state.now + heartbeatIntervalMs(state)),
+    stage: 'asking',
     disrupted: undefined,
     votes: votesOf(state.role),
   };
@@ -68,11 +69,14 @@ export function startCampaign(
   requestPreVotes(state, out, role);
 }
 
-/**
- * Sends pre-vote requests to the voters that have not granted one. Called repeatedly, since a voter
- * may have been down or its lease on a failed leader may have expired since.
- */
-export function requestPreVotes(state: RaftState, out: Outbox, role: PreCandidate): void {
+/** Asks again, since a voter may have been down, saving its vote, or bound by its lease on a failed leader. */
+export function retryPreVotes(state: RaftState, out: Outbox, role: PreCandidate): void {
+  if (role.stage === 'asking') role.stage = 'waiting';
+  requestPreVotes(state, out, role);
+}
+
+/** Sends pre-vote requests to the voters that have not granted one. */
+function requestPreVotes(state: RaftState, out: Outbox, role: PreCandidate): void {
   role.retryAt = MonotonicMs(state.now + heartbeatIntervalMs(state));
   const { id, incarnation } = state.options;
   const { granted, leaseRejected } = role.tally;
@@ -129,9 +133,7 @@ export function handleVoteResponse(state: RaftState, out: Outbox, response: Vote
   const votes = votesOf(role);
   if (role.type === 'preCandidate' && response.preVote) {
     if (response.requestTerm !== state.hardState.term + 1) return;
-    record(role.tally, response);
-    role.disrupted ??= response.disrupted;
-    concludePreVote(state, out, role);
+    handlePreVoteResponse(state, out, role, response);
   } else if (votes !== undefined && !response.preVote) {
     if (response.requestTerm !== state.hardState.term) return;
     record(votes, response);
@@ -139,6 +141,29 @@ export function handleVoteResponse(state: RaftState, out: Outbox, response: Vote
   } else if (role.type === 'follower') {
     handleLatePreVote(state, out, response);
   }
+}
+
+/**
+ * Two members that wait for one slow voter hold each other's grants, and would split the vote in
+ * every term. So after a wait, a member asks the others once more. If one of them has become a
+ * candidate meanwhile, it no longer responds.
+ */
+function handlePreVoteResponse(
+  state: RaftState,
+  out: Outbox,
+  role: PreCandidate,
+  response: VoteResponse,
+): void {
+  record(role.tally, response);
+  role.disrupted ??= response.disrupted;
+  const { granted } = role.tally;
+  const earlier = votersToAsk(state).filter((peer) => peer !== response.from && granted.has(peer));
+  if (role.stage !== 'waiting' || earlier.length === 0 || !hasWonPreVote(state, role)) {
+    return concludePreVote(state, out, role);
+  }
+  role.stage = 'confirming';
+  for (const peer of earlier) granted.delete(peer);
+  requestPreVotes(state, out, role);
 }
 
 /**
@@ -342,14 +367,16 @@ function record(tally: Tally, response: VoteResponse): void {
 }
 
 function concludePreVote(state: RaftState, out: Outbox, role: PreCandidate): void {
+  if (hasWonPreVote(state, role)) becomeCandidate(state, out, role.disrupted);
+}
+
+function hasWonPreVote(state: RaftState, role: PreCandidate): boolean {
   const { granted, leaseRejected } = role.tally;
   // Once the leader has stepped down, rejections caused only by its lease count as grants.
   const leaderSteppedDown = role.disrupted !== undefined;
   const inFavour = (peer: PeerId): boolean =>
     granted.has(peer) || (leaderSteppedDown && leaseRejected.has(peer));
-  if (hasQuorum(configurationOfState(state), inFavour)) {
-    becomeCandidate(state, out, role.disrupted);
-  }
+  return hasQuorum(configurationOfState(state), inFavour);
 }
 
 function concludeVote(state: RaftState, out: Outbox, { granted }: Tally): void {

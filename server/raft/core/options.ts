@@ -18,7 +18,10 @@ export type CoreOptions = {
   readonly clockDriftMaxMs: number;
   /** Enables lease reads. Requires `checkQuorum`, which provides the follower leases. */
   readonly leaderLease: boolean;
-  /** Catch-up fails if a new peer does not respond for this long; 0 means the election timeout. */
+  /**
+   * Catch-up fails if a new peer is unreachable for this long; 0 means the election timeout. A peer
+   * that is connected but silent gets two stall timeouts more.
+   */
   readonly catchUpTimeoutMs: number;
   readonly catchUpTotalTimeoutMs: number;
   readonly catchUpMarginEntries: number;

@@ -41,6 +41,8 @@ export type PreCandidate = {
   readonly triggered: boolean;
   /** When to resend the request to the voters that have not granted it. */
   retryAt: MonotonicMs;
+  /** While `waiting`, the tally can hold outdated grants, which are then requested once more. */
+  stage: 'asking' | 'waiting' | 'confirming';
   disrupted: DisruptedLeader | undefined;
   /** The votes of the current term, if this node was its candidate. A late vote can still elect it. */
   readonly votes: Tally | undefined;

@@ -40,7 +40,8 @@ export type NodeOptions<Context> = {
   /** Allows reads under the leader lease (braft raft_enable_leader_lease). Default: false. */
   readonly leaderLease?: boolean;
   /**
-   * How long a new peer may be unresponsive while it catches up. Default: 0, the election timeout.
+   * How long a new peer may be unreachable while it catches up. Default: 0, the election timeout.
+   * A peer that is connected but silent gets at least six seconds more, because its disk may be slow.
    */
   readonly catchUpTimeoutMs?: number;
   /** The total time that a new peer has to catch up. Default: 10 minutes. */

@@ -19,7 +19,7 @@ export type LastingFaults = {
 };
 
 /**
- * Chooses a majority and slows some of its disks. The other servers get slow or stalled disks, and
+ * Chooses a majority and slows some of its disks. The other servers stop, or get slow or stalled disks and
  * links that delay or lose messages in either direction. Only the simulation's healing ends these faults.
  */
 export function injectLastingFaults(leader: NodeStatus, details: Details): LastingFaults {
@@ -33,17 +33,26 @@ export function injectLastingFaults(leader: NodeStatus, details: Details): Lasti
   const quorum = Math.floor(voters.size / 2) + 1;
   const majority = members.slice(0, random.chance(0.2) ? voters.size : quorum);
   const faults: string[] = [];
+  // Volumes that are throttled alike keep the members in step, which favours split votes.
+  const steadyShare = random.chance(0.5) ? random.between(0.1, 1) : undefined;
   const slowDown = (server: SimulatedServer, syncMsMax: number): number => {
-    server.speed.syncMs = random.between(syncMsMax / 10, syncMsMax);
+    server.speed.syncMs = syncMsMax * (steadyShare ?? random.between(0.1, 1));
+    server.speed.isSteady = steadyShare !== undefined;
     faults.push(`${server.peer} syncs in ${Math.round(server.speed.syncMs)} ms`);
     return server.speed.syncMs;
   };
-  const slowShare = random.pick([0, 0.4, 0.4, 1]) ?? 0;
+  const slowShare = random.pick([0, 0.4, 0.4, 1, 1]) ?? 0;
   const syncsMs = majority.map((server) =>
     random.chance(slowShare) ? slowDown(server, MAJORITY_SYNC_MS_MAX) : server.speed.syncMs,
   );
   let otherDelayMs = 0;
+  const stoppedShare = random.pick([0, 0, 0.3, 1]) ?? 0;
   for (const server of targets.servers.filter((one) => !majority.includes(one))) {
+    if (random.chance(stoppedShare)) {
+      targets.stop(server);
+      faults.push(`${server.peer} is down`);
+      continue;
+    }
     let delayMs = disturbLinks(server, faults, details);
     const disk = random.pick(['healthy', 'slow', 'verySlow', 'stalled'] as const);
     if (disk === 'slow') delayMs += slowDown(server, MAJORITY_SYNC_MS_MAX);

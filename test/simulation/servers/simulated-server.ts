@@ -13,8 +13,8 @@ import type { DiskTracker } from '../observers/disk-tracker.ts';
 /** Starts a node of the group in a new process on the server's disk. */
 export type StartNode = (server: SimulatedServer, gate: ProcessGate) => Promise<CounterNode>;
 
-/** The current mean latencies of a disk. */
-export type DiskSpeed = { syncMs: number; otherMs: number };
+/** The current mean latencies of a disk. Those of a steady disk, such as a throttled one, hardly vary. */
+export type DiskSpeed = { syncMs: number; otherMs: number; isSteady?: boolean };
 
 /** Latency of a healthy disk for operations other than sync. */
 export const OTHER_MS = 0.02;
@@ -198,9 +198,10 @@ export class SimulatedServer {
   #delay(gate: ProcessGate, operation: DiskOperation): Promise<void> {
     const isSync = operation.type === 'sync' || operation.type === 'syncDirectory';
     const mean = isSync ? this.speed.syncMs : this.speed.otherMs;
+    const spread = this.speed.isSteady === true ? 0.02 : 0.5;
     return new Promise((resolve) => {
       const proceed = (): void => {
-        this.#scheduler.after(mean * this.#random.between(0.5, 1.5), () => {
+        this.#scheduler.after(mean * this.#random.between(1 - spread, 1 + spread), () => {
           gate.enter('input', resolve);
         });
       };

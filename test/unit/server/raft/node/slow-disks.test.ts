@@ -62,6 +62,26 @@ describe.each([400, 1_000, 2_500])('with syncs of %i ms', (syncMs) => {
   });
 });
 
+describe('a bare majority whose disks are equally slow', () => {
+  it('recovers from a split vote', async () => {
+    const group = await started('abcde');
+    const leader = await group.leader();
+    const { term } = leader.node.status();
+    await group.kill(group.follower(leader).letter);
+    const survivors = membersOf(group, leader);
+    await using _slow = slowDown(group, survivors, 1_000);
+    await group.kill(leader.letter);
+    group.network.deliver = () => false;
+    await group.clock.advance(2_000);
+    // Two members get their pre-votes at the same moment.
+    group.heal();
+    await Promise.all(survivors.slice(1).map(({ node }) => node.vote(1_000)));
+    await group.clock.advance(10);
+    expect(survivors.filter(({ node }) => node.status().state === 'candidate')).toHaveLength(2);
+    expect((await group.leader()).node.status().term).toBeLessThanOrEqual(term + 4);
+  });
+});
+
 describe('a slow member that campaigns first', () => {
   it.each(['a', 'b', 'c'])('does not delay the others if it is %s', async (letter) => {
     const group = await started('abc');
@@ -97,6 +117,15 @@ describe('a group whose syncs all take a second', () => {
     expect(membersOf(group).flatMap(({ node }) => node.status().problems)).toEqual([]);
     expect(leader.node.status()).toMatchObject({ state: 'leader', term });
     expect(leader.node.status().committedIndex).toBeGreaterThan(committedIndex + 100);
+  });
+
+  it('adds a member at the first attempt', async () => {
+    const group = await started('abc');
+    const leader = await group.leader();
+    const added = await group.start('d', { voters: '' });
+    await using _slow = slowDown(group, membersOf(group), 1_000);
+    await group.during(leader.node.addPeer(added.node.peer));
+    expect(leader.node.status().configuration.configuration.voters).toContain(added.node.peer);
   });
 
   it('transfers leadership under load at the first attempt', async () => {
