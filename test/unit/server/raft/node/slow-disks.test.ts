@@ -1,31 +1,34 @@
-import { describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it } from '@jest/globals';
 import type { Member, NodeGroup } from '../../../../support/raft/node-group.ts';
 import { nodeGroups } from '../../../../support/raft/node-groups.ts';
 
+const endings: (() => unknown)[] = [];
+// This runs before the groups shut down, for which they need fast disks.
+afterEach(async () => {
+  for (const end of endings.splice(0).reverse()) await end();
+});
 const { started } = nodeGroups();
 
-/** Delays every sync of the members, until the result is disposed. */
-function slowDown(group: NodeGroup, members: readonly Member[], syncMs: number): AsyncDisposable {
+/** Delays every sync of the members, until the test ends. */
+function slowDown(group: NodeGroup, members: readonly Member[], syncMs: number): void {
   for (const { disk } of members) {
     disk.delay = ({ type }) =>
       type === 'sync' || type === 'syncDirectory'
         ? new Promise((resolve) => group.clock.after(syncMs, resolve))
         : Promise.resolve();
   }
-  return {
-    [Symbol.asyncDispose]: () => {
-      for (const { disk } of members) disk.delay = undefined;
-      return group.clock.advance(syncMs);
-    },
-  };
+  endings.push(() => {
+    for (const { disk } of members) disk.delay = undefined;
+    return group.clock.advance(syncMs);
+  });
 }
 
 function membersOf(group: NodeGroup, except?: Member): Member[] {
   return [...group.members.values()].filter((member) => member !== except);
 }
 
-/** Proposes an entry every 100 ms at whichever member leads, until the result is disposed. */
-function keepWriting(group: NodeGroup): Disposable {
+/** Proposes an entry every 100 ms at whichever member leads, until the test ends. */
+function keepWriting(group: NodeGroup): void {
   let cancel: () => void;
   const write = (): void => {
     for (const { node } of membersOf(group)) {
@@ -34,7 +37,7 @@ function keepWriting(group: NodeGroup): Disposable {
     cancel = group.clock.after(100, write);
   };
   write();
-  return { [Symbol.dispose]: () => cancel() };
+  endings.push(() => cancel());
 }
 
 describe.each([400, 1_000, 2_500])('with syncs of %i ms', (syncMs) => {
@@ -46,7 +49,7 @@ describe.each([400, 1_000, 2_500])('with syncs of %i ms', (syncMs) => {
     const group = await started(voters);
     const leader = await group.leader();
     const { term } = leader.node.status();
-    await using _slow = slowDown(group, membersOf(group, leader).slice(0, slowCount), syncMs);
+    slowDown(group, membersOf(group, leader).slice(0, slowCount), syncMs);
     await group.kill(leader.letter);
     const successor = await group.leader();
     await group.apply(successor, 'written');
@@ -57,7 +60,7 @@ describe.each([400, 1_000, 2_500])('with syncs of %i ms', (syncMs) => {
     const group = await started('a');
     const { term } = (await group.leader()).node.status();
     const restarted = await group.restart('a');
-    await using _slow = slowDown(group, [restarted], syncMs);
+    slowDown(group, [restarted], syncMs);
     expect((await group.leader()).node.status().term).toBe(term + 1);
   });
 });
@@ -69,7 +72,7 @@ describe('a bare majority whose disks are equally slow', () => {
     const { term } = leader.node.status();
     await group.kill(group.follower(leader).letter);
     const survivors = membersOf(group, leader);
-    await using _slow = slowDown(group, survivors, 1_000);
+    slowDown(group, survivors, 1_000);
     await group.kill(leader.letter);
     group.network.deliver = () => false;
     await group.clock.advance(2_000);
@@ -87,7 +90,7 @@ describe('a slow member that campaigns first', () => {
     const group = await started('abc');
     const { term } = (await group.leader()).node.status();
     const slow = group.member(letter);
-    await using _slow = slowDown(group, [slow], 2_000);
+    slowDown(group, [slow], 2_000);
     // Everyone loses the leader, and then only the slow member's requests arrive.
     group.network.deliver = () => false;
     await group.clock.advance(3_000);
@@ -111,8 +114,8 @@ describe('a group whose syncs all take a second', () => {
     const group = await started('abc');
     const leader = await group.leader();
     const { term, committedIndex } = leader.node.status();
-    await using _slow = slowDown(group, membersOf(group), 1_000);
-    using _writes = keepWriting(group);
+    slowDown(group, membersOf(group), 1_000);
+    keepWriting(group);
     await group.clock.advance(30_000);
     expect(membersOf(group).flatMap(({ node }) => node.status().problems)).toEqual([]);
     expect(leader.node.status()).toMatchObject({ state: 'leader', term });
@@ -123,7 +126,7 @@ describe('a group whose syncs all take a second', () => {
     const group = await started('abc');
     const leader = await group.leader();
     const added = await group.start('d', { voters: '' });
-    await using _slow = slowDown(group, membersOf(group), 1_000);
+    slowDown(group, membersOf(group), 1_000);
     await group.during(leader.node.addPeer(added.node.peer));
     expect(leader.node.status().configuration.configuration.voters).toContain(added.node.peer);
   });
@@ -133,8 +136,8 @@ describe('a group whose syncs all take a second', () => {
     const leader = await group.leader();
     const { term } = leader.node.status();
     const target = group.follower(leader);
-    await using _slow = slowDown(group, membersOf(group), 1_000);
-    using _writes = keepWriting(group);
+    slowDown(group, membersOf(group), 1_000);
+    keepWriting(group);
     await group.clock.advance(1_150);
     await leader.node.transferLeadershipTo(target.node.peer);
     expect((await group.leader(leader.letter)).node.status()).toMatchObject({
@@ -152,7 +155,7 @@ describe('a leader that cannot commit and does not reach a follower', () => {
     group.network.deliver = ({ message }) =>
       !(ends.includes(message.from) && ends.includes(message.to));
     const release = group.holdSyncs(leader);
-    using _writes = keepWriting(group);
+    keepWriting(group);
     await group.apply(await group.leader(leader.letter), 'written').finally(release);
   });
 
@@ -161,7 +164,7 @@ describe('a leader that cannot commit and does not reach a follower', () => {
     const leader = await group.leader();
     await group.kill(group.follower(leader).letter);
     const release = group.holdSyncs(leader);
-    using _writes = keepWriting(group);
+    keepWriting(group);
     await group.clock.advance(30_000);
     await expect(group.during(leader.node.readIndex()).finally(release)).resolves.toBeDefined();
   });
