@@ -580,8 +580,11 @@ class Simulation {
     });
     this.#probe.stop();
     if (this.#verifier.failure() !== undefined) return;
+    const syncMs = Math.max(...this.#servers.map(({ speed }) => speed.syncMs));
     this.#clearFaults();
     for (const server of this.#servers) this.#restart(server);
+    // Syncs that have begun are still slow.
+    await this.#scheduler.run(this.#scheduler.now() + 2 * syncMs);
     await this.#runUntilResolved(() => this.#disagreement());
   }
 

@@ -43,8 +43,8 @@ describe('a group with a slow disk', () => {
     await client.add('orders', 1n);
     const leader = await cluster.leader();
     expect(leader).not.toBe(first);
-    // Version 0.5.0 raised the slow member's term twice a second.
-    expect(await termOf(first)).toBeLessThanOrEqual(await termOf(leader));
+    // This allows for two split votes. In version 0.5.0, the slow member raised the term twice a second.
+    expect(await termOf(leader)).toBeLessThanOrEqual(term + 3);
   });
 });
 

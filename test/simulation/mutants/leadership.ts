@@ -1,12 +1,14 @@
 import type { PeerId } from '../../../common/model/ids.ts';
-import type { Leader } from '../../../server/raft/core/state.ts';
+import type { RaftState } from '../../../server/raft/core/state.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from './bug.ts';
 import type { Mutant } from './mutant.ts';
 import { ignoringTransfer, rewriteIncoming } from './steps.ts';
 
-function silentPeers({ progress }: Leader): PeerId[] {
-  return [...progress.values()].filter((one) => one.consecutiveErrors > 0).map(({ peer }) => peer);
+function silentPeers({ role, now, timing }: RaftState): PeerId[] {
+  const followers = role.type === 'leader' ? [...role.progress.values()] : [];
+  const since = now - timing.electionTimeoutMs;
+  return followers.filter(({ lastContact }) => lastContact < since).map(({ peer }) => peer);
 }
 
 /** Bugs in task handling and leadership transfer (dissertation §3.10). */
@@ -23,12 +25,18 @@ export const LEADERSHIP: readonly Mutant[] = [
   {
     name: 'keeps leading while it blocks a quorum that could commit',
     bug: {
-      step: rewriteIncoming('heartbeatResponse', (response, { role }) => ({
+      step: rewriteIncoming('heartbeatResponse', (response, state) => ({
         ...response,
-        unreachableVoters: role.type === 'leader' ? silentPeers(role) : [],
+        unreachableVoters: silentPeers(state),
       })),
     },
-    settings: { servers: 3, clients: 3, faultKinds: new Set(['kill']), faultIntervalMs: 30_000 },
+    settings: {
+      servers: 3,
+      clients: 1,
+      thinkMs: 1_000,
+      faultKinds: new Set(['kill']),
+      faultIntervalMs: 30_000,
+    },
   },
   {
     // A promise cannot settle twice, so the only possible bug is that it never settles.
