@@ -37,7 +37,10 @@ export type PersistDependencies = {
 export class PersistQueue {
   readonly #deps: PersistDependencies;
   #tail: Promise<void> = Promise.resolve();
-  #barriers = 0;
+  /** The last barrier, which resolves when it is durable. */
+  #barrier: Promise<void> = Promise.resolve();
+  /** The number of barriers that are not durable, and of appends that wait for one. */
+  #blocked = 0;
   #backlogBytes = 0;
   #failed = false;
   #queued = 0;
@@ -71,11 +74,13 @@ export class PersistQueue {
     this.#backlogBytes += bytes;
     this.#queued++;
     let done: Promise<unknown>;
-    if (isBarrier || this.#barriers > 0) {
-      this.#barriers++;
-      done = previous.then(() => this.#perform(write)).finally(() => this.#barriers--);
+    if (isBarrier) {
+      this.#blocked++;
+      this.#barrier = previous.then(() => this.#perform(write)).finally(() => this.#blocked--);
+      done = this.#barrier;
     } else {
-      done = Promise.all([previous, this.#append(write)]);
+      const appended = this.#blocked > 0 ? this.#appendAfterBarrier(write) : this.#append(write);
+      done = Promise.all([previous, appended]);
     }
     this.#tail = done.then(
       () => {
@@ -125,6 +130,14 @@ export class PersistQueue {
     await snapshots.commitReceived(meta);
     const next = LogIndex(meta.lastIncluded.index + 1);
     await (resetLog ? log.reset(next) : log.truncatePrefix(next));
+  }
+
+  /** The appends behind a barrier start together, or a slow disk would need a sync for each of them. */
+  async #appendAfterBarrier(write: Write): Promise<void> {
+    this.#blocked++;
+    await this.#barrier;
+    this.#blocked--;
+    if (!this.#failed) await this.#append(write);
   }
 
   #append(write: Write): Promise<void> {

@@ -28,11 +28,11 @@ function membersOf(group: NodeGroup, except?: Member): Member[] {
 }
 
 /** Proposes an entry every 100 ms at whichever member leads, until the test ends. */
-function keepWriting(group: NodeGroup): void {
+function keepWriting(group: NodeGroup, bytes = 200): void {
   let cancel: () => void;
   const write = (): void => {
     for (const { node } of membersOf(group)) {
-      if (node.isLeader()) node.apply({ data: new Uint8Array(200) }).catch(() => undefined);
+      if (node.isLeader()) node.apply({ data: new Uint8Array(bytes) }).catch(() => undefined);
     }
     cancel = group.clock.after(100, write);
   };
@@ -106,6 +106,23 @@ describe('a slow member that campaigns first', () => {
     expect(membersOf(group, slow).filter(({ node }) => node.isLeader())).toHaveLength(1);
     await group.clock.advance(20_000);
     expect(membersOf(group).map(({ node }) => node.status().term)).toEqual(Array(3).fill(term + 1));
+  });
+});
+
+describe('a slow follower under load', () => {
+  it('shares its syncs between appends that arrive while it saves a new term', async () => {
+    const group = await started('abc');
+    const old = await group.leader();
+    const target = group.follower(old);
+    const slow = membersOf(group, old).filter((member) => member !== target);
+    slowDown(group, slow, 1_000);
+    keepWriting(group, 1);
+    await old.node.transferLeadershipTo(target.node.peer);
+    await group.clock.advance(20_000);
+    // Of about 200 entries, ten arrive during each sync. Closing a segment takes several syncs.
+    expect(target.node.status().lastIndex - (slow[0]?.node.status().diskIndex ?? 0)).toBeLessThan(
+      100,
+    );
   });
 });
 
