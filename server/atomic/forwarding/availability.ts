@@ -22,12 +22,25 @@ const NOT_READY_PROBLEMS: readonly ProblemKind[] = [
   'SyncStalled',
 ];
 
-const NO_QUORUM = 'no leader is known: this member cannot reach a quorum that can elect one';
-const ELECTIONS_FAIL = 'no leader is known: this member reaches a quorum, but no election finishes';
-const DISK_STALLED = 'no leader is known: this member cannot vote while its disk is stalled';
+/** Why a member rejects calls although it belongs to the group, and what to do about it. */
+type CutOff = { readonly cause: string; readonly remedy: string };
+
 const CHECK_DISKS = 'look for a voter with a slow or stalled disk, or a starved processor';
-const CHECK_LINKS =
-  'check the other members, the network in both directions, the certificates and the shared secret';
+/** A voter whose disk stalls during an election stops responding, like one that is unreachable. */
+const CHECK_MEMBERS =
+  'check the other members and their disks, the network in both directions, the certificates and the shared secret';
+const NO_QUORUM: CutOff = {
+  cause: 'no leader is known: this member cannot reach a quorum that can elect one',
+  remedy: CHECK_MEMBERS,
+};
+const ELECTIONS_FAIL: CutOff = {
+  cause: 'no leader is known: this member reaches a quorum, but no election finishes',
+  remedy: CHECK_DISKS,
+};
+const DISK_STALLED: CutOff = {
+  cause: 'no leader is known: this member cannot vote while its disk is stalled',
+  remedy: CHECK_DISKS,
+};
 const REMOVED = 'this server is not a member of the group';
 const PREPARED = 'a reset of the peers is prepared on this member';
 const CLOSED_STATES: Partial<Record<NodeStatus['state'], string>> = {
@@ -127,7 +140,7 @@ export class Availability {
     this.#observeElections(status);
     const departure = departureOf(status);
     const cutOff = this.#cutOffCause(status);
-    const cause = departure ?? cutOff;
+    const cause = departure ?? cutOff?.cause;
     const isSearching =
       departure === undefined ? this.#mayBeRemoved(status) : departure === REMOVED;
     this.#candidates = isSearching && cutOff === undefined ? otherVoters(status) : [];
@@ -172,18 +185,18 @@ export class Availability {
     return lag > LAG_ENTRIES_MAX ? `catching up: ${lag} entries to apply` : undefined;
   }
 
-  #cutOffCause(status: NodeStatus): string | undefined {
+  #cutOffCause(status: NodeStatus): CutOff | undefined {
     const limitMs = cutOffMs(status);
     if (this.#leaderlessMs >= limitMs) return this.#leaderlessCause(status);
     if (this.#probe.silentMs < limitMs || status.leader === status.peer) return undefined;
     const { failure = 'the leader does not respond' } = this.#probe;
-    return `this member cannot forward calls (${failure})`;
+    return { cause: `this member cannot forward calls (${failure})`, remedy: CHECK_MEMBERS };
   }
 
-  #leaderlessCause(status: NodeStatus): string {
+  #leaderlessCause(status: NodeStatus): CutOff {
     const isStalled = status.problems.some(({ kind, active }) => active && kind === 'SyncStalled');
     if (isStalled) return DISK_STALLED;
-    // Candidates back off, so the terms can be far apart.
+    // An election waits for slow disks, so the terms can be far apart.
     const isElecting = status.state === 'candidate' || this.#sinceElectionMs < 2 * cutOffMs(status);
     return isElecting ? ELECTIONS_FAIL : NO_QUORUM;
   }
@@ -192,16 +205,15 @@ export class Availability {
     return this.#hasSeenLeader && this.#leaderlessMs >= electionTimeoutMs;
   }
 
-  #report(cutOffCause: string | undefined): void {
+  #report(cutOff: CutOff | undefined): void {
     const { node, problems, logger } = this.#deps;
     const wasCutOff = this.#isCutOff;
-    this.#isCutOff = cutOffCause !== undefined;
-    if (cutOffCause === undefined) {
+    this.#isCutOff = cutOff !== undefined;
+    if (cutOff === undefined) {
       if (wasCutOff) problems.resolve('LeaderUnreachable');
       return;
     }
-    const remedy = [ELECTIONS_FAIL, DISK_STALLED].includes(cutOffCause) ? CHECK_DISKS : CHECK_LINKS;
-    const message = `${cutOffCause}, so it is not ready and sends its clients elsewhere; ${remedy}`;
+    const message = `${cutOff.cause}, so it is not ready and sends its clients elsewhere; ${cutOff.remedy}`;
     problems.raise('LeaderUnreachable', message);
     if (!wasCutOff) logger.warn(message, { group: node.group });
   }

@@ -7,12 +7,15 @@ import type { Logger, NodeStatus, ProblemKind, Problems } from '../../raft/index
 import { brokenLinks } from '../../raft/node/fault-tolerance.ts';
 import { LeaderSurvey, type SurveyDependencies } from './leader-survey.ts';
 import { Shortages } from './shortages.ts';
-import { SLOW_MS, slowCause, slowDisk, type ProcessTimes } from './slow-cause.ts';
+import { SLOW_MS, slowCause, slowDisk, type ProcessTimes, type SlowCause } from './slow-cause.ts';
 import { Symptom } from './symptom.ts';
 
 const OVERLOADED =
   'calls are rejected as busy, because they arrive faster than they finish; fix any cause of slow ' +
   'calls first, then find the busiest callers with `atomic top`, and have them send less at once';
+
+/** For how many intervals a slow sync can explain why there is no leader. */
+const ELECTION_INTERVALS = 10;
 
 type Dependencies = SurveyDependencies & {
   /** The rules of --sequences. */
@@ -46,8 +49,8 @@ export class CallProblems {
   readonly #symptoms = new Map<ProblemKind, Symptom>();
   /** The affected member of each active problem, which is empty for this member. */
   readonly #active = new Map<ProblemKind, string>();
-  /** The duration of the latest sync of a directory while there was no leader. */
-  #electionSyncMs = 0;
+  /** The latest sync of a directory, and the number of intervals for which it still counts. */
+  #electionSync = { syncMaxMs: 0, intervalsLeft: 0 };
   #interval = newInterval();
   #before = { term: 0, forwarded: 0, rejected: 0 };
 
@@ -74,7 +77,7 @@ export class CallProblems {
 
   /** Storing a vote syncs a directory, and during an election nothing else measures the disk. */
   recordDirectorySync(durationMs: number): void {
-    this.#electionSyncMs = durationMs;
+    this.#electionSync = { syncMaxMs: durationMs, intervalsLeft: ELECTION_INTERVALS };
   }
 
   /** Records a keyspace's part of a round of scripts and transactions. */
@@ -118,12 +121,13 @@ export class CallProblems {
 
   #observeLinks(status: NodeStatus): void {
     const links = brokenLinks(status);
-    const [first] = links;
     const message =
       `${links.map(({ text }) => text).join(', and ')}, so a new leader may not be elected; ` +
       'check the network between them in both directions, and their certificates';
-    const lasting = this.#lasting('LinkBroken', first && message);
-    this.#report('LinkBroken', first && lasting && message, first?.peer);
+    const current = links.length > 0 ? message : undefined;
+    // The problem must last before it is raised, but ends as soon as the links work.
+    const isLasting = this.#lasting('LinkBroken', current) !== undefined;
+    this.#report('LinkBroken', isLasting ? current : undefined, links[0]?.peer);
   }
 
   #observeTimings(
@@ -138,15 +142,21 @@ export class CallProblems {
       isLeader,
       syncMeanMs: syncMs / Math.max(1, syncs),
     };
-    if (status.leader !== undefined) this.#electionSyncMs = 0;
-    const syncMaxMs = this.#electionSyncMs;
-    const ofElection = syncMaxMs >= SLOW_MS ? slowDisk({ syncMaxMs }) : undefined;
+    const ofElection = this.#causeOfSlowElection(status);
     const cause = isSettled && hasWork ? slowCause(timings) : ofElection;
     const messageOf = (kind: ProblemKind) => (cause?.kind === kind ? cause.message : undefined);
     this.#observe('SlowScripts', messageOf('SlowScripts'), hasWork);
     this.#observe('SlowProcessor', messageOf('SlowProcessor'), hasWork);
     this.#observe('SlowDisk', messageOf('SlowDisk'), syncs > 0);
     this.#observePeers(status, messageOf('SlowPeers'), hasWork);
+  }
+
+  #causeOfSlowElection({ leader }: NodeStatus): SlowCause | undefined {
+    const sync = this.#electionSync;
+    if (leader !== undefined) sync.intervalsLeft = 0;
+    if (sync.intervalsLeft === 0) return undefined;
+    sync.intervalsLeft--;
+    return sync.syncMaxMs >= SLOW_MS ? slowDisk(sync) : undefined;
   }
 
   /** Reports long waits for other members as SlowLeader if the survey finds so, or as SlowPeers. */

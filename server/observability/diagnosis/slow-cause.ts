@@ -30,7 +30,7 @@ export type Timings = ProcessTimes & {
   readonly scriptMs: ReadonlyMap<string, number>;
 };
 
-type SlowCause = { readonly kind: (typeof SLOW_KINDS)[number]; readonly message: string };
+export type SlowCause = { readonly kind: (typeof SLOW_KINDS)[number]; readonly message: string };
 
 /**
  * Returns where the time of an interval went, or undefined if nothing was slow. Scripts delay the

@@ -179,3 +179,15 @@ it('reports a disk that stores votes slowly, but only while there is no leader',
   calls.recordDirectorySync(400);
   expect(after(5)).toMatch(/^SlowDisk: .* 400 ms/);
 });
+
+it('does not blame one slow sync for a long time without a leader', () => {
+  const { calls, facts, after } = member();
+  Object.assign(facts.status, { state: 'follower', leader: undefined });
+  calls.recordDirectorySync(400);
+  expect(after(60)).toBe('');
+  const storeVote = (): void => calls.recordDirectorySync(400);
+  for (let election = 0; election < 9; election++) {
+    after(1, storeVote);
+    expect(after(6)).toMatch(/^SlowDisk/);
+  }
+});
