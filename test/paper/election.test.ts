@@ -339,3 +339,17 @@ function disconnectLeader(cluster: CoreCluster, voters: string): void {
     cluster.event(letter, { type: 'peerDisconnected', peer: peer('a') });
   }
 }
+
+describe('a pause of the process', () => {
+  it('postpones the next campaign by at most one timeout, also while the vote is being saved', () => {
+    const cluster = new CoreCluster('abc');
+    cluster.node('a').diskIsFast = false;
+    cluster.now += 2_000;
+    cluster.tick('a');
+    cluster.settle();
+    expect(cluster.state('a').role.type).toBe('candidate');
+    cluster.now += 60_000;
+    cluster.tick('a', cluster.now, 60_000);
+    expect(cluster.state('a').electionDeadline - cluster.now).toBeLessThanOrEqual(1_500);
+  });
+});

@@ -257,7 +257,7 @@ describe('a group in which any member serves', () => {
     using client = new StockClient(alone);
     await expect(client.add('alone')).rejects.toMatchObject({
       code: status.UNAVAILABLE,
-      details: expect.stringContaining('cannot reach a quorum'),
+      details: expect.stringContaining('too many voters are down'),
     });
     await Promise.all(others.map(restart));
     await cluster.serving(alone);

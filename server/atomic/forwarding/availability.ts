@@ -22,25 +22,7 @@ const NOT_READY_PROBLEMS: readonly ProblemKind[] = [
   'SyncStalled',
 ];
 
-/** Why a member rejects calls although it belongs to the group, and what to do about it. */
-type CutOff = { readonly cause: string; readonly remedy: string };
-
-const CHECK_DISKS = 'look for a voter with a slow or stalled disk, or a starved processor';
-/** A voter whose disk stalls during an election stops responding, like one that is unreachable. */
-const CHECK_MEMBERS =
-  'check the other members and their disks, the network in both directions, the certificates and the shared secret';
-const NO_QUORUM: CutOff = {
-  cause: 'no leader is known: this member cannot reach a quorum that can elect one',
-  remedy: CHECK_MEMBERS,
-};
-const ELECTIONS_FAIL: CutOff = {
-  cause: 'no leader is known: this member reaches a quorum, but no election finishes',
-  remedy: CHECK_DISKS,
-};
-const DISK_STALLED: CutOff = {
-  cause: 'no leader is known: this member cannot vote while its disk is stalled',
-  remedy: CHECK_DISKS,
-};
+const NO_QUORUM = 'no leader is known: too many voters are down, stalled or unreachable';
 const REMOVED = 'this server is not a member of the group';
 const PREPARED = 'a reset of the peers is prepared on this member';
 const CLOSED_STATES: Partial<Record<NodeStatus['state'], string>> = {
@@ -70,9 +52,6 @@ export class Availability {
   readonly #probe: LeaderProbe;
   #leaderlessMs = 0;
   #hasSeenLeader = false;
-  #term: number | undefined;
-  /** The time since the term last rose without a leader, which takes a quorum of pre-votes. */
-  #sinceElectionMs = Infinity;
   /** The member has become ready since it started or last rejected calls. */
   #isEstablished = false;
   #notReadyReason: string | undefined;
@@ -120,7 +99,6 @@ export class Availability {
   tick(): void {
     if (this.#hasStopped) return;
     this.#leaderlessMs += TICK_INTERVAL_MS;
-    this.#sinceElectionMs += TICK_INTERVAL_MS;
     this.#probe.tick(this.#deps.node.status().leader, TICK_INTERVAL_MS);
     this.#decide();
   }
@@ -137,10 +115,13 @@ export class Availability {
   #decide(): void {
     if (this.#hasStopped) return;
     const status = this.#deps.node.status();
-    this.#observeElections(status);
+    if (status.leader !== undefined) {
+      this.#leaderlessMs = 0;
+      this.#hasSeenLeader = true;
+    }
     const departure = departureOf(status);
     const cutOff = this.#cutOffCause(status);
-    const cause = departure ?? cutOff?.cause;
+    const cause = departure ?? cutOff;
     const isSearching =
       departure === undefined ? this.#mayBeRemoved(status) : departure === REMOVED;
     this.#candidates = isSearching && cutOff === undefined ? otherVoters(status) : [];
@@ -148,16 +129,6 @@ export class Availability {
     this.#isBehind = isImpaired(status) || status.knownAppliedIndex < this.#probe.dueIndex;
     this.#decideReadiness(status, cause);
     this.#report(departure === undefined && status.identity.joined ? cutOff : undefined);
-  }
-
-  #observeElections(status: NodeStatus): void {
-    if (status.term > (this.#term ?? Infinity)) this.#sinceElectionMs = 0;
-    this.#term = status.term;
-    if (status.leader !== undefined) {
-      this.#leaderlessMs = 0;
-      this.#sinceElectionMs = Infinity;
-      this.#hasSeenLeader = true;
-    }
   }
 
   /** Elections and lag do not end readiness, or load balancers would lose all backends at once. */
@@ -185,35 +156,29 @@ export class Availability {
     return lag > LAG_ENTRIES_MAX ? `catching up: ${lag} entries to apply` : undefined;
   }
 
-  #cutOffCause(status: NodeStatus): CutOff | undefined {
+  #cutOffCause(status: NodeStatus): string | undefined {
     const limitMs = cutOffMs(status);
-    if (this.#leaderlessMs >= limitMs) return this.#leaderlessCause(status);
+    if (this.#leaderlessMs >= limitMs) return NO_QUORUM;
     if (this.#probe.silentMs < limitMs || status.leader === status.peer) return undefined;
     const { failure = 'the leader does not respond' } = this.#probe;
-    return { cause: `this member cannot forward calls (${failure})`, remedy: CHECK_MEMBERS };
-  }
-
-  #leaderlessCause(status: NodeStatus): CutOff {
-    const isStalled = status.problems.some(({ kind, active }) => active && kind === 'SyncStalled');
-    if (isStalled) return DISK_STALLED;
-    // An election waits for slow disks, so the terms can be far apart.
-    const isElecting = status.state === 'candidate' || this.#sinceElectionMs < 2 * cutOffMs(status);
-    return isElecting ? ELECTIONS_FAIL : NO_QUORUM;
+    return `this member cannot forward calls (${failure})`;
   }
 
   #mayBeRemoved({ electionTimeoutMs }: NodeStatus): boolean {
     return this.#hasSeenLeader && this.#leaderlessMs >= electionTimeoutMs;
   }
 
-  #report(cutOff: CutOff | undefined): void {
+  #report(cutOffCause: string | undefined): void {
     const { node, problems, logger } = this.#deps;
     const wasCutOff = this.#isCutOff;
-    this.#isCutOff = cutOff !== undefined;
-    if (cutOff === undefined) {
+    this.#isCutOff = cutOffCause !== undefined;
+    if (cutOffCause === undefined) {
       if (wasCutOff) problems.resolve('LeaderUnreachable');
       return;
     }
-    const message = `${cutOff.cause}, so it is not ready and sends its clients elsewhere; ${cutOff.remedy}`;
+    const message =
+      `${cutOffCause}, so it is not ready and sends its clients elsewhere; check the members ` +
+      'and their disks, and then the network in both directions, the certificates and the shared secret';
     problems.raise('LeaderUnreachable', message);
     if (!wasCutOff) logger.warn(message, { group: node.group });
   }

@@ -17,6 +17,7 @@ import {
   isSavingHardState,
   isSticky,
   isUpToDate,
+  leaderTimeoutMs,
   mayCampaign,
   resetElectionDeadline,
 } from './state.ts';
@@ -32,6 +33,14 @@ export function advanceTime(state: RaftState, now: MonotonicMs): void {
     state.electionDeadline = MonotonicMs(state.electionDeadline + now - state.now);
   }
   state.now = now;
+}
+
+/** Excludes the time for which this process was paused from the election timeout. */
+export function discountPause(state: RaftState, pausedMs: number): void {
+  // The timer may have been stopped or restarted during the pause, which must not count twice.
+  const latest = state.now + leaderTimeoutMs(state) + state.timing.electionTimeoutMs / 2;
+  const deadline = Math.min(state.electionDeadline + pausedMs, latest);
+  state.electionDeadline = MonotonicMs(Math.max(state.electionDeadline, deadline));
 }
 
 /**

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, Term } from '../../../../../common/model/ids.ts';
+import { LogIndex } from '../../../../../common/model/ids.ts';
 import { toPeerId } from '../../../../../common/model/peer-id.ts';
 import type { Problem } from '../../../../../common/model/problem.ts';
 import {
@@ -131,24 +131,10 @@ describe('a member that is ready', () => {
     member.run(4_750);
     member.expectServing();
     member.run();
-    member.expectCutOff('cannot reach a quorum');
+    member.expectCutOff('too many voters are down');
     expect(member.set({ leader: OTHER }).availability.rejection()).toBeUndefined();
     member.run();
     member.expectServing();
-  });
-
-  it('blames disks and not the network while terms rise without a leader', () => {
-    const member = running().set({ leader: undefined });
-    const message = (): string | undefined => member.problems.list()[0]?.message;
-    member.run(2_000);
-    member.set({ term: Term(6) }).run(3_000);
-    member.expectCutOff('reaches a quorum');
-    expect(message()).toContain('slow or stalled disk');
-    expect(message()).not.toContain('network');
-    member.run(10_000);
-    expect(message()).toContain('network');
-    member.set(problem({ kind: 'SyncStalled' })).run();
-    expect(message()).toContain('its disk is stalled');
   });
 
   it('is cut off while its pings get no response, whichever member leads', () => {
