@@ -1,4 +1,4 @@
-import type { Failure } from '../../common/counters/failure.ts';
+import { SLOW_GROUP, type Failure } from '../../common/counters/failure.ts';
 import { encodeRows } from '../../common/counters/row-writer.ts';
 import type { Call, CounterService, LinkService } from '../../common/counters/service.ts';
 import type { CommitPosition } from '../../common/model/commit-position.ts';
@@ -160,6 +160,11 @@ export class Dispatcher implements Route {
     const failures = server === undefined ? [mismatch, message, lastError] : [message];
     const failure = failures.find((text) => text !== '');
     const last = failure === undefined ? '' : `; the last failure was: ${failure}`;
+    if (batch.state === 'held' && batch.failures === 0 && this.sender.operations.sent > 0)
+      return clientFailure(
+        'timeout',
+        `too little time was left after earlier calls (${SLOW_GROUP})`,
+      );
     return clientFailure('timeout', `${where}${last}`);
   }
 

@@ -85,6 +85,9 @@ export class Batch {
   numbers: Numbers | undefined;
   /** The link of the latest attempt. */
   link: LinkService | undefined;
+  /** When the batch was first held, and when its latest attempt started. */
+  heldAt: number | undefined;
+  sentAt: number | undefined;
   failures = 0;
   lastFailure: Failure | undefined;
   /** Whether an earlier attempt had the same numbers and more calls. */

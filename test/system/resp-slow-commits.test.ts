@@ -15,7 +15,10 @@ const INTERVAL_MS = 50;
 const WRITES: readonly ((redis: Redis, key: string) => Promise<unknown>)[] = [
   (redis, key) => redis.incr(key),
   (redis, key) => redis.eval(LIMITER, 1, key),
-  async (redis, key) => (await redis.multi().incr(key).get(key).exec())?.[0]?.[1],
+  async (redis, key) => {
+    const [error, sum] = (await redis.multi().incr(key).get(key).exec())?.[0] ?? [];
+    return error?.message ?? sum;
+  },
 ];
 
 const INCR_ONLY = WRITES.slice(0, 1);
@@ -77,21 +80,25 @@ async function callWithSyncsOf(
   return replies;
 }
 
+// A starved machine may fail some commands, so the exact shares are tested with simulated time. A
+// connection that falls behind for good has no success in the last half.
 it.each([
-  { what: 'INCR', syncMs: 400, writes: INCR_ONLY },
-  { what: 'write of a mix', syncMs: 200, writes: WRITES },
-])('applies every $what, in order, with syncs of $syncMs ms', async ({ syncMs, writes }) => {
-  const sums = Array.from({ length: 180 }, (_, at) => at + 1);
-  expect(await callWithSyncsOf(syncMs, sums.length, writes)).toEqual([sums, sums]);
-});
-
-it('keeps applying some writes with syncs of 800 ms, and names slowness for the others', async () => {
-  for (const replies of await callWithSyncsOf(800, 420, INCR_ONLY)) {
-    const sums = replies.filter((reply) => typeof reply === 'number');
-    expect(sums).toEqual([...new Set(sums)].sort((first, second) => first - second));
-    const lastHalf = replies.slice(replies.length / 2);
-    expect(lastHalf.filter((reply) => typeof reply === 'number')).not.toEqual([]);
-    const errors = replies.filter((reply) => typeof reply !== 'number').map(String);
-    expect(errors.filter((message) => !message.includes('too slowly'))).toEqual([]);
-  }
-});
+  { what: 'INCR', syncMs: 400, writes: INCR_ONLY, count: 180, shareMin: 0.5 },
+  { what: 'a mix', syncMs: 200, writes: WRITES, count: 180, shareMin: 0.5 },
+  { what: 'a mix', syncMs: 800, writes: WRITES, count: 420, shareMin: 0 },
+])(
+  'keeps applying $what in order with syncs of $syncMs ms, and names slowness in any error',
+  async ({ syncMs, writes, count, shareMin }) => {
+    for (const replies of await callWithSyncsOf(syncMs, count, writes)) {
+      const sums = replies.filter((reply) => typeof reply === 'number');
+      expect(sums).toEqual([...new Set(sums)].sort((first, second) => first - second));
+      const errors = replies.filter((reply) => typeof reply !== 'number').map(String);
+      expect(errors.filter((message) => !message.includes('too slowly'))).toEqual([]);
+      const unknown = errors.filter((message) => !message.includes('not applied'));
+      expect(sums.at(-1)).toBeLessThanOrEqual(sums.length + unknown.length);
+      const lastHalf = replies.slice(count / 2);
+      const succeeded = lastHalf.filter((reply) => typeof reply === 'number');
+      expect(succeeded.length / lastHalf.length).toBeGreaterThan(shareMin);
+    }
+  },
+);

@@ -11,7 +11,7 @@ import type { LogStorage } from './log/log-storage.ts';
 import { openRaftMeta } from './meta/raft-meta-file.ts';
 import { keepReserve, settleExchange } from './meta/reserve.ts';
 import { makeSafetyCopy, removeSafetyCopy, restoreSafetyCopy } from './safety-copy.ts';
-import { SegmentedLog } from './log/segmented-log.ts';
+import { SegmentedLog, type SegmentedLogOptions } from './log/segmented-log.ts';
 import { SnapshotDirectory } from './snapshot/snapshot-directory.ts';
 import type { SnapshotStorage } from './snapshot/snapshot-storage.ts';
 
@@ -30,6 +30,7 @@ export type StorageOptions = {
   readonly segmentBytesMax?: number;
   /** Whether log writes are synced. Default: true. */
   readonly sync?: boolean;
+  readonly clock?: SegmentedLogOptions['clock'];
   /** Starts even if this member's vote was lost. Default: false. */
   readonly acceptLostVote?: boolean;
   /** Receives a warning if the log's durable mark was lost. Opening the log saves a new one. */
@@ -171,6 +172,7 @@ function openLog(
   options: StorageOptions,
   mustExist: boolean,
 ): Promise<SegmentedLog> {
-  const { dataPath, segmentBytesMax = 8_388_608, sync = true } = options;
-  return SegmentedLog.open(fileSystem, `${dataPath}/log`, { segmentBytesMax, sync, mustExist });
+  const { dataPath, segmentBytesMax = 8_388_608, sync = true, clock } = options;
+  const logOptions = { segmentBytesMax, sync, mustExist, clock };
+  return SegmentedLog.open(fileSystem, `${dataPath}/log`, logOptions);
 }

@@ -1,4 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { makeDurableDirectory } from '../fs/durable-directory.ts';
+import type { Clock } from '../../clock/clock.ts';
 import { assert } from '../../core/assert.ts';
 import type { LogEntry, LogWrite } from '../../core/entry.ts';
 import { LogIndex, type LogId } from '../../../../common/model/ids.ts';
@@ -24,10 +26,14 @@ export type SegmentedLogOptions = {
   readonly sync: boolean;
   /** Treats a missing log as corruption instead of creating a new one. Default: false. */
   readonly mustExist?: boolean;
+  /** The system's clock, to time the syncs. Without it, the log never pauses after a slow one. */
+  readonly clock?: Pick<Clock, 'now'> | undefined;
 };
 
 /** The durable mark is synced after this many appended bytes. */
 const MARK_BYTES = 262_144;
+/** After a sync that took this long, the next waits for a fraction of it, and at most the maximum. */
+const SLOW_SYNC = { ms: 100, pauseShare: 0.15, pauseMsMax: 150 };
 /** Data entries leave this much of the preallocated space, enough for over a hundred elections. */
 const RESERVE_BYTES = 65_536;
 
@@ -290,10 +296,16 @@ export class SegmentedLog implements LogStorage {
       const batch = this.#queue;
       this.#queue = [];
       try {
+        const startedAt = this.#options.clock?.now() ?? 0;
         await this.#performAll(batch);
+        const ms = (this.#options.clock?.now() ?? 0) - startedAt;
         for (const { resolve } of batch) resolve();
         // No caller waits for the mark. If updating it fails, the next write reports the error.
         if (this.#isMarkDue) await this.#raiseMark();
+        // The callers' next writes would otherwise just miss the next sync, and wait for two.
+        // Unlike the clock's timers, this one keeps the process alive while the log closes.
+        if (ms >= SLOW_SYNC.ms)
+          await sleep(Math.min(ms * SLOW_SYNC.pauseShare, SLOW_SYNC.pauseMsMax));
       } catch (error) {
         this.#failAll(batch, storageError(`cannot write the log in ${this.#directory}`, error));
         break;
