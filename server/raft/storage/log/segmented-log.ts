@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { makeDurableDirectory } from '../fs/durable-directory.ts';
-import type { Clock } from '../../clock/clock.ts';
 import { assert } from '../../core/assert.ts';
 import type { LogEntry, LogWrite } from '../../core/entry.ts';
 import { LogIndex, type LogId } from '../../../../common/model/ids.ts';
@@ -26,8 +25,8 @@ export type SegmentedLogOptions = {
   readonly sync: boolean;
   /** Treats a missing log as corruption instead of creating a new one. Default: false. */
   readonly mustExist?: boolean;
-  /** The system's clock, to time the syncs. Without it, the log never pauses after a slow one. */
-  readonly clock?: Pick<Clock, 'now'> | undefined;
+  /** The system's clock in milliseconds, to time the syncs. Without it, the log never pauses after a slow one. */
+  readonly clock?: { now(): number } | undefined;
 };
 
 /** The durable mark is synced after this many appended bytes. */

@@ -37,7 +37,9 @@ function keepWriting(group: NodeGroup, bytes = 200): void {
     cancel = group.clock.after(100, write);
   };
   write();
-  endings.push(() => cancel());
+  endings.push(() => {
+    cancel();
+  });
 }
 
 describe.each([400, 1_000, 2_500])('with syncs of %i ms', (syncMs) => {
