@@ -91,7 +91,8 @@ export class AdminRelay {
       return;
     }
     const client = await this.#connect(target);
-    if (call.cancelled) return;
+    // The listener counts the call's memory until `done`.
+    if (call.cancelled) throw new RaftError('ECANCELED', 'the caller has cancelled the call');
     const relayed = client.makeUnaryRequest(
       path,
       requestSerialize,

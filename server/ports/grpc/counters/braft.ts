@@ -1,3 +1,4 @@
+import type { sendUnaryData } from '@grpc/grpc-js';
 import type { Operation } from '../../../../common/counters/operation.ts';
 import { CLIENT_OPERATIONS, isRead } from '../../../../common/counters/operations/table.ts';
 import { DONE, resultAt, type ResultColumns } from '../../../../common/counters/results.ts';
@@ -9,7 +10,7 @@ import type {
   ExchangeRequest,
   GetRequest,
 } from '../../../../proto/gen/example/atomic.ts';
-import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
+import { deadlineOf, type UnaryCall } from './call.ts';
 import { invalid, type Failure } from '../../../../common/counters/failure.ts';
 import type { ServedGroups } from './groups.ts';
 import { failureOfResult } from './operation-failure.ts';
@@ -52,7 +53,7 @@ function handlerOf<Request extends object>(
   requiredFields: string,
   operationOf: (request: Request) => BraftOperation | undefined,
 ) {
-  return (call: UnaryCall<Request>, done: Respond<AtomicResponse>): void => {
+  return (call: UnaryCall<Request>, done: sendUnaryData<AtomicResponse>): void => {
     groups.serve(call, done, ({ core }, reply, identity, report) => {
       const operation = operationOf(call.request);
       if (operation === undefined) {

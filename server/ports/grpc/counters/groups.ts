@@ -1,11 +1,11 @@
-import type { Metadata, StatusObject } from '@grpc/grpc-js';
+import type { Metadata, sendUnaryData, StatusObject } from '@grpc/grpc-js';
 import {
   POSITION_METADATA,
   parsePosition,
   positionText,
   type CommitPosition,
 } from '../../../../common/model/commit-position.ts';
-import type { Respond, UnaryCall } from './call.ts';
+import type { UnaryCall } from './call.ts';
 import type { RowSource } from '../../../../common/counters/rows.ts';
 import type { Call, CounterService } from '../../../../common/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
@@ -72,7 +72,7 @@ export class ServedGroups {
    */
   serve<Response extends object>(
     call: UnaryCall<object>,
-    done: Respond<Response>,
+    done: sendUnaryData<Response>,
     handler: (
       group: ServedGroup,
       reply: Reply<Response>,

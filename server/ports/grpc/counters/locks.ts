@@ -18,13 +18,13 @@ import { ttlOf } from './reservations.ts';
 
 type Call = Reply<api.LockResponse> & {
   readonly core: AtomicServiceCore;
-  readonly timeoutMs: number | undefined;
+  readonly timeoutMs: number;
   readonly ended: () => AbortSignal;
 };
 
 /** @throws ArgumentError */
 export function lock(message: api.LockRequest, service: CounterService, call: Call): void {
-  const { core, seen, timeoutMs = Infinity } = call;
+  const { core, seen, timeoutMs } = call;
   const ttlMs = ttlOf(message);
   const desiredWaitMs = waitMsOf(message);
   const request = lockRequestOf({ ...message, ttlMs, keepsPlace: desiredWaitMs > 0 }, DIALECT);

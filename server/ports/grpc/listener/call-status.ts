@@ -7,11 +7,6 @@ export type CallStatus = Pick<StatusObject, 'code' | 'details'> & {
   readonly metadata?: StatusObject['metadata'] | null | undefined;
 };
 
-export const RESPONSE_HEADERS = {
-  ':status': 200,
-  'content-type': 'application/grpc+proto',
-} as const;
-
 /** The size after percent-encoding. Many gRPC clients accept only 8 KiB of trailers in total. */
 const DETAILS_BYTES_MAX = 2_048;
 /** A UTF-16 code unit takes at most three bytes, each of which is encoded as three characters. */
@@ -27,7 +22,8 @@ export function sendableDetails(details: string): string {
 /** Returns the headers of a response that has only a status. */
 export function trailersOf({ code, details, metadata }: CallStatus): OutgoingHttpHeaders {
   return {
-    ...RESPONSE_HEADERS,
+    ':status': 200,
+    'content-type': 'application/grpc+proto',
     ...metadata?.toHttp2Headers(),
     'grpc-status': String(code),
     'grpc-message': encodeURI(sendableDetails(details)),

@@ -12,6 +12,8 @@ import type { ServedCall } from './served-call.ts';
 export const PREFIX_BYTES = 5;
 /** The memory of a buffered message in addition to its content. */
 const MESSAGE_OVERHEAD_BYTES = 256;
+/** grpc-js keeps the only request of a call, and a copy of it, while the handler has the decoded one. */
+const SINGLE_REQUEST_COPIES = 3;
 /** A message up to this size is decompressed at once, so that it does not wait for large ones. */
 const SMALL_BYTES_MAX = 16_384;
 
@@ -44,10 +46,10 @@ function afterOtherDecompressions(keyspace: string, step: () => Promise<void>): 
 export type RequestLimits = { readonly requestBytesMax: number; readonly requestStream: boolean };
 
 export type RequestListener = {
-  /** Receives an uncompressed message with its prefix. The call holds `heldBytesOf` it. */
+  /** Receives an uncompressed message with its prefix. A stream holds `heldBytesOf` it. */
   readonly message: (frame: Buffer) => void;
   /** Called once, after the last message or after the reader has ended the call. */
-  readonly end: (isComplete: boolean) => void;
+  readonly end: () => void;
 };
 
 /** Returns the memory that a message of `length` bytes counts as. */
@@ -73,6 +75,7 @@ export class RequestReader {
   readonly #call: ServedCall;
   readonly #limits: RequestLimits;
   readonly #listener: RequestListener;
+  readonly #copies: number;
   /** The bytes of the current message that have arrived, including its prefix. */
   #filled = 0;
   #flag = 0;
@@ -88,6 +91,7 @@ export class RequestReader {
     this.#call = call;
     this.#limits = limits;
     this.#listener = listener;
+    this.#copies = limits.requestStream ? 1 : SINGLE_REQUEST_COPIES;
     call.isReceiving = !limits.requestStream;
     call.stream.on('data', this.add).on('end', () => {
       call.guard(() => {
@@ -124,10 +128,10 @@ export class RequestReader {
       return;
     }
     this.#call.isReceiving = false;
-    if (this.#queued === 0) this.#finish(true);
+    if (this.#queued === 0) this.#finish();
     else
       this.#enqueue(() => {
-        this.#finish(true);
+        this.#finish();
       });
   }
 
@@ -140,7 +144,7 @@ export class RequestReader {
       this.#reject(status.INTERNAL, 'the request has more than one message');
     } else if (this.#length > this.#limits.requestBytesMax) {
       this.#fail(this.#tooLarge());
-    } else if (this.#call.admitMessage(heldBytesOf(this.#length))) {
+    } else if (this.#call.admitMessage(heldBytesOf(this.#copies * this.#length))) {
       this.#frame = emptyFrame(this.#length);
     } else {
       this.#fail(NO_MEMORY);
@@ -170,8 +174,9 @@ export class RequestReader {
     }
     const { requestBytesMax } = this.#limits;
     const deliver = (message: Buffer): void => {
-      this.#call.release(compressed.length);
-      if (this.#call.admitMessage(message.length)) this.#listener.message(framed(message));
+      this.#call.release(this.#copies * compressed.length);
+      if (this.#call.admitMessage(this.#copies * message.length))
+        this.#listener.message(framed(message));
       else this.#fail(NO_MEMORY);
     };
     const decompressLarge = async (): Promise<void> => {
@@ -213,7 +218,7 @@ export class RequestReader {
         this.#call.inTurn(0, () => {
           let running: Promise<void> | void = undefined;
           try {
-            if (!this.#call.isOpen) this.#finish(false);
+            if (!this.#call.isOpen) this.#finish();
             if (!this.#hasEnded) running = step();
           } finally {
             resolve(running);
@@ -243,12 +248,12 @@ export class RequestReader {
   #fail(failure: CallStatus): void {
     if (this.#hasEnded) return;
     this.#call.end(failure);
-    this.#finish(false);
+    this.#finish();
   }
 
-  #finish(isComplete: boolean): void {
+  #finish(): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    this.#listener.end(isComplete);
+    this.#listener.end();
   }
 }

@@ -2,12 +2,11 @@ import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'nod
 import { status, type MethodDefinition } from '@grpc/grpc-js';
 import type { TurnQueues } from '../../../../common/scheduling/turn-queue.ts';
 import { trailersOf, type CallStatus } from './call-status.ts';
-import { timeoutMsOf } from './timeout-header.ts';
 import { STALLED_AFTER_MS, type Account } from '../../resources/caller-memory.ts';
 import type { Identity } from '../../access/identity.ts';
 
-/** The memory of an open call without its headers and messages: the stream and its handler. */
-const CALL_BYTES = 4_096;
+/** The memory of an open call without its headers and messages: measured on the heap, with grpc-js. */
+const CALL_BYTES = 10_240;
 /** A rejected call ends at once. Counted in full, a burst of them would close honest connections. */
 const REJECTED_CALL_BYTES = 256;
 /** A connection that holds less is served even if others have nearly filled the caller memory. */
@@ -44,9 +43,7 @@ export class ServedCall {
   readonly stream: ServerHttp2Stream;
   readonly headers: IncomingHttpHeaders;
   readonly path: string;
-  /** Undefined if the grpc-timeout header is absent or malformed. */
-  readonly timeoutMs: number | undefined;
-  /** The decoded request of a call that grpc-js serves and that has exactly one. */
+  /** The decoded request of a call that has exactly one. */
   request: unknown;
   /** Set once the call is admitted, if its method uses a keyspace. */
   identity: Identity | undefined;
@@ -58,7 +55,8 @@ export class ServedCall {
   onResult: ((result: CallStatus) => void) | undefined;
   /** Sends a status. Replaced once grpc-js serves the call, because it then owns the response. */
   end = (ending: CallStatus): void => {
-    if (this.canRespond) this.stream.respond(trailersOf(ending), { endStream: true });
+    if (!this.isOpen || this.stream.headersSent) return;
+    this.stream.respond(trailersOf(ending), { endStream: true });
   };
   #account: Account;
   readonly #deps: ServedCallDependencies;
@@ -79,7 +77,6 @@ export class ServedCall {
     this.stream = stream;
     this.headers = headers;
     this.path = headers[':path'] ?? '';
-    this.timeoutMs = timeoutMsOf(headers);
     this.#account = account;
     this.#deps = deps;
     // Header compression makes large headers cheap to send, so their decoded size counts.
@@ -127,10 +124,6 @@ export class ServedCall {
 
   get isOpen(): boolean {
     return !this.stream.destroyed && !this.stream.closed;
-  }
-
-  get canRespond(): boolean {
-    return this.isOpen && !this.stream.headersSent;
   }
 
   get unsentBytes(): number {

@@ -8,6 +8,7 @@ import {
   Metadata,
   status,
   type MethodDefinition,
+  type sendUnaryData,
   type ServerDuplexStream,
   type StatusObject,
 } from '@grpc/grpc-js';
@@ -31,11 +32,8 @@ const methodOf = (name: string, isStream: boolean): MethodDefinition<string, str
   responseSerialize: bytes,
   responseDeserialize: String,
 });
-const [UNARY, FAST, STREAM] = [
-  methodOf('unary', false),
-  methodOf('fast', false),
-  methodOf('stream', true),
-];
+const UNARY = methodOf('unary', false);
+const STREAM = methodOf('stream', true);
 
 const logger = new RecordingLogger();
 const port = new GrpcPort({ clock: systemClock, logger, limits: { stallMaxMs: 1_500 } });
@@ -70,7 +68,6 @@ beforeAll(async () => {
   };
   const rules = () => ({ role: 'client', requestBytesMax: 100_000 }) as const;
   port.addService({ unary: UNARY, stream: STREAM }, { unary: respondLater, stream }, rules);
-  port.addUnaryCalls({ fast: FAST }, { fast: respondLater });
   number = await port.listen('127.0.0.1', 0);
   client = new Client(`127.0.0.1:${number}`, credentials.createInsecure(), {
     'grpc.default_compression_algorithm': compressionAlgorithms.deflate,
@@ -98,19 +95,19 @@ async function converse(requests: readonly string[]): Promise<unknown> {
     .catch((error: unknown) => error);
 }
 
-describe.each([UNARY, FAST])('a call to $path', (method) => {
+describe('a unary call', () => {
   it.each(['throw', 'unencodable'])('ends alone after an exception (%s)', async (request) => {
     logger.lines.length = 0;
-    expect(await call(method, request)).toMatchObject({ code: status.UNKNOWN });
+    expect(await call(UNARY, request)).toMatchObject({ code: status.UNKNOWN });
     expect(logger.lines).toEqual([expect.stringContaining('ended a call after an exception')]);
-    expect(await call(method, request)).toMatchObject({ code: status.UNKNOWN });
+    expect(await call(UNARY, request)).toMatchObject({ code: status.UNKNOWN });
     expect(logger.lines).toHaveLength(1);
-    expect(await call(method, 'next')).toBe('NEXT');
+    expect(await call(UNARY, 'next')).toBe('NEXT');
   });
 
   it('gets a well-formed status of limited size', async () => {
     const details = expect.stringMatching(/^cut \ufffdx{50,1024} \.\.\. x{50,1024}$/);
-    expect(await call(method, 'fail')).toMatchObject({ code: status.ABORTED, details });
+    expect(await call(UNARY, 'fail')).toMatchObject({ code: status.ABORTED, details });
   });
 });
 
@@ -176,12 +173,12 @@ describe('a stream', () => {
 it('counts cancelled calls until their handlers have completed', async () => {
   const waiting: (() => void)[] = [];
   const small = new GrpcPort({ clock: systemClock, memory: new CallerMemory(50_000) });
-  small.addUnaryCalls(
-    { fast: FAST },
-    { fast: (_call, done) => waiting.push(() => done(null, '')) },
+  small.addService(
+    { unary: UNARY },
+    { unary: (_call: unknown, done: sendUnaryData<string>) => waiting.push(() => done(null, '')) },
   );
   const to = { port: await small.listen('127.0.0.1', 0) };
-  const headers = { ':method': 'POST', ':path': FAST.path, 'content-type': 'application/grpc' };
+  const headers = { ':method': 'POST', ':path': UNARY.path, 'content-type': 'application/grpc' };
   /** Disconnects as soon as the call is executed or rejected. */
   const isExecuted = async (): Promise<boolean> => {
     const session = openHttp2(to);

@@ -6,6 +6,7 @@ import {
   compressionAlgorithms,
   credentials,
   type MethodDefinition,
+  type sendUnaryData,
   type ServerDuplexStream,
 } from '@grpc/grpc-js';
 import { MonotonicMs } from '../../../../../../common/model/ids.ts';
@@ -33,7 +34,6 @@ const methodOf = (name: string, isStream: boolean): MethodDefinition<string, str
   responseDeserialize: String,
 });
 const UNARY = methodOf('unary', false);
-const FAST = methodOf('fast', false);
 const STREAM = methodOf('stream', true);
 
 let now = 0;
@@ -68,7 +68,6 @@ beforeAll(async () => {
     call.on('end', () => call.end());
   };
   port.addService({ stream: STREAM, unary: UNARY }, { stream, unary });
-  port.addUnaryCalls({ fast: FAST }, { fast: unary });
   number = await port.listen('127.0.0.1', 0);
 });
 
@@ -88,10 +87,10 @@ describe.each(['identity', 'gzip'] as const)('costly requests in the encoding %s
     expect(mostInOneIteration).toBeLessThanOrEqual(PER_ITERATION_MAX);
   }
 
-  it.each([UNARY, FAST])('take separate turns as concurrent calls to $path', async ({ path }) => {
+  it('take separate turns as concurrent calls', async () => {
     const call = (client: Client, request: string): Promise<unknown> =>
       new Promise((resolve) => {
-        client.makeUnaryRequest(path, bytes, String, request, (error, value) => {
+        client.makeUnaryRequest(UNARY.path, bytes, String, request, (error, value) => {
           resolve(error ?? value);
         });
       });
@@ -105,6 +104,27 @@ describe.each(['identity', 'gzip'] as const)('costly requests in the encoding %s
       return stream.end().toArray();
     });
   });
+});
+
+it('encodes the responses of calls that complete at once in separate turns', async () => {
+  const waiting: (() => void)[] = [];
+  const later = ({ request }: { request: string }, done: sendUnaryData<string>): void => {
+    waiting.push(() => done(null, request));
+    if (waiting.length === REQUESTS.length) for (const complete of waiting) complete();
+  };
+  const costly = { ...UNARY, responseSerialize: (text: string) => bytes(work(text)) };
+  const own = new GrpcPort({ clock });
+  own.addService({ later: costly }, { later });
+  const session = connect(`http://127.0.0.1:${await own.listen('127.0.0.1', 0)}`);
+  try {
+    mostInOneIteration = 0;
+    await Promise.all(callsOn(session, REQUESTS.length, UNARY.path));
+    expect(mostInOneIteration).toBeGreaterThan(0);
+    expect(mostInOneIteration).toBeLessThanOrEqual(PER_ITERATION_MAX);
+  } finally {
+    session.destroy();
+    await own.close(0);
+  }
 });
 
 /** Resolves to the stream's error code, which is 0 if the server has responded. */
@@ -145,12 +165,12 @@ it('rejects most of a burst of calls on many connections as safe to retry', asyn
 
 it('rejects the rest of a smaller burst in that way once the memory is short', async () => {
   const small = new GrpcPort({ clock, memory: new CallerMemory(1 << 20) });
-  small.addUnaryCalls({ fast: FAST }, { fast: unary });
+  small.addService({ unary: UNARY }, { unary });
   const session = connect(`http://127.0.0.1:${await small.listen('127.0.0.1', 0)}`);
   try {
-    await rawCall(session, FAST.path);
+    await rawCall(session, UNARY.path);
     stepMs = 1;
-    const codes = await Promise.all(callsOn(session, 1_000, FAST.path));
+    const codes = await Promise.all(callsOn(session, 1_000, UNARY.path));
     expect(new Set(codes)).toEqual(new Set([0, constants.NGHTTP2_REFUSED_STREAM]));
   } finally {
     stepMs = 0;

@@ -16,11 +16,11 @@ import {
   Metadata,
   status,
   type MethodDefinition,
+  type sendUnaryData,
+  type ServerUnaryCall,
 } from '@grpc/grpc-js';
 import { systemClock } from '../../../../../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../../../../../server/ports/grpc/listener/grpc-port.ts';
-import type { HandledCall } from '../../../../../../server/ports/grpc/listener/unary-call.ts';
-import type { UnaryHandlers } from '../../../../../../server/ports/grpc/listener/call-server.ts';
 import { grpcFrame } from '../../../../../support/network/greedy-callers.ts';
 import { until } from '../../../../../../scripts/until.ts';
 
@@ -47,15 +47,15 @@ const port = new GrpcPort({ clock: systemClock });
 let address = '';
 let session: ClientHttp2Session;
 /** The calls that reached the handler, in order. */
-const handled: HandledCall<string>[] = [];
+const handled: ServerUnaryCall<string, string>[] = [];
 let pending: (() => void)[] = [];
 
-const handlers: UnaryHandlers = {
-  upper: (call: HandledCall<string>, respond) => {
+const handlers = {
+  upper: (call: ServerUnaryCall<string, string>, respond: sendUnaryData<string>) => {
     handled.push(call);
     const metadata = new Metadata();
     metadata.set('seen', String(call.metadata.get('shown')));
-    call.sendMetadata(metadata);
+    if (!['throw', 'fail'].includes(call.request)) call.sendMetadata(metadata);
     const details = `no ${call.request} für`;
     if (call.request === 'throw') throw new Error('a handler that is broken');
     if (call.request === 'wait') pending.push(() => respond(null, 'too late'));
@@ -137,7 +137,7 @@ function openingFrames(path: string): Buffer {
 }
 
 beforeAll(async () => {
-  port.addUnaryCalls({ upper: METHOD }, handlers, () => ({
+  port.addService({ upper: METHOD }, handlers, () => ({
     role: 'client',
     requestBytesMax: 300_000,
   }));
@@ -155,27 +155,13 @@ afterAll(async () => {
 });
 
 describe('a plain unary call', () => {
-  it('receives metadata, message and status without going through grpc-js', async () => {
+  it('receives metadata, message and status', async () => {
     const result = await callWith('hello', { shown: 'this' });
     expect(result).toMatchObject({
       headers: { ':status': 200, 'content-type': 'application/grpc+proto', seen: 'this' },
       body: 'HELLO',
       trailers: { 'grpc-status': '0' },
     });
-  });
-
-  it('sends its status in the same packet as its headers, so that a crash cannot separate them', async () => {
-    const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1');
-    const request = http2Frame(DATA, 1, [...framed('marker')], END_STREAM);
-    socket.write(Buffer.concat([openingFrames(METHOD.path), request]));
-    for await (const chunk of socket as AsyncIterable<Buffer>) {
-      const at = chunk.indexOf('MARKER');
-      if (at === -1) continue;
-      // The fourth byte of the next frame is its type.
-      expect(chunk[at + 'MARKER'.length + 3]).toBe(HEADERS);
-      return;
-    }
-    throw new Error('the connection closed without a response');
   });
 
   it('sends its status after the last byte of a large response', async () => {
@@ -195,23 +181,20 @@ describe('a plain unary call', () => {
     expect(await responseTo(call)).toMatchObject({ body: 'IN CHUNKS' });
   });
 
-  it("passes the caller's timeout to the handler", async () => {
-    const timeouts = [undefined, '0n', '2H', '3M', '4S', '5m', '600u', '7000000n', '9999H'];
-    for (const timeout of timeouts) {
-      await callWith('x', timeout === undefined ? {} : { 'grpc-timeout': timeout });
-    }
-    const timeoutsSeen = handled.map(({ timeoutMs }) => timeoutMs?.toFixed(1));
-    const expected = [
-      '0.0',
-      '7200000.0',
-      '180000.0',
-      '4000.0',
-      '5.0',
-      '0.6',
-      '7.0',
-      '2147483000.0',
-    ];
-    expect(timeoutsSeen).toEqual([undefined, ...expected]);
+  it.each([
+    [undefined, Infinity],
+    ['2H', 7_200_000],
+    ['3M', 180_000],
+    ['40S', 40_000],
+    ['50000m', 50_000],
+    ['60000000u', 60_000],
+    ['9999H', 2_147_483_000],
+  ])('passes the timeout %s to the handler as a deadline', async (timeout, timeoutMs) => {
+    const sentAt = Date.now();
+    await callWith('x', timeout === undefined ? {} : { 'grpc-timeout': timeout });
+    const deadline = Number(handled[0]?.getDeadline());
+    expect(deadline).toBeGreaterThanOrEqual(sentAt + timeoutMs);
+    expect(deadline).toBeLessThanOrEqual(Date.now() + timeoutMs);
   });
 
   it('fails trailers-only with the status, text and metadata of its handler', async () => {
