@@ -3,6 +3,7 @@ import {
   connectivityState,
   type Client,
   Metadata,
+  status,
   type MethodDefinition,
   type ServerUnaryCall,
   type ServerWritableStream,
@@ -92,7 +93,10 @@ export class AdminRelay {
     }
     const client = await this.#connect(target);
     // The listener counts the call's memory until `done`.
-    if (call.cancelled) throw new RaftError('ECANCELED', 'the caller has cancelled the call');
+    if (call.cancelled) {
+      done({ code: status.CANCELLED });
+      return;
+    }
     const relayed = client.makeUnaryRequest(
       path,
       requestSerialize,

@@ -5,11 +5,11 @@ import type { Identity } from '../../access/identity.ts';
 /** A unary call of grpc-js, with the fields that the listener adds. */
 export type UnaryCall<Request> = ServerUnaryCall<Request, unknown> & {
   /** The listener sets it for each method that uses a keyspace. */
-  readonly identity: Identity | undefined;
+  readonly identity?: Identity | undefined;
   /** The caller's IP address. */
-  readonly host: string;
+  readonly host?: string;
   /** Runs code of this call in a later callback. An exception then ends only this call. */
-  guard(code: () => void): void;
+  readonly guard?: (code: () => void) => void;
 };
 
 /** Returns the milliseconds until the caller's deadline, or Infinity if it has set none. */

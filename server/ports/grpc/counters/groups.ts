@@ -18,6 +18,7 @@ import {
   type CallMetadata,
 } from '../../../../common/grpc/call-metadata.ts';
 import type { Identity } from '../../access/identity.ts';
+import { assert } from '../../../raft/core/assert.ts';
 import { CallReport, UNDECODED } from '../../calls/call-report.ts';
 import type { Calls } from '../../calls/calls.ts';
 import { outcomeOfFailure } from '../../calls/outcome.ts';
@@ -87,10 +88,12 @@ export class ServedGroups {
     }
     const { origin, calls, core } = group;
     const identity = identityOf(call);
-    const report = new CallReport({ calls, clock: core.clock }, identity, call.host);
+    const { host, guard } = call;
+    assert(host !== undefined && guard !== undefined, 'the listener has not admitted the call');
+    const report = new CallReport({ calls, clock: core.clock }, identity, host);
     // The service completes many calls in one loop, which an exception must not interrupt.
     const succeededWith: Reply<Response>['succeededWith'] = (convert) => (result, position, at) => {
-      call.guard(() => {
+      guard(() => {
         const response = convert(result, at ?? 0);
         if (isFailure(response)) {
           failed(response);
@@ -102,7 +105,7 @@ export class ServedGroups {
       });
     };
     const failed = (failure: Failure): void => {
-      call.guard(() => {
+      guard(() => {
         // A call that has reached its service is already reported.
         report.endWith(UNDECODED, outcomeOfFailure(failure));
         done(trailersOnlyError(failure, group));

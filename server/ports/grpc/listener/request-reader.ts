@@ -12,8 +12,8 @@ import type { ServedCall } from './served-call.ts';
 export const PREFIX_BYTES = 5;
 /** The memory of a buffered message in addition to its content. */
 const MESSAGE_OVERHEAD_BYTES = 256;
-/** grpc-js keeps the only request of a call, and a copy of it, while the handler has the decoded one. */
-const SINGLE_REQUEST_COPIES = 3;
+/** grpc-js keeps the only request of a call, and a copy of it, beside the decoded request. */
+const SINGLE_REQUEST_COPIES = 2;
 /** A message up to this size is decompressed at once, so that it does not wait for large ones. */
 const SMALL_BYTES_MAX = 16_384;
 
@@ -46,7 +46,7 @@ function afterOtherDecompressions(keyspace: string, step: () => Promise<void>): 
 export type RequestLimits = { readonly requestBytesMax: number; readonly requestStream: boolean };
 
 export type RequestListener = {
-  /** Receives an uncompressed message with its prefix. A stream holds `heldBytesOf` it. */
+  /** Receives an uncompressed message with its prefix. The call holds `heldBytesOf` it. */
   readonly message: (frame: Buffer) => void;
   /** Called once, after the last message or after the reader has ended the call. */
   readonly end: () => void;
@@ -75,7 +75,6 @@ export class RequestReader {
   readonly #call: ServedCall;
   readonly #limits: RequestLimits;
   readonly #listener: RequestListener;
-  readonly #copies: number;
   /** The bytes of the current message that have arrived, including its prefix. */
   #filled = 0;
   #flag = 0;
@@ -91,7 +90,6 @@ export class RequestReader {
     this.#call = call;
     this.#limits = limits;
     this.#listener = listener;
-    this.#copies = limits.requestStream ? 1 : SINGLE_REQUEST_COPIES;
     call.isReceiving = !limits.requestStream;
     call.stream.on('data', this.add).on('end', () => {
       call.guard(() => {
@@ -144,7 +142,7 @@ export class RequestReader {
       this.#reject(status.INTERNAL, 'the request has more than one message');
     } else if (this.#length > this.#limits.requestBytesMax) {
       this.#fail(this.#tooLarge());
-    } else if (this.#call.admitMessage(heldBytesOf(this.#copies * this.#length))) {
+    } else if (this.#call.admitMessage(heldBytesOf(this.#length))) {
       this.#frame = emptyFrame(this.#length);
     } else {
       this.#fail(NO_MEMORY);
@@ -157,11 +155,17 @@ export class RequestReader {
     this.#call.isReceiving = !this.#limits.requestStream;
     this.#call.received();
     if (this.#flag !== 0) this.#decompress(frame.subarray(PREFIX_BYTES));
-    else if (this.#queued === 0) this.#listener.message(frame);
+    else if (this.#queued === 0) this.#deliver(frame);
     else
       this.#enqueue(() => {
-        this.#listener.message(frame);
+        this.#deliver(frame);
       });
+  }
+
+  #deliver(frame: Buffer): void {
+    const copiedBytes = this.#limits.requestStream ? 0 : SINGLE_REQUEST_COPIES * frame.length;
+    if (this.#call.admitMessage(copiedBytes)) this.#listener.message(frame);
+    else this.#fail(NO_MEMORY);
   }
 
   #decompress(compressed: Buffer): void {
@@ -174,9 +178,8 @@ export class RequestReader {
     }
     const { requestBytesMax } = this.#limits;
     const deliver = (message: Buffer): void => {
-      this.#call.release(this.#copies * compressed.length);
-      if (this.#call.admitMessage(this.#copies * message.length))
-        this.#listener.message(framed(message));
+      this.#call.release(compressed.length);
+      if (this.#call.admitMessage(message.length)) this.#deliver(framed(message));
       else this.#fail(NO_MEMORY);
     };
     const decompressLarge = async (): Promise<void> => {

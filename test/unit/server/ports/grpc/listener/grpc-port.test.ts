@@ -176,7 +176,7 @@ describe('GrpcPort', () => {
   });
 
   it('closes the connection that holds the most when the caller memory is exceeded', async () => {
-    const port = await listening({ callerBytes: 55_000 });
+    const port = await listening({ callerBytes: 78_000 });
     await using most = await PartialSender.connect(port);
     most.begin(9_000);
     most.begin(9_000);
@@ -193,7 +193,7 @@ describe('GrpcPort', () => {
 
   it("does not let callers without credentials displace a user's public call", async () => {
     const users = await usersWith(systemClock, [{ name: 'shop', password: 'right' }]);
-    const listener = new GrpcPort({ clock: systemClock, users, memory: new CallerMemory(80_000) });
+    const listener = new GrpcPort({ clock: systemClock, users, memory: new CallerMemory(140_000) });
     open.push(listener);
     addEcho(listener, 'public');
     addEcho(listener, 'private', { usesKeyspace: true });
@@ -217,7 +217,7 @@ describe('GrpcPort', () => {
   });
 
   it('rejects further calls of a connection that nearly fills the caller memory', async () => {
-    const port = await listening({ callerBytes: 100_000 });
+    const port = await listening({ callerBytes: 142_000 });
     await using greedy = await PartialSender.connect(port);
     for (let call = 0; call < 5; call++) greedy.begin(1);
     expect(await greedy.echo(10)).toBe(10);
@@ -227,7 +227,7 @@ describe('GrpcPort', () => {
   });
 
   it('stops counting calls that were finished or cancelled', async () => {
-    const port = await listening({ callerBytes: 60_000 });
+    const port = await listening({ callerBytes: 85_000 });
     await using client = await PartialSender.connect(port);
     for (let call = 0; call < 10; call++) {
       await client.cancel(client.begin(9_000));

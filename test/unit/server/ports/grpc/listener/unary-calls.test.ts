@@ -111,7 +111,6 @@ const HEADERS = 1;
 const RST_STREAM = 3;
 const SETTINGS = 4;
 const GOAWAY = 7;
-const END_STREAM = 1;
 const END_HEADERS = 4;
 
 function http2Frame(type: number, stream: number, payload: readonly number[], flags = 0): Buffer {
