@@ -15,7 +15,6 @@ import (
 	"os"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -31,7 +30,7 @@ func main() {
 	if target == "" {
 		log.Fatal("usage: go run . HOST:PORT, or set ATOMIC_URL")
 	}
-	channel, err := connection.Open(target, grpc.WithDefaultServiceConfig(connection.ServiceConfig))
+	channel, err := connection.Open(target, connection.Retries()...)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -39,7 +38,7 @@ func main() {
 	counters := atomicv1.NewAtomicServiceClient(channel)
 	ctx := context.Background()
 
-	// The request ID makes the retries of the service config safe. Use a new one for each write.
+	// The request ID makes retries safe. Use a new one for each write.
 	views, err := counters.Add(ctx, &atomicv1.AddRequest{Name: "page-views", RequestId: rand.Text()})
 	if err != nil {
 		log.Fatal(err)

@@ -21,6 +21,24 @@ from atomic.v1.atomic_pb2_grpc import AtomicServiceStub
 
 SERVICE_CONFIG = Path(__file__).parent / "../../proto/service-config.json"
 
+# The codes with which gRPC and proxies report a lost server.
+INTERRUPTIONS = ("UNAVAILABLE", "UNKNOWN", "CANCELLED", "INTERNAL")
+
+
+class RepeatInterrupted(grpc.UnaryUnaryClientInterceptor):
+    """Repeats a call whose server died between the response's headers and its status.
+
+    gRPC does not retry such a call. The repeat has the same request, and thus the same request ID.
+    """
+
+    def intercept_unary_unary(self, continuation, client_call_details, request):
+        # Three attempts of at most 30 s end before the servers forget the request ID.
+        for _ in range(3):
+            call = continuation(client_call_details, request)
+            if call.code().name not in INTERRUPTIONS or not call.initial_metadata():
+                break
+        return call
+
 
 def connect(target):
     """Returns a channel, and the metadata that every call must carry.
@@ -41,10 +59,12 @@ def connect(target):
         ("grpc.http2.ping_timeout_ms", 5_000),
     ]
     if url.scheme == "atomicraft":
-        return grpc.insecure_channel(address, options), metadata
-    ca = parse_qs(url.query).get("ca")
-    tls = grpc.ssl_channel_credentials(Path(ca[0]).read_bytes() if ca else None)
-    return grpc.secure_channel(address, tls, options), metadata
+        channel = grpc.insecure_channel(address, options)
+    else:
+        ca = parse_qs(url.query).get("ca")
+        tls = grpc.ssl_channel_credentials(Path(ca[0]).read_bytes() if ca else None)
+        channel = grpc.secure_channel(address, tls, options)
+    return grpc.intercept_channel(channel, RepeatInterrupted()), metadata
 
 
 def main(target):
@@ -52,7 +72,7 @@ def main(target):
     with channel:
         counters = AtomicServiceStub(channel)
 
-        # The request ID makes the retries of the service config safe. Use a new one for each write.
+        # The request ID makes retries safe. Use a new one for each write.
         request = AddRequest(name="page-views", request_id=str(uuid.uuid4()))
         print("page views:", counters.Add(request, metadata=metadata).value)
 

@@ -10,6 +10,7 @@ import { AtomicGrpc } from '../support/counters/atomic-grpc.ts';
 import { codeBlock } from '../support/documents/readme-commands.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
+import { interruptingProxy } from './interrupting-proxy.ts';
 import { djangoInterpreter, goPrograms, pythonPrograms, run, type Command } from './programs.ts';
 
 const ports = leasePorts();
@@ -98,6 +99,18 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
       };
       expect((await outputOf(example, rig.address)).toLowerCase()).toBe(`page views: 1\n${LOGINS}`);
       expect(rejections).toEqual([]);
+    },
+  );
+
+  requires(facility)(
+    'repeats a call that fails after its headers, and counts it once',
+    async () => {
+      const { example } = await programs();
+      await using rig = await AtomicGrpc.start();
+      using proxy = await interruptingProxy(rig.address);
+      expect((await outputOf(example, proxy.address)).toLowerCase()).toBe(
+        `page views: 1\n${LOGINS}`,
+      );
     },
   );
 

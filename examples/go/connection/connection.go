@@ -9,19 +9,50 @@ import (
 	"encoding/base64"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 )
 
-// ServiceConfig has the published timeouts and retry policy.
+// serviceConfig has the published timeouts and retry policy.
 //
 //go:embed service-config.json
-var ServiceConfig string
+var serviceConfig string
+
+// Retries returns the options that retry temporary failures. Every write then needs a request ID.
+func Retries() []grpc.DialOption {
+	return []grpc.DialOption{
+		grpc.WithDefaultServiceConfig(serviceConfig),
+		grpc.WithUnaryInterceptor(repeatInterrupted),
+	}
+}
+
+// repeatInterrupted repeats a call whose server died between the response's headers and its status,
+// which gRPC does not retry. It sends the same request, and thus the same request ID.
+func repeatInterrupted(ctx context.Context, method string, request, response any,
+	channel *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	var err error
+	// Three attempts of at most 30 s end before the servers forget the request ID.
+	for range 3 {
+		var headers metadata.MD
+		err = invoke(ctx, method, request, response, channel, append(options, grpc.Header(&headers))...)
+		if len(headers) == 0 || !slices.Contains(interruptions, status.Code(err)) {
+			break
+		}
+	}
+	return err
+}
+
+// interruptions are the codes with which gRPC and proxies report a lost server.
+var interruptions = []codes.Code{codes.Unavailable, codes.Unknown, codes.Canceled, codes.Internal}
 
 // Open connects to HOST:PORT, atomicraft://USER:PASSWORD@HOST:PORT, or, with TLS,
 // atomicrafts://USER:PASSWORD@HOST:PORT?ca=FILE.

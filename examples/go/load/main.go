@@ -33,7 +33,7 @@ var (
 	pause      = flag.Duration("pause", 10*time.Millisecond, "pause between the calls of one caller")
 	duration   = flag.Duration("duration", 0, "time to run; 0 runs until a signal arrives")
 	requestIDs = flag.Bool("request-ids", true, "send a request ID with each call")
-	retries    = flag.Bool("retries", true, "use the published service config")
+	retries    = flag.Bool("retries", true, "use the published service config, and repeat interrupted calls")
 )
 
 type report struct {
@@ -78,10 +78,10 @@ func main() {
 	}
 }
 
-func connect(withServiceConfig bool) atomicv1.AtomicServiceClient {
+func connect(withRetries bool) atomicv1.AtomicServiceClient {
 	var options []grpc.DialOption
-	if withServiceConfig {
-		options = append(options, grpc.WithDefaultServiceConfig(connection.ServiceConfig))
+	if withRetries {
+		options = connection.Retries()
 	}
 	target := cmp.Or(*address, os.Getenv("ATOMIC_URL"), "127.0.0.1:8300")
 	channel, err := connection.Open(target, options...)
