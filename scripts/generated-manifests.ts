@@ -8,7 +8,6 @@ import {
   installationGuards,
   sharedGuards,
   type Guard,
-  type GuardObject,
 } from '../operator/api/guard-policy.ts';
 import { SCHEMA } from '../operator/api/schema-revision.ts';
 import { chartReadme } from './chart-readme.ts';
@@ -145,7 +144,7 @@ function chartGuards(): string {
  */
 function limitedBinding({ binding }: Guard): string {
   const where = { namespaceSelector: { matchLabels: { [NAMESPACE_LABEL]: '{{ . }}' } } };
-  const spec = { matchResources: where } satisfies GuardObject['spec'];
+  const spec = { matchResources: where } satisfies Partial<Guard['binding']['spec']>;
   const inside = yaml([{ spec }]).split('\n').slice(1).join('\n');
   return `${yaml([binding])}  {{- with .Values.watchNamespace }}\n${inside}  {{- end }}\n`;
 }

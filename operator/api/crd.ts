@@ -1,3 +1,9 @@
+import type {
+  V1CustomResourceColumnDefinition,
+  V1CustomResourceDefinition,
+  V1CustomResourceSubresources,
+  V1ValidationRule,
+} from '@kubernetes/client-node';
 import { ATOMIC_BACKUP, backupSpecSchema, backupStatusSchema } from './atomic-backup.ts';
 import {
   ATOMIC_CLUSTER,
@@ -10,9 +16,12 @@ import {
   recoverySpecSchema,
   recoveryStatusSchema,
 } from './atomic-cluster-recovery.ts';
-import type { ResourceType } from '../controller/kubernetes-object.ts';
+import type { ResourceType, Json, Resource } from '../controller/kubernetes-object.ts';
 import { SCHEMA } from './schema-revision.ts';
-import { strictSchema, structuralSchema } from './structural-schema.ts';
+import { strictSchema, structuralSchema, type StructuralSchema } from './structural-schema.ts';
+
+type Definition = Resource<V1CustomResourceDefinition>;
+type Column = Json<V1CustomResourceColumnDefinition>;
 
 export const CUSTOM_RESOURCES: readonly ResourceType[] = [
   ATOMIC_CLUSTER,
@@ -46,7 +55,7 @@ const RESERVED = ['default', 'kubernetes'];
  */
 const UNOBSERVED = { observedGeneration: 0 };
 
-const clusterRules = [
+const clusterRules: Json<V1ValidationRule[]> = [
   {
     rule: `!self.metadata.name.matches('${GENERATED_SUFFIXES}')`,
     message:
@@ -64,7 +73,7 @@ const clusterRules = [
 ];
 
 /** Returns the CustomResourceDefinition of AtomicCluster, generated from its zod schemas. */
-export function atomicClusterDefinition(revision = SCHEMA.revision): object {
+export function atomicClusterDefinition(revision = SCHEMA.revision): Definition {
   return definitionOf({
     revision,
     resource: ATOMIC_CLUSTER,
@@ -87,7 +96,7 @@ export function atomicClusterDefinition(revision = SCHEMA.revision): object {
   });
 }
 
-export function atomicClusterRecoveryDefinition(revision = SCHEMA.revision): object {
+export function atomicClusterRecoveryDefinition(revision = SCHEMA.revision): Definition {
   return definitionOf({
     revision,
     resource: ATOMIC_CLUSTER_RECOVERY,
@@ -105,7 +114,7 @@ export function atomicClusterRecoveryDefinition(revision = SCHEMA.revision): obj
   });
 }
 
-export function atomicBackupDefinition(revision = SCHEMA.revision): object {
+export function atomicBackupDefinition(revision = SCHEMA.revision): Definition {
   return definitionOf({
     revision,
     resource: ATOMIC_BACKUP,
@@ -122,7 +131,7 @@ export function atomicBackupDefinition(revision = SCHEMA.revision): object {
 }
 
 /** Returns all CustomResourceDefinitions of the operator. */
-export function customResourceDefinitions(revision = SCHEMA.revision): readonly object[] {
+export function customResourceDefinitions(revision = SCHEMA.revision): readonly Definition[] {
   return [
     atomicClusterDefinition(revision),
     atomicClusterRecoveryDefinition(revision),
@@ -135,7 +144,7 @@ export function specJsonSchema(): object {
   return strictSchema(atomicClusterSpecSchema);
 }
 
-const OBJECT_FIELDS = {
+const OBJECT_FIELDS: Readonly<Record<string, StructuralSchema>> = {
   apiVersion: { type: 'string', description: 'Version of the schema of this object.' },
   kind: { type: 'string', description: 'Kind of this object.' },
   metadata: { type: 'object' },
@@ -145,17 +154,17 @@ function definitionOf(definition: {
   readonly revision: number;
   readonly resource: ResourceType;
   readonly shortNames: readonly string[];
-  readonly subresources: object;
-  readonly columns: readonly object[];
+  readonly subresources: Json<V1CustomResourceSubresources>;
+  readonly columns: readonly Column[];
   /** Keywords of the root schema, such as its description and rules. */
-  readonly root: object;
-  readonly spec: object;
-  readonly status: object;
-}): object {
+  readonly root: StructuralSchema;
+  readonly spec: StructuralSchema;
+  readonly status: StructuralSchema;
+}): Definition {
   const { revision, resource, shortNames, subresources, columns, root, spec, status } = definition;
   const { group, version, plural, kind } = resource;
   const properties = { ...OBJECT_FIELDS, spec, status: { ...status, default: UNOBSERVED } };
-  const schema = { type: 'object', ...root, properties };
+  const schema: StructuralSchema = { type: 'object', ...root, properties };
   return {
     apiVersion: 'apiextensions.k8s.io/v1',
     kind: 'CustomResourceDefinition',
@@ -185,14 +194,14 @@ function definitionOf(definition: {
   };
 }
 
-function column(name: string, type: string, jsonPath: string, more: object = {}): object {
+function column(name: string, type: string, jsonPath: string, more: Partial<Column> = {}): Column {
   return { name, type, jsonPath, ...more };
 }
 
 const AGE = column('Age', 'date', '.metadata.creationTimestamp');
-const WIDE = { priority: 1 };
+const WIDE: Partial<Column> = { priority: 1 };
 
-function clusterColumns(): readonly object[] {
+function clusterColumns(): readonly Column[] {
   return [
     column('Replicas', 'integer', '.spec.replicas'),
     column('Ready', 'integer', '.status.readyReplicas'),
@@ -209,7 +218,7 @@ function clusterColumns(): readonly object[] {
   ];
 }
 
-function recoveryColumns(): readonly object[] {
+function recoveryColumns(): readonly Column[] {
   return [
     column('Cluster', 'string', '.spec.clusterName'),
     column('State', 'string', '.status.state'),
@@ -220,7 +229,7 @@ function recoveryColumns(): readonly object[] {
   ];
 }
 
-function backupColumns(): readonly object[] {
+function backupColumns(): readonly Column[] {
   const complete = '.status.conditions[?(@.type=="Complete")]';
   return [
     column('Cluster', 'string', '.spec.clusterName'),

@@ -1,3 +1,15 @@
+import type {
+  V1ClusterRole,
+  V1LabelSelector,
+  V1MatchResources,
+  V1NamedRuleWithOperations,
+  V1PolicyRule,
+  V1ValidatingAdmissionPolicy,
+  V1ValidatingAdmissionPolicyBinding,
+  V1ValidatingAdmissionPolicySpec,
+  V1Validation,
+} from '@kubernetes/client-node';
+import type { Json, Resource } from '../controller/kubernetes-object.ts';
 import { authSecretName, LABELS, OPERATOR, USERS_SECRET_TYPE } from './names.ts';
 import {
   APPROVE_VERB,
@@ -14,14 +26,12 @@ export const APPROVALS_GUARD = 'atomicraft-recovery-approvals';
 export const APPROVER_ROLE = 'atomicraft-recovery-approver';
 
 /** A ValidatingAdmissionPolicy and the binding that activates it. */
-export type Guard = { readonly policy: GuardObject; readonly binding: GuardObject };
-
-export type GuardObject = {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
-  readonly spec: Readonly<Record<string, unknown>>;
+export type Guard = {
+  readonly policy: Resource<V1ValidatingAdmissionPolicy> & { readonly kind: string };
+  readonly binding: Resource<V1ValidatingAdmissionPolicyBinding> & { readonly kind: string };
 };
+
+export type GuardObject = Guard[keyof Guard];
 
 const PART_OF = { 'app.kubernetes.io/part-of': 'atomicraft' };
 
@@ -79,8 +89,8 @@ export function approvalsGuard(): Guard {
 }
 
 /** Returns the ClusterRole for users who may approve recoveries. The operator does not have it. */
-export function approverRole(): object {
-  const rule = (plural: string, verbs: readonly string[]): object => ({
+export function approverRole(): Resource<V1ClusterRole> {
+  const rule = (plural: string, verbs: readonly string[]): Json<V1PolicyRule> => ({
     apiGroups: [ATOMIC_CLUSTER.group],
     resources: [plural],
     verbs,
@@ -141,7 +151,7 @@ function deletionsGuard(): Guard {
 function downgradesGuard(): Guard {
   const revisionOf = (object: string): string =>
     `int(${object}.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('${REVISION_TITLE}', ''))`;
-  const rule = {
+  const rule: Json<V1NamedRuleWithOperations> = {
     ...ruleOf('apiextensions.k8s.io', 'customresourcedefinitions', ['UPDATE']),
     resourceNames: CUSTOM_RESOURCES.map(({ plural, group }) => `${plural}.${group}`),
   };
@@ -229,7 +239,7 @@ function secretsGuard(installation: Installation): Guard {
  */
 function replicasGuards(installation: Installation): readonly Guard[] {
   const { prefix } = installation;
-  const unchanged = (absent: number): readonly object[] => [
+  const unchanged = (absent: number): Json<V1Validation[]> => [
     {
       expression: `object.spec.?replicas.orValue(${absent}) == oldObject.spec.?replicas.orValue(${absent}) || (${isOperator(installation)})`,
       message:
@@ -237,7 +247,7 @@ function replicasGuards(installation: Installation): readonly Guard[] {
       reason: 'Forbidden',
     },
   ];
-  const managed = { matchLabels: { [LABELS.managedBy]: OPERATOR } };
+  const managed: Json<V1LabelSelector> = { matchLabels: { [LABELS.managedBy]: OPERATOR } };
   return [
     guardOf(`${prefix}-replicas`, {
       failurePolicy: 'Ignore',
@@ -268,9 +278,13 @@ function replicasGuards(installation: Installation): readonly Guard[] {
 }
 
 /** The API server's defaults, written out so that a stored policy can be compared with this one. */
-const MATCH_DEFAULTS = { matchPolicy: 'Equivalent', namespaceSelector: {}, objectSelector: {} };
+const MATCH_DEFAULTS: Json<V1MatchResources> = {
+  matchPolicy: 'Equivalent',
+  namespaceSelector: {},
+  objectSelector: {},
+};
 
-function guardOf(name: string, spec: GuardObject['spec']): Guard {
+function guardOf(name: string, spec: Json<V1ValidatingAdmissionPolicySpec>): Guard {
   const apiVersion = 'admissionregistration.k8s.io/v1';
   const metadata = { name, labels: PART_OF };
   return {
@@ -284,7 +298,11 @@ function guardOf(name: string, spec: GuardObject['spec']): Guard {
   };
 }
 
-function ruleOf(group: string, resource: string, operations: readonly string[]): object {
+function ruleOf(
+  group: string,
+  resource: string,
+  operations: readonly string[],
+): Json<V1NamedRuleWithOperations> {
   return {
     apiGroups: [group],
     apiVersions: ['*'],

@@ -1,14 +1,8 @@
 import type { z } from 'zod';
 import { printable } from '../../common/text/printable.ts';
 import { shortened } from '../../common/text/shortened.ts';
-import { structuralSchema } from './structural-schema.ts';
-
-type Limits = {
-  readonly maxLength?: number;
-  readonly maxItems?: number;
-  readonly items?: Limits;
-  readonly properties?: Readonly<Record<string, Limits>>;
-};
+import { isMap } from '../controller/merge-patch.ts';
+import { structuralSchema, type StructuralSchema } from './structural-schema.ts';
 
 /**
  * Returns a function that shortens every string and list of a value to the limits in `schema`. A
@@ -16,14 +10,15 @@ type Limits = {
  * Strings also become printable: a status with an unpaired surrogate would never compare equal.
  */
 export function limiterFor<T>(schema: z.ZodType<T>): (value: T) => T {
-  const limits: Limits = structuralSchema(schema);
+  const limits = structuralSchema(schema);
   return (value) => limited(value, limits) as T;
 }
 
-function limited(value: unknown, limits: Limits = {}): unknown {
+function limited(value: unknown, limits: StructuralSchema = {}): unknown {
   if (typeof value === 'string') return printable(shortened(value, limits.maxLength ?? Infinity));
   if (Array.isArray(value)) {
-    return value.slice(0, limits.maxItems).map((item) => limited(item, limits.items));
+    const items = isMap(limits.items) ? limits.items : {};
+    return value.slice(0, limits.maxItems).map((item) => limited(item, items));
   }
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(

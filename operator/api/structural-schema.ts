@@ -1,13 +1,17 @@
+import type { V1JSONSchemaProps } from '@kubernetes/client-node';
 import { z } from 'zod';
+import type { Json } from '../controller/kubernetes-object.ts';
 
 type Schema = Readonly<Record<string, unknown>>;
+
+export type StructuralSchema = Json<V1JSONSchemaProps>;
 
 /**
  * Converts the input type of a zod schema to a Kubernetes structural schema, with `more` merged in.
  */
-export function structuralSchema(schema: z.ZodType, more: Schema = {}): Schema {
+export function structuralSchema(schema: z.ZodType, more: StructuralSchema = {}): StructuralSchema {
   const plain = adapted({ ...jsonSchema(schema, 'openapi-3.0'), ...more });
-  return withExpandedDefaults(withoutUnions(plain) as Schema);
+  return withExpandedDefaults(withoutUnions(plain) as StructuralSchema);
 }
 
 /**
@@ -88,8 +92,8 @@ function isEmptyOrFalse(schema: unknown): boolean {
  * Expands the default of each object to include the defaults of its fields, because the API server
  * validates an object's default before it applies those.
  */
-function withExpandedDefaults(schema: Schema): Schema {
-  const properties = schema['properties'] as Readonly<Record<string, Schema>> | undefined;
+function withExpandedDefaults(schema: StructuralSchema): StructuralSchema {
+  const { properties } = schema;
   if (properties === undefined) return schema;
   const expanded = Object.fromEntries(
     Object.entries(properties).map(([name, field]) => [name, withExpandedDefaults(field)]),
@@ -99,7 +103,7 @@ function withExpandedDefaults(schema: Schema): Schema {
     ...schema,
     properties: expanded,
     ...('default' in schema && {
-      default: Object.fromEntries(defaults.map(([name, field]) => [name, field['default']])),
+      default: Object.fromEntries(defaults.map(([name, field]) => [name, field.default])),
     }),
   };
 }

@@ -1,7 +1,15 @@
+/** A JSON merge patch of `T`. Every field is optional, `null` removes it, and a list is replaced whole. */
+export type MergePatch<T> = T extends readonly unknown[]
+  ? T
+  : T extends object
+    ? { readonly [K in keyof T]?: MergePatch<T[K]> | null | undefined }
+    : T;
+
 /**
  * Returns the merge patch (RFC 7386) that turns `live` into exactly `desired`. It also removes
  * defaulted fields, which the API server then restores.
  */
+export function replacementPatch<T>(desired: T, live: unknown): MergePatch<T>;
 export function replacementPatch(desired: unknown, live: unknown): unknown {
   if (!isMap(desired) || !isMap(live)) return desired;
   const surplus = Object.keys(live).filter((name) => !Object.hasOwn(desired, name));

@@ -16,6 +16,7 @@ import {
   type ObjectMeta,
   type ResourceType,
 } from '../controller/kubernetes-object.ts';
+import type { MergePatch } from '../controller/merge-patch.ts';
 import type { PodObject } from '../observation/kubernetes-objects.ts';
 import { latestWarning } from '../observation/pods/warning-events.ts';
 import { JOBS, PODS } from '../resources/resource-types.ts';
@@ -183,11 +184,18 @@ export class JobRunner {
     const { resourceVersion, annotations } = job.metadata;
     if (!suspend && annotations?.[ANNOTATIONS.jobState] === text) return true;
     const metadata = { resourceVersion, annotations: { [ANNOTATIONS.jobState]: text } };
-    return this.#patch(JOBS, job, { metadata, ...(suspend && { spec: { suspend } }) });
+    return this.#patch(JOBS, job, {
+      metadata,
+      ...(suspend && ({ spec: { suspend } } satisfies MergePatch<JobObject>)),
+    });
   }
 
   /** Returns false if admission fails, which must not stop the rest of the reconciliation. */
-  async #patch(type: ResourceType, { metadata }: KubernetesObject, body: object): Promise<boolean> {
+  async #patch<T extends KubernetesObject>(
+    type: ResourceType,
+    { metadata }: T,
+    body: NoInfer<MergePatch<T>>,
+  ): Promise<boolean> {
     this.#context.signal?.throwIfAborted();
     try {
       await this.#context.api.patch(type, metadata, { body, fieldManager: OPERATOR });

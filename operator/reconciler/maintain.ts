@@ -6,6 +6,7 @@ import {
   type KubernetesObject,
   type ResourceType,
 } from '../controller/kubernetes-object.ts';
+import type { MergePatch } from '../controller/merge-patch.ts';
 import {
   claimMetadata,
   metadataPatch,
@@ -16,7 +17,7 @@ import { authSecretName, claimName, LABELS, OPERATOR, podName } from '../api/nam
 import { CLAIMS, JOBS, PODS, SECRETS, STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { WriteAttempts } from '../cluster/objects/write-attempts.ts';
 import type { ClusterStores } from './cluster-stores.ts';
-import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
+import type { ClusterObjects, PodObject, ClaimObject } from '../observation/kubernetes-objects.ts';
 import type { Observed } from '../observation/observed.ts';
 import {
   hasLabels,
@@ -117,7 +118,7 @@ async function labelPods(
     if (labels === undefined || view.deleting) continue;
     const same = Object.entries(labels).every(([label, value]) => (live[label] ?? null) === value);
     if (same) continue;
-    const body = { metadata: { uid: view.uid, labels } };
+    const body: MergePatch<PodObject> = { metadata: { uid: view.uid, labels } };
     await attempts.write(nameOf(PODS, { metadata: key }), () =>
       unlessReplaced(() => api.patch(PODS, key, { body })),
     );
@@ -145,7 +146,7 @@ async function markClaims(
     if (!marks && (recorded === undefined || isOwned === owned)) continue;
     const annotations = marks ? ownClaimAnnotations({ namespace, uid }, clusterId) : {};
     const ownerReferences = owned ? [owner] : [];
-    const body = { metadata: { uid, annotations, ownerReferences } };
+    const body: MergePatch<ClaimObject> = { metadata: { uid, annotations, ownerReferences } };
     await attempts.write(nameOf(CLAIMS, { metadata: key }), () =>
       unlessReplaced(() => api.patch(CLAIMS, key, { body })),
     );
@@ -198,7 +199,7 @@ async function relabel(
 ): Promise<void> {
   const changes = metadataPatch(desired, live);
   if (changes === undefined) return;
-  const body = { metadata: { ...changes, uid: live.uid } };
+  const body: MergePatch<KubernetesObject> = { metadata: { ...changes, uid: live.uid } };
   await unlessReplaced(() => api.patch(type, live, { body }));
 }
 

@@ -1,13 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
-import { APPROVALS_GUARD, approvalsGuard, type GuardObject } from '../api/guard-policy.ts';
+import {
+  APPROVALS_GUARD,
+  approvalsGuard,
+  type Guard,
+  type GuardObject,
+} from '../api/guard-policy.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import type { Clock } from '../controller/clock.ts';
-import {
-  keyText,
-  type KubernetesObject,
-  type ManagedFields,
-} from '../controller/kubernetes-object.ts';
+import { keyText, type KubernetesObject } from '../controller/kubernetes-object.ts';
+import { isMap } from '../controller/merge-patch.ts';
 import { ADMISSION_POLICIES, ADMISSION_POLICY_BINDINGS } from '../resources/resource-types.ts';
 
 /** How long a result is cached, which saves requests while a recovery waits for the policy. */
@@ -86,8 +88,8 @@ async function checkGuard(api: KubernetesApi): Promise<GuardState> {
   const key = { name: APPROVALS_GUARD };
   try {
     const [foundPolicy, foundBinding] = await Promise.all([
-      api.get<Found>(ADMISSION_POLICIES, key),
-      api.get<Found>(ADMISSION_POLICY_BINDINGS, key),
+      api.get<Guard['policy']>(ADMISSION_POLICIES, key),
+      api.get<Guard['binding']>(ADMISSION_POLICY_BINDINGS, key),
     ]);
     const why = mismatchOf(policy, foundPolicy) ?? mismatchOf(binding, foundBinding);
     if (why !== undefined) return { type: 'unguarded', why };
@@ -105,35 +107,27 @@ async function checkGuard(api: KubernetesApi): Promise<GuardState> {
 }
 
 /** Returns the latest time at which one of the objects was created or had its spec changed. */
-function lastChange(objects: readonly (Found | undefined)[]): string {
+function lastChange(objects: readonly (KubernetesObject | undefined)[]): string {
   const times = objects.flatMap((object) => {
     const { creationTimestamp = '', managedFields = [] } = object?.metadata ?? {};
-    const changes = managedFields.filter(({ fieldsV1 = {} }) => 'f:spec' in fieldsV1);
+    const changes = managedFields.filter(({ fieldsV1 }) => isMap(fieldsV1) && 'f:spec' in fieldsV1);
     return [creationTimestamp, ...changes.map(({ time = '' }) => time)];
   });
   // The timestamps share one format, so they sort chronologically.
   return times.sort().at(-1) ?? '';
 }
 
-type Found = KubernetesObject & {
-  readonly metadata: {
-    readonly managedFields?: readonly ManagedFields[];
-  };
-  readonly spec?: Readonly<Record<string, unknown>>;
-};
-
 /**
  * Returns how an installed guard object differs from the expected one, or undefined if it matches.
  */
-function mismatchOf(expected: GuardObject, found: Found | undefined): string | undefined {
+function mismatchOf(expected: GuardObject, found: GuardObject | undefined): string | undefined {
   const what = `${expected.kind} ${keyText(expected.metadata)}`;
   if (found === undefined) return `${what} does not exist; ${REMEDY}`;
   if (found.metadata.deletionTimestamp !== undefined) return `${what} is being deleted; ${REMEDY}`;
-  const spec = found.spec ?? {};
-  const fields = [...new Set([...Object.keys(expected.spec), ...Object.keys(spec)])];
-  const differing = fields.filter(
-    (field) => !matchesExpected(field, expected.spec[field], spec[field]),
-  );
+  const wanted: Readonly<Record<string, unknown>> = expected.spec ?? {};
+  const spec: Readonly<Record<string, unknown>> = found.spec ?? {};
+  const fields = [...new Set([...Object.keys(wanted), ...Object.keys(spec)])];
+  const differing = fields.filter((field) => !matchesExpected(field, wanted[field], spec[field]));
   if (differing.length === 0) return undefined;
   return `${what} differs from this version in ${differing.join(', ')}; ${REMEDY}`;
 }

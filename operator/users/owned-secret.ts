@@ -9,7 +9,7 @@ import {
   type OwnerDependencies,
 } from '../cluster/objects/ownership.ts';
 import { referenceTo, type OwnerReference } from '../controller/kubernetes-object.ts';
-import { replacementPatch } from '../controller/merge-patch.ts';
+import { replacementPatch, type MergePatch } from '../controller/merge-patch.ts';
 import { isForeignClaim } from '../observation/group/membership.ts';
 import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
 import { claimView } from '../observation/kubernetes-view.ts';
@@ -92,7 +92,11 @@ export class OwnedSecret {
     );
     if (live === undefined) {
       const owned = { ...metadata, ownerReferences: [owner, ...claims] };
-      this.#live = await api.create(SECRETS, { metadata: owned, type: USERS_SECRET_TYPE, data });
+      this.#live = await api.create<SecretObject>(SECRETS, {
+        metadata: owned,
+        type: USERS_SECRET_TYPE,
+        data,
+      });
       return;
     }
     checkWritable(SECRETS, live, owner);
@@ -109,7 +113,7 @@ export class OwnedSecret {
     const isOwned = isControlledBy(live, owner.uid) && added.length === 0;
     if (isOwned && changes === undefined && isDeepStrictEqual(data, { ...live.data })) return;
     const owners = [owner, ...ownerReferences.filter((one) => one.uid !== owner.uid), ...added];
-    const body = {
+    const body: MergePatch<SecretObject> = {
       metadata: { ...changes, uid, resourceVersion, ownerReferences: owners },
       data: replacementPatch(data, live.data),
     };

@@ -349,7 +349,7 @@ describe('quantities', () => {
         const isValid = await isAccepted(claim);
         expect([size, await verdictsOn({ storage: { size } })]).toEqual([size, unanimous(isValid)]);
         if (!isValid) continue;
-        const stored = (await claim).spec?.resources?.requests?.storage ?? '';
+        const stored = (await claim).spec?.resources?.requests?.['storage'] ?? '';
         const parsed = atomicClusterSpecSchema.parse({ storage: { size } }).storage.size;
         expect([size, quantityBytes(parsed)]).toEqual([size, quantityBytes(stored)]);
       }
@@ -399,7 +399,7 @@ describe('the operator', () => {
     await eventually(`Stalled is ${reason}`, async () => {
       const { items } = await api.list<EventObject>(EVENTS);
       const hasEvent = items.some(
-        (one) => one.regarding.uid === metadata.uid && one.type === 'Warning',
+        (one) => one.regarding?.uid === metadata.uid && one.type === 'Warning',
       );
       return hasEvent && conditionOf(await statusOf(), 'Stalled')?.reason === reason;
     });

@@ -52,7 +52,7 @@ async function ingressOf(settings: object): Promise<unknown> {
     uid: metadata.uid ?? '',
   };
   const policy = networkPolicy({ ...key, spec }, owner, 'operators');
-  return (await api.create<typeof policy>(NETWORK_POLICIES, policy)).spec['ingress'];
+  return (await api.create<typeof policy>(NETWORK_POLICIES, policy)).spec?.ingress;
 }
 
 describe('the NetworkPolicy', () => {

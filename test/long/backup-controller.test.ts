@@ -16,6 +16,7 @@ import { JOBS, PODS, SERVICE_ACCOUNTS } from '../../operator/resources/resource-
 import { podTemplate } from '../../operator/resources/stateful-set.ts';
 import type { JobResult } from '../../common/backup/job-result.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
+import { statefulSetSpec } from '../support/kubernetes/fixtures.ts';
 import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
 import { BareApiServer } from '../cluster/support/bare-api-server.ts';
 
@@ -140,7 +141,7 @@ class Run {
     const tls = { secretName: 'members', mode: 'require' } as const;
     const spec = atomicClusterSpecSchema.parse({});
     const template = podTemplate({ ...metadata, spec, tls, image: 'registry.example/servers:1' });
-    stores.statefulSets.set({ metadata, spec: { template } });
+    stores.statefulSets.set({ metadata, spec: statefulSetSpec({ template }) });
     const clock = { ...systemClock, wallTime: () => new Date(Date.now() + this.aheadMs) };
     const recorder = { event: () => undefined };
     const context = { signal: new AbortController().signal, logger: recordingLogger() };

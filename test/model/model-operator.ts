@@ -443,10 +443,10 @@ export class ModelOperator {
 function mayEvict({ objects, group }: World): boolean {
   const voters = group.voters();
   const sizes = { voters: voters.size, replicas: objects.cluster?.spec.replicas ?? 0 };
-  const { minAvailable } = disruptionBudget({ namespace: 'ns', name: 'c' }, sizes, OWNER).spec;
+  const budget = disruptionBudget({ namespace: 'ns', name: 'c' }, sizes, OWNER);
   const healthy = objects.pods.filter((pod) => pod.ready && !pod.deleting);
   const counted = healthy.filter(({ ordinal }) => voters.has(ordinal));
-  return counted.length > Number(minAvailable);
+  return counted.length > Number(budget.spec?.minAvailable);
 }
 
 function isBoundMeanwhile(action: Action, world: World): boolean {

@@ -1,4 +1,5 @@
 import type { PodObject as RealPod } from '../../operator/observation/kubernetes-objects.ts';
+import { containerStatus } from '../support/kubernetes/fixtures.ts';
 import type { PodObject } from './kubernetes.ts';
 import { FAULTY_TEMPLATES } from './templates.ts';
 
@@ -17,7 +18,7 @@ export function realPod(pod: PodObject): RealPod {
       labels: { 'controller-revision-hash': revision },
       ...(deleting && { deletionTimestamp: '2100-01-01T00:00:00Z' }),
     },
-    spec: node === undefined ? {} : { nodeName: node },
+    spec: { containers: [], nodeName: node },
     status: { conditions, ...(node !== undefined && containersOf(pod, image)) },
   };
 }
@@ -28,10 +29,13 @@ function containersOf({ running }: PodObject, image: string): RealPod['status'] 
     image === 'failing-init' ? waiting('CrashLoopBackOff') : { terminated: { exitCode: 0 } };
   const starting = waiting(image === 'broken' ? FAULTY_TEMPLATES.broken : 'ContainerCreating');
   return {
-    initContainerStatuses: [{ name: 'setup', state: setup }],
+    initContainerStatuses: [containerStatus('setup', { state: setup })],
     containerStatuses: [
-      { name: 'istio-proxy', ready: image !== 'unready-sidecar', state: { running: {} } },
-      { name: 'server', state: running ? { running: {} } : starting },
+      containerStatus('istio-proxy', {
+        ready: image !== 'unready-sidecar',
+        state: { running: {} },
+      }),
+      containerStatus('server', { state: running ? { running: {} } : starting }),
     ],
   };
 }

@@ -9,6 +9,7 @@ import { JOB_POLICIES } from '../../operator/jobs/policies.ts';
 import type { ContainerExit, PodObject } from '../../operator/observation/kubernetes-objects.ts';
 import type { RecoveryObject } from '../../operator/recovery/recovery-object.ts';
 import { CORE_EVENTS, JOBS, PODS } from '../../operator/resources/resource-types.ts';
+import { containerStatus } from '../support/kubernetes/fixtures.ts';
 import { BackupRecoveryWorld } from '../support/operator/backup-recovery-world.ts';
 import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
 import { exitWith, FakeRestoreJobs } from '../support/operator/fake-restore-jobs.ts';
@@ -110,8 +111,8 @@ const exit = (terminated: ContainerExit) => rig.jobs.addPod({ terminated });
 
 function exitBesideProxy(terminated: ContainerExit): PodObject {
   const containerStatuses = [
-    { name: 'proxy', state: { running: {} } },
-    { name: 'job', state: { terminated } },
+    containerStatus('proxy', { state: { running: {} } }),
+    containerStatus('job', { state: { terminated } }),
   ];
   return rig.jobs.addPod({}, { phase: 'Running', containerStatuses });
 }
@@ -307,8 +308,8 @@ it.each([
 ])('takes no second backup if a pod succeeds and then %s', async (_, phase, exitCode, suspends) => {
   await SCENARIOS.backup.start();
   const containerStatuses = [
-    { name: 'proxy', state: { terminated: { exitCode } } },
-    { name: 'job', state: { terminated: SUCCESS } },
+    containerStatus('proxy', { state: { terminated: { exitCode } } }),
+    containerStatus('job', { state: { terminated: SUCCESS } }),
   ];
   rig.jobs.addPod({}, { phase, containerStatuses });
   await rig.poll();

@@ -195,12 +195,12 @@ describe('an operator with many clusters', () => {
     const size = '2Gi';
     const sizes = () => {
       const claims = kubernetes.api.peekAll<ClaimObject>(CLAIMS);
-      return claims.map(({ spec }) => spec?.resources?.requests?.storage);
+      return claims.map(({ spec }) => spec?.resources?.requests?.['storage']);
     };
     const pods = () => kubernetes.api.peekAll(PODS).map(({ metadata }) => metadata.uid);
     const claimSize = () => {
       const [set] = kubernetes.api.peekAll<StatefulSetObject>(STATEFUL_SETS);
-      return set?.spec?.volumeClaimTemplates?.[0]?.spec?.resources?.requests?.storage;
+      return set?.spec?.volumeClaimTemplates?.[0]?.spec?.resources?.requests?.['storage'];
     };
 
     it('expands the volumes and recreates the StatefulSet without restarting pods', async () => {

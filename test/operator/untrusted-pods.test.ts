@@ -130,7 +130,7 @@ describe('a cluster with an invalid status', () => {
     kubernetes.applyClusters(1, { version: '1.0.1' });
     await clock.advance(6 * SECOND_MS);
     const { template } = kubernetes.api.peek<StatefulSetObject>(STATEFUL_SETS, CLUSTER)?.spec ?? {};
-    expect(template?.spec?.containers?.[0]?.image).toMatch(/:1\.0\.1$/);
+    expect(template?.spec?.containers[0]?.image).toMatch(/:1\.0\.1$/);
   });
 });
 

@@ -94,7 +94,7 @@ async function createSecret(
   const own = ownedMetadata(cluster, owner, authSecretName(cluster.name));
   const metadata = withCustomMetadata(own, commonMetadata);
   try {
-    await api.create(SECRETS, { metadata, stringData: { secret } });
+    await api.create<SecretObject>(SECRETS, { metadata, stringData: { secret } });
     return true;
   } catch (error) {
     if (error instanceof ApiError && error.reason === 'AlreadyExists') return false;

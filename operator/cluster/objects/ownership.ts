@@ -9,6 +9,7 @@ import {
   type ResourceType,
 } from '../../controller/kubernetes-object.ts';
 import { ANNOTATIONS, commonLabels, hasOwnershipLabels, OPERATOR } from '../../api/names.ts';
+import type { MergePatch } from '../../controller/merge-patch.ts';
 import { isContained, type DesiredObject } from './desired-objects.ts';
 import { checkGatedFields } from './gated-fields.ts';
 
@@ -172,8 +173,10 @@ export async function adopt(
   const { uid, resourceVersion, ownerReferences = [] } = object.metadata;
   const others = ownerReferences.filter((one) => one.uid !== owner.uid);
   const labels = commonLabels(owner.name);
-  const metadata = { uid, resourceVersion, labels, ownerReferences: [...others, owner] };
-  await api.patch(type, object.metadata, { body: { metadata }, fieldManager: OPERATOR });
+  const body: MergePatch<KubernetesObject> = {
+    metadata: { uid, resourceVersion, labels, ownerReferences: [...others, owner] },
+  };
+  await api.patch(type, object.metadata, { body, fieldManager: OPERATOR });
 }
 
 /**

@@ -27,7 +27,7 @@ export function sidecarProblemOf(pod: PodObject): string | undefined {
   const { initContainerStatuses = [], containerStatuses = [] } = pod.status ?? {};
   const unready = [...initContainerStatuses, ...containerStatuses].filter(
     ({ name, ready, state }) =>
-      name !== CONTAINERS.server && ready !== true && state?.terminated?.exitCode !== 0,
+      name !== CONTAINERS.server && !ready && state?.terminated?.exitCode !== 0,
   );
   const [first] = unready;
   return first && (firstFailure('container', unready) ?? `container ${first.name} is not ready`);

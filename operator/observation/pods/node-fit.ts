@@ -44,7 +44,7 @@ function tolerates(toleration: Toleration, taint: Taint): boolean {
 
 function matches({ metadata }: NodeObject, selector: NodeSelector | undefined): boolean {
   if (selector === undefined) return true;
-  return (selector.nodeSelectorTerms ?? []).some(
+  return selector.nodeSelectorTerms.some(
     ({ matchExpressions = [], matchFields = [] }) =>
       matchExpressions.length + matchFields.length > 0 &&
       matchExpressions.every((one) => satisfies(metadata.labels?.[one.key], one)) &&

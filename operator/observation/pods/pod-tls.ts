@@ -66,7 +66,7 @@ export function desiredTls(
   // The first pods wait for the Secret, so that a new cluster never starts in plaintext.
   if (statefulSet === undefined && pods.length === 0) return { secretName, mode };
   // A recreated StatefulSet continues from the settings of the pods that it adopts.
-  const specs = statefulSet ? [statefulSet.spec?.template?.spec] : pods.map(({ spec }) => spec);
+  const specs = statefulSet ? [statefulSet.spec?.template.spec] : pods.map(({ spec }) => spec);
   const [present] = specs.flatMap((spec) => currentTls(spec) ?? []);
   if (!isUsable(certificate)) return present;
   const allUseTls =

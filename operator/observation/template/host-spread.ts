@@ -39,7 +39,7 @@ export function withPreferredHosts(spec: AtomicClusterSpec): AtomicClusterSpec {
 }
 
 function isApplied({ cluster, statefulSet, pods }: ClusterObjects): boolean {
-  const specs = statefulSet ? [statefulSet.spec?.template?.spec] : pods.map(({ spec }) => spec);
+  const specs = statefulSet ? [statefulSet.spec?.template.spec] : pods.map(({ spec }) => spec);
   return specs.some((spec) => requiresOwnNode(cluster.metadata.name, spec?.affinity));
 }
 

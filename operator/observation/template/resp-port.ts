@@ -12,7 +12,7 @@ export function exposesResp(
 ): boolean {
   // The first pods of a cluster get the template of the spec.
   if (statefulSet === undefined && pods.length === 0) return resp.enabled;
-  const specs = [statefulSet?.spec?.template?.spec, ...pods.map(({ spec }) => spec)];
+  const specs = [statefulSet?.spec?.template.spec, ...pods.map(({ spec }) => spec)];
   const ports = specs.flatMap((spec) => serverContainerOf(spec)?.ports ?? []);
   return resp.enabled && ports.some(({ containerPort }) => containerPort === PORTS.resp);
 }

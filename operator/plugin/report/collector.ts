@@ -190,7 +190,7 @@ export class Collector {
     container: string,
     filter: LineFilter,
   ): Promise<void> {
-    this.images[keyText(pod.metadata)] = pod.spec?.containers?.find(
+    this.images[keyText(pod.metadata)] = pod.spec?.containers.find(
       ({ name }) => name === container,
     )?.image;
     const read = async (path: string, previous: boolean): Promise<void> => {

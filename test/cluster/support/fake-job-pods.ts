@@ -40,7 +40,7 @@ export class FakeJobPods {
 
   /** Returns undefined for a member's pod, and for one whose claim is not in the cache yet. */
   #execute({ spec }: PodObject): JobResult | undefined {
-    const args = spec?.containers?.find(({ name }) => name === CONTAINERS.job)?.args;
+    const args = spec?.containers.find(({ name }) => name === CONTAINERS.job)?.args;
     if (args === undefined) return undefined;
     const listed = destinationResult(args, this.newest);
     if (listed !== undefined) return listed;

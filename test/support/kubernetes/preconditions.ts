@@ -1,4 +1,3 @@
-import type { Preconditions } from '../../../operator/controller/api-client.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import type {
   KubernetesObject,
@@ -15,7 +14,7 @@ export function rejection(code: number, reason: string, message: string): ApiErr
  */
 export function mustHold(
   { metadata }: KubernetesObject,
-  { uid, resourceVersion }: Preconditions,
+  { uid, resourceVersion }: Pick<ObjectMeta, 'uid' | 'resourceVersion'>,
 ): void {
   if (uid !== undefined && uid !== metadata.uid) {
     throw rejection(409, 'Conflict', `the uid of ${metadata.name} is ${metadata.uid ?? ''}`);
@@ -28,7 +27,7 @@ export function mustHold(
 /** Checks the preconditions of a write, where a wrong uid is an invalid attempt to change it. */
 export function mustBeNewest(
   object: KubernetesObject,
-  { uid, resourceVersion }: Preconditions,
+  { uid, resourceVersion }: Pick<ObjectMeta, 'uid' | 'resourceVersion'>,
 ): void {
   if (resourceVersion !== undefined) mustHold(object, { resourceVersion });
   if (uid !== undefined && uid !== object.metadata.uid) {

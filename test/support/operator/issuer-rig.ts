@@ -8,6 +8,7 @@ import { SECRETS } from '../../../operator/resources/resource-types.ts';
 import { tlsPartsIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
 import { certificateTexts, type TlsParts } from '../../../common/security/tls-identity.ts';
 import { FakeClock } from '../kubernetes/fake-clock.ts';
+import { containerStatus } from '../kubernetes/fixtures.ts';
 import { FakeKubernetes } from './fake-kubernetes.ts';
 
 export const ISSUED = 'c-issued-tls';
@@ -127,8 +128,8 @@ export class IssuerRig {
     const state = this.isRunning ? { running: {} } : {};
     return {
       metadata: CLUSTER,
-      spec: { volumes: [{ name: 'tls', secret: { secretName } }] },
-      status: { containerStatuses: [{ name: 'server', state }] },
+      spec: { containers: [], volumes: [{ name: 'tls', secret: { secretName } }] },
+      status: { containerStatuses: [containerStatus('server', { state })] },
     };
   }
 }

@@ -134,7 +134,7 @@ describe('EventRecorder', () => {
     const other = { ...REGARDING, metadata: { ...REGARDING.metadata, name: 'b', uid: 'uid-b' } };
     for (let at = 0; at <= 25; at++) await record({ note: `event ${at}` });
     await record({ regarding: other });
-    const names = events().map(({ regarding }) => regarding.name);
+    const names = events().map(({ regarding }) => regarding?.name);
     expect(names).toEqual([...Array<string>(25).fill('a'), 'b']);
   });
 

@@ -156,7 +156,11 @@ describe('the update revision', () => {
   const set: StatefulSetObject = { metadata: { ...CLUSTER, generation: 2 } };
 
   it('is known only once the controller has observed the newest template', () => {
-    const status = (observedGeneration: number) => ({ observedGeneration, updateRevision: 'c-2' });
+    const status = (observedGeneration: number) => ({
+      replicas: 0,
+      observedGeneration,
+      updateRevision: 'c-2',
+    });
     expect(statefulSetView({ ...set, status: status(1) })?.updateRevision).toBeUndefined();
     expect(statefulSetView({ ...set, status: status(2) })?.updateRevision).toBe('c-2');
     expect(statefulSetView(set)?.updateRevision).toBeUndefined();

@@ -263,7 +263,10 @@ describe('the public certificate', () => {
     const pods = [0, 1].map((ordinal) => {
       const one = pod(ordinal, 'require');
       const added = ordinal < mounting ? [{ name: PUBLIC_TLS_VOLUME }] : [];
-      return { ...one, spec: { ...one.spec, volumes: [...(one.spec?.volumes ?? []), ...added] } };
+      return {
+        ...one,
+        spec: { containers: [], ...one.spec, volumes: [...(one.spec?.volumes ?? []), ...added] },
+      };
     });
     await certificate.compare(pods, replicas);
     expect(certificate.view?.risksPublic).toBe(risksPublic);

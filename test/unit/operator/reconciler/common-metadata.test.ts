@@ -108,7 +108,7 @@ describe('spec.commonMetadata', () => {
     rig.configure({}, { ...MONITORED, commonMetadata });
     await rig.poll();
     for (const metadata of Object.values(objects())) expect(metadata).toMatchObject(commonMetadata);
-    expect(statefulSet()?.spec?.template?.metadata).toMatchObject(commonMetadata);
+    expect(statefulSet()?.spec?.template.metadata).toMatchObject(commonMetadata);
 
     await rig.stop();
     rig.configure({}, MONITORED);
@@ -125,7 +125,7 @@ describe('spec.commonMetadata', () => {
       {},
       { commonMetadata, pod: own, storage: own, serviceAccount: own, service },
     );
-    expect(statefulSet()?.spec?.template?.metadata).toMatchObject(own);
+    expect(statefulSet()?.spec?.template.metadata).toMatchObject(own);
     expect(rig.api.peekAll(types.CLAIMS)).toMatchObject([{ metadata: own }]);
     expect(rig.api.peek(types.SERVICE_ACCOUNTS, CLUSTER)?.metadata).toMatchObject(own);
     expect(rig.api.peek(types.SERVICES, CLUSTER)?.metadata).toMatchObject(service);

@@ -35,7 +35,7 @@ beforeEach(() => {
 afterEach(() => operator.stop());
 
 const statefulSet = () => kubernetes.api.peek<StatefulSetObject>(STATEFUL_SETS, CLUSTER);
-const image = () => statefulSet()?.spec?.template?.spec?.containers?.[0]?.image;
+const image = () => statefulSet()?.spec?.template.spec?.containers[0]?.image;
 
 async function settleOn(spec: object): Promise<void> {
   kubernetes.applyClusters(1, spec);

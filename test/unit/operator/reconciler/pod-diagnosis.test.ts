@@ -5,6 +5,7 @@ import type { Observed } from '../../../../operator/observation/observed.ts';
 import { PodDiagnosis } from '../../../../operator/reconciler/pod-diagnosis.ts';
 import { CORE_EVENTS, PODS } from '../../../../operator/resources/resource-types.ts';
 import { FakeApiServer } from '../../../support/kubernetes/fake-api-server.ts';
+import { statefulSetSpec } from '../../../support/kubernetes/fixtures.ts';
 import { claim, observed, pod, spec } from '../../../support/operator/observed.ts';
 
 const PRIORITY = 'pods "c-0" is forbidden: no PriorityClass with name typo was found';
@@ -33,9 +34,13 @@ beforeEach(() => {
 });
 
 function diagnose(more: Partial<Observed>, nowMs = 0) {
-  const template = { metadata: { labels: {}, annotations: {} }, spec: {} };
+  const template = { metadata: { labels: {}, annotations: {} }, spec: { containers: [] } };
   const observation = { ...observed(3, more), template, addresses: new Map<number, string>() };
-  return diagnosis.diagnose(observation, { metadata: { name: 'c' }, spec: { template } }, nowMs);
+  return diagnosis.diagnose(
+    observation,
+    { metadata: { name: 'c' }, spec: statefulSetSpec({ template }) },
+    nowMs,
+  );
 }
 
 describe('PodDiagnosis', () => {

@@ -100,7 +100,11 @@ it('reads the volumes of a majority whose pods cannot run, and uses them in the 
   });
 
   // The pod has now been scheduled, so the reader must release its volume.
-  const waiting = { ...podOf(1), spec: { nodeName: 'node-1' }, status: { phase: 'Pending' } };
+  const waiting = {
+    ...podOf(1),
+    spec: { containers: [], nodeName: 'node-1' },
+    status: { phase: 'Pending' },
+  };
   run.kubernetes.api.put(PODS, waiting);
   await run.clock.advance(5 * SECONDS);
   expect(jobs()).toHaveLength(1);

@@ -45,7 +45,7 @@ describe('the pod template', () => {
 
   it('disables TLS explicitly, because servers without certificates would not start otherwise', async () => {
     const spec: PodSpec = podTemplate(source()).spec;
-    const [, ...flags] = spec.containers?.[0]?.args ?? [];
+    const [, ...flags] = spec.containers[0]?.args ?? [];
     const argv = flags.map((flag) => flag.replace('$(POD_NAME)', 'counters-0'));
     const parsed = await parseServerFlags(argv, '1.0.0');
     expect(parsed).toMatchObject({
@@ -141,7 +141,7 @@ describe('the disruption budget', () => {
     [5, 3, 3],
   ])('of %d voters with %d desired has minAvailable %d', (voters, replicas, kept) => {
     const budget = disruptionBudget(CLUSTER, { voters, replicas }, OWNER);
-    expect(budget.spec['minAvailable']).toBe(kept);
+    expect(budget.spec?.minAvailable).toBe(kept);
   });
 });
 

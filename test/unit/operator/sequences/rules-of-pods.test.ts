@@ -6,6 +6,7 @@ import type { Observed, PodView } from '../../../../operator/observation/observe
 import { withImageProblem } from '../../../../operator/observation/pods/pod-causes.ts';
 import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step.ts';
 import { podTemplate, rulesText } from '../../../../operator/resources/stateful-set.ts';
+import { containerStatus } from '../../../support/kubernetes/fixtures.ts';
 import {
   brokenPod,
   claim,
@@ -58,7 +59,7 @@ describe("the servers' flag", () => {
 
   it('is named as the cause if the image is too old for it', () => {
     const terminated = { exitCode: 64, message: "unknown flag '--sequences=[]'" };
-    const status = { containerStatuses: [{ name: 'server', state: { terminated } }] };
+    const status = { containerStatuses: [containerStatus('server', { state: { terminated } })] };
     expect(withImageProblem(brokenPod(0), { metadata: { name: 'c-0' }, status })).toMatchObject({
       hasOldImage: true,
       problem: expect.stringContaining('remove spec.sequences'),

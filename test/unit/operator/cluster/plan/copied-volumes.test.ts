@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { withForeignData } from '../../../../../operator/observation/pods/pod-causes.ts';
+import { containerStatus } from '../../../../support/kubernetes/fixtures.ts';
 import {
   brokenPod,
   claim,
@@ -17,7 +18,7 @@ const FILLED =
 
 function crashing(error: string) {
   const lastState = { terminated: { exitCode: 64, message: `atomic-server: ${error}\n` } };
-  const status = { containerStatuses: [{ name: 'server', lastState }] };
+  const status = { containerStatuses: [containerStatus('server', { lastState })] };
   return withForeignData(brokenPod(0), { metadata: { name: 'c-0' }, status });
 }
 

@@ -4,6 +4,7 @@ import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { claimView, statefulSetView } from '../../../../../operator/observation/kubernetes-view.ts';
 import type { ClaimView, Observed } from '../../../../../operator/observation/observed.ts';
 import { newClaimMetadata } from '../../../../../operator/resources/custom-metadata.ts';
+import { statefulSetSpec } from '../../../../support/kubernetes/fixtures.ts';
 import {
   brokenPod,
   claim,
@@ -97,7 +98,7 @@ it.each(['fast', undefined])(
       spec: { storageClassName: 'approved' },
     };
     const cluster = { metadata: { name: 'c' } };
-    const set = { ...cluster, spec: { volumeClaimTemplates: [substituted] } };
+    const set = { ...cluster, spec: statefulSetSpec({ volumeClaimTemplates: [substituted] }) };
     const unread = { volumes: undefined, nodes: undefined, nodesByName: undefined };
     const objects = { cluster, statefulSet: set, pods: [], claims: [], ...unread };
     const { storageClass, namedClass } = claimView(objects, substituted) ?? {};

@@ -5,23 +5,19 @@ import {
   type PodObject,
 } from '../../../../../operator/observation/kubernetes-objects.ts';
 import { podView } from '../../../../../operator/observation/kubernetes-view.ts';
+import { containerStatus } from '../../../../support/kubernetes/fixtures.ts';
 
-const running = (name: string, ready = true): ContainerStatus => ({
-  name,
-  ready,
-  state: { running: {} },
-});
-const waiting = (name: string, reason: string): ContainerStatus => ({
-  name,
-  state: { waiting: { reason } },
-});
+const running = (name: string, ready = true): ContainerStatus =>
+  containerStatus(name, { ready, state: { running: {} } });
+const waiting = (name: string, reason: string): ContainerStatus =>
+  containerStatus(name, { state: { waiting: { reason } } });
 
 function pending(
   containerStatuses: readonly ContainerStatus[],
   initContainerStatuses: readonly ContainerStatus[] = [],
 ): PodObject {
   const status = { phase: 'Pending', containerStatuses, initContainerStatuses };
-  return { metadata: { name: 'c-0' }, spec: { nodeName: 'node' }, status };
+  return { metadata: { name: 'c-0' }, spec: { containers: [], nodeName: 'node' }, status };
 }
 
 const viewOf = (pod: PodObject) => podView('c', pod, new Date(0));
@@ -55,7 +51,7 @@ describe('a pod with other containers', () => {
   });
 
   it('names an unready native sidecar, but not a completed init container', () => {
-    const completed = { name: 'setup', state: { terminated: { exitCode: 0 } } };
+    const completed = containerStatus('setup', { state: { terminated: { exitCode: 0 } } });
     const pod = pending([running('server')], [completed, running('proxy', false)]);
     expect(viewOf(pod)?.sidecarProblem).toBe('container proxy is not ready');
   });

@@ -12,7 +12,7 @@ type Setting = {
   /** Differences of the node `a`, which runs two members, and of `c`, which runs none. */
   readonly own?: Partial<NodeObject>;
   readonly free?: Partial<NodeObject>;
-  readonly pod?: PodSpec;
+  readonly pod?: Partial<PodSpec>;
   readonly volume?: VolumeObject['spec'];
 };
 
@@ -29,7 +29,7 @@ function objectsOf({ own, free, pod, volume = {} }: Setting): ClusterObjects {
     statefulSet: undefined,
     pods: ['a', 'a', 'b'].map((nodeName, ordinal) => ({
       metadata: { name: `c-${String(ordinal)}`, labels: { [ZONE_LABEL]: 'copied' } },
-      spec: { ...pod, nodeName },
+      spec: { containers: [], ...pod, nodeName },
     })),
     claims: [0, 2].map((ordinal) => ({
       metadata: { name: `data-c-${String(ordinal)}` },
@@ -77,7 +77,7 @@ describe('a pod that shares its node', () => {
 
   it.each<[string, Setting]>([
     ['a node-bound volume', volumeOn(HOST_LABEL, 'a')],
-    ['a host path', { volume: { hostPath: {} } }],
+    ['a host path', { volume: { hostPath: { path: '/data' } } }],
     ['a volume in its own zone', volumeOn(ZONE_LABEL, 'zone-a')],
     ['a cordon', { free: { spec: { unschedulable: true } } }],
     ['a cordon on its own node', { own: { spec: { unschedulable: true } } }],

@@ -9,6 +9,7 @@ import { ClusterStores } from '../../../../../operator/reconciler/cluster-stores
 import { commonLabels } from '../../../../../operator/api/names.ts';
 import { messageOf } from '../../../../../common/model/error.ts';
 import { parseServerFlags } from '../../../../../server/config/server-options.ts';
+import { containerStatus } from '../../../../support/kubernetes/fixtures.ts';
 import { brokenPod, pod, spec } from '../../../../support/operator/observed.ts';
 
 const TIME = '2030-01-01T00:00:00Z';
@@ -22,7 +23,11 @@ const metadata = {
 
 const exited = (name: string, exit: object): PodObject => ({
   metadata,
-  status: { containerStatuses: [{ name, lastState: { terminated: { exitCode: 1, ...exit } } }] },
+  status: {
+    containerStatuses: [
+      containerStatus(name, { lastState: { terminated: { exitCode: 1, ...exit } } }),
+    ],
+  },
 });
 const disrupted = (reason: string): PodObject => ({
   metadata,

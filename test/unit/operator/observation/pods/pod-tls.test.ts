@@ -11,6 +11,7 @@ import { jobLabels } from '../../../../../operator/api/names.ts';
 import { podTemplate } from '../../../../../operator/resources/stateful-set.ts';
 import type { PodTls } from '../../../../../operator/resources/tls.ts';
 import { isPodOf } from '../../../../../operator/observation/pods/cluster-pod.ts';
+import { statefulSetSpec } from '../../../../support/kubernetes/fixtures.ts';
 
 const CLUSTER = { namespace: 'demo', name: 'counters' };
 const cluster = { metadata: CLUSTER };
@@ -37,7 +38,10 @@ function desired(
   live: Live,
   certificate: CertificateView | undefined,
 ): PodTls | undefined {
-  const statefulSet = { metadata: CLUSTER, spec: { template: { spec: podSpec(live.template) } } };
+  const statefulSet = {
+    metadata: CLUSTER,
+    spec: statefulSetSpec({ template: { spec: podSpec(live.template) } }),
+  };
   const pods = live.pods.map((tls) => ({ metadata: CLUSTER, spec: podSpec(tls) }));
   return desiredTls({ cluster, statefulSet, pods }, specOf(mode), certificate);
 }
@@ -51,9 +55,12 @@ describe('the TLS settings of pods', () => {
     const member = { metadata: { name: 'counters-0' }, spec: podSpec(REQUIRE) };
     const reader = {
       metadata: { ...CLUSTER, labels: jobLabels('counters', 'reader', 'job') },
-      spec: {},
+      spec: { containers: [] },
     };
-    const statefulSet = { metadata: CLUSTER, spec: { template: { spec: member.spec } } };
+    const statefulSet = {
+      metadata: CLUSTER,
+      spec: statefulSetSpec({ template: { spec: member.spec } }),
+    };
     const observed = (...pods: PodObject[]) => pods.filter((pod) => isPodOf('counters', pod));
     const objects = { cluster, statefulSet, pods: observed(member, reader) };
     expect(desiredTls(objects, specOf('Require'), GOOD)).toEqual(REQUIRE);

@@ -4,6 +4,7 @@ import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { observedFacts } from '../../../../../operator/observation/evidence.ts';
 import type { PodObject } from '../../../../../operator/observation/kubernetes-objects.ts';
 import { withVolumeAccess } from '../../../../../operator/observation/pods/volume-access.ts';
+import { containerStatus } from '../../../../support/kubernetes/fixtures.ts';
 import {
   brokenPod,
   facts,
@@ -21,7 +22,9 @@ function exited(code: string, started = false): PodObject {
       securityContext: { runAsUser: 1, runAsGroup: 2000 },
       containers: [{ name: 'server', securityContext: { runAsUser: 1000 } }],
     },
-    status: { containerStatuses: [{ name: 'server', started, lastState: { terminated } }] },
+    status: {
+      containerStatuses: [containerStatus('server', { started, lastState: { terminated } })],
+    },
   };
 }
 

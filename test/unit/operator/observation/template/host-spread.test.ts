@@ -3,6 +3,7 @@ import { mustDeferHostSpread } from '../../../../../operator/observation/templat
 import type { ClusterObjects } from '../../../../../operator/observation/kubernetes-objects.ts';
 import { HOST_LABEL } from '../../../../../operator/api/names.ts';
 import { affinityOf } from '../../../../../operator/resources/spread.ts';
+import { statefulSetSpec } from '../../../../support/kubernetes/fixtures.ts';
 import { spec } from '../../../../support/operator/observed.ts';
 
 const REQUIRED = { disruption: { spread: { hosts: 'Required' } } };
@@ -17,7 +18,7 @@ function objects(nodes: readonly string[], more: Partial<ClusterObjects> = {}): 
     statefulSet: { metadata: { name: 'c' } },
     pods: nodes.map((nodeName, ordinal) => ({
       metadata: { name: nameOf(ordinal) },
-      spec: nodeName === '' ? {} : { nodeName },
+      spec: { containers: [], ...(nodeName !== '' && { nodeName }) },
     })),
     claims: [{ metadata: { name: 'data-c-0' }, spec: { volumeName: 'v' } }],
     volumes: undefined,
@@ -38,8 +39,8 @@ function known(nodes: number, key: string): Partial<ClusterObjects> {
 }
 
 describe('hosts: Required', () => {
-  const template = { spec: { affinity: affinityOf('c', spec(REQUIRED)) ?? {} } };
-  const applied = { statefulSet: { metadata: { name: 'c' }, spec: { template } } };
+  const template = { spec: { containers: [], affinity: affinityOf('c', spec(REQUIRED)) ?? {} } };
+  const applied = { statefulSet: { metadata: { name: 'c' }, spec: statefulSetSpec({ template }) } };
   const shared = ['a', 'a', 'b'];
 
   it.each<[string, ClusterObjects, boolean]>([

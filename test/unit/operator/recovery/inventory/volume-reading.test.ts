@@ -4,14 +4,15 @@ import { readingOf } from '../../../../../operator/recovery/inventory/volume-rea
 import { peerId } from '../../../../../operator/api/names.ts';
 import { inspectDataPath } from '../../../../../server/data-dir/inspect-disk.ts';
 import { stateOf } from '../../../../../operator/observation/jobs/job-state.ts';
+import { containerStatus } from '../../../../support/kubernetes/fixtures.ts';
 
 const ENDED = 'the pod ended without a result';
 const CLUSTER = { namespace: 'ns', name: 'c' };
 
 function terminatedPod(message: string, exitCode = 0): PodObject {
   const containerStatuses = [
-    { name: 'istio-proxy', state: { running: {} } },
-    { name: 'reader', state: { terminated: { exitCode, message } } },
+    containerStatus('istio-proxy', { state: { running: {} } }),
+    containerStatus('reader', { state: { terminated: { exitCode, message } } }),
   ];
   return { metadata: { name: 'c-reader-1' }, status: { phase: 'Succeeded', containerStatuses } };
 }
