@@ -294,7 +294,7 @@ module.exports = {
       comment: 'The controller runtime does not depend on the resources of this operator.',
       from: '^operator/controller/',
       allowed: ['^common/logging/logger\\.ts$', '^common/process/metrics-registry\\.ts$'],
-      packages: ['@kubernetes/client-node', '@prometheus-io/client'],
+      packages: ['@kubernetes/client-node', '@prometheus-io/client', 'undici'],
     }),
     layer({
       name: 'operator',

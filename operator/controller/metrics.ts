@@ -1,6 +1,6 @@
 import { Counter, Gauge, Histogram, type Registry } from '@prometheus-io/client';
 import { createProcessRegistry } from '../../common/process/metrics-registry.ts';
-import type { RequestObserver } from './api-client.ts';
+import type { RequestObserver } from './api-transport.ts';
 import type { ReconcileMetrics } from './controller.ts';
 import type { EventMetrics } from './event-recorder.ts';
 import type { ReflectorMetrics } from './reflector.ts';
