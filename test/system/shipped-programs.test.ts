@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { execPath } from 'node:process';
 import { bundleProgram } from '../../scripts/bundle-programs.ts';
 import { packageVersion } from '../../common/process/version.ts';
@@ -32,3 +33,11 @@ it.each(['atomic-server', 'atomic', 'atomic-operator'] as const)(
     expect({ stdout, stderr }).toEqual({ stdout: `${packageVersion()}\n`, stderr: '' });
   },
 );
+
+it('installs the bundled plugin as kubectl-atomic', async () => {
+  const program = await bundleProgram('plugin');
+  const manifest: unknown = JSON.parse(readFileSync('package.json', 'utf8'));
+  expect(manifest).toMatchObject({ bin: { 'kubectl-atomic': `./${program}` } });
+  const { stdout, stderr } = spawnSync(execPath, [program, 'version'], { encoding: 'utf8' });
+  expect({ stdout, stderr }).toEqual({ stdout: `${packageVersion()}\n`, stderr: '' });
+});
