@@ -1,4 +1,4 @@
-// Counts a page view and applies a rate limit, with stock gRPC.
+// Counts a page view, applies a rate limit and sends a batch, with stock gRPC.
 //
 //	go generate ./...   # requires buf
 //	go run . 127.0.0.1:8300
@@ -57,5 +57,25 @@ func main() {
 			log.Fatal(err)
 		}
 		fmt.Println("login allowed:", login.GetApplied())
+	}
+
+	// One call for up to 128 independent operations, with one request ID for all of them.
+	buttons := []string{"like", "share", "like"}
+	batch := &atomicv1.BatchRequest{RequestId: rand.Text()}
+	for _, button := range buttons {
+		add := &atomicv1.AddRequest{Name: "clicks/gopher/" + button}
+		batch.Operations = append(batch.Operations, &atomicv1.Operation{Request: &atomicv1.Operation_Add{Add: add}})
+	}
+	clicks, err := counters.Batch(ctx, batch)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for i, result := range clicks.GetResults() {
+		// An operation can fail although the call has succeeded.
+		if failure := result.GetFailure(); failure != nil {
+			fmt.Println(buttons[i], "failed:", failure.GetMessage())
+		} else {
+			fmt.Println(buttons[i], "clicks:", result.GetAdd().GetValue())
+		}
 	}
 }

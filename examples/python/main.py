@@ -1,4 +1,4 @@
-"""Counts a page view and applies a rate limit, with stock gRPC.
+"""Counts a page view, applies a rate limit and sends a batch, with stock gRPC.
 
 pip install -r requirements.txt
 python -m grpc_tools.protoc -I ../../proto --python_out=. --grpc_python_out=. atomic/v1/atomic.proto
@@ -16,7 +16,7 @@ from urllib.parse import parse_qs, unquote_to_bytes, urlsplit
 
 import grpc
 
-from atomic.v1.atomic_pb2 import AddRequest
+from atomic.v1.atomic_pb2 import AddRequest, BatchRequest, Operation
 from atomic.v1.atomic_pb2_grpc import AtomicServiceStub
 
 SERVICE_CONFIG = Path(__file__).parent / "../../proto/service-config.json"
@@ -82,6 +82,17 @@ def main(target):
                 name="logins/monty", max=2, ttl=timedelta(minutes=10), request_id=str(uuid.uuid4())
             )
             print("login allowed:", counters.Add(request, metadata=metadata).applied)
+
+        # One call for up to 128 independent operations, with one request ID for all of them.
+        buttons = ["like", "share", "like"]
+        operations = [Operation(add=AddRequest(name=f"clicks/monty/{each}")) for each in buttons]
+        request = BatchRequest(operations=operations, request_id=str(uuid.uuid4()))
+        for button, result in zip(buttons, counters.Batch(request, metadata=metadata).results):
+            # An operation can fail although the call has succeeded.
+            if result.HasField("failure"):
+                print(button, "failed:", result.failure.message)
+            else:
+                print(button, "clicks:", result.add.value)
 
 
 if __name__ == "__main__":

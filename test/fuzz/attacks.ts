@@ -72,6 +72,8 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
     call(grpc, ATOMIC_SERVICE.session.path, mutated(sessionRequests())),
     call(grpc, ATOMIC_SERVICE.add.path, mutated([unary.add])),
     call(grpc, ATOMIC_SERVICE.transaction.path, mutated([unary.transaction])),
+    // The two methods have the same request fields.
+    call(grpc, ATOMIC_SERVICE.batch.path, mutated([unary.transaction])),
     call(grpc, ATOMIC_SERVICE.list.path, mutated([unary.list])),
     call(grpc, ATOMIC_SERVICE.session.path, mutated(otherRequests())),
     call(grpc, RAFT_SERVICE.streamFrames.path, mutated(framesTo(peer))),

@@ -18,6 +18,7 @@ const PUBLIC = `127.0.0.1:${ports.at(0)}`;
 /** This member runs with --reflection. */
 const REFLECTING = `127.0.0.1:${ports.at(1)}`;
 const LOGINS = 'login allowed: true\nlogin allowed: true\nlogin allowed: false\n';
+const CLICKS = 'like clicks: 1\nshare clicks: 1\nlike clicks: 2\n';
 
 const LANGUAGES = [
   { facility: 'go', programs: goPrograms },
@@ -64,9 +65,9 @@ function grpcurl(...args: readonly string[]): Promise<string> {
 }
 
 describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) => {
-  requires(facility)('counts and applies a rate limit', async () => {
+  requires(facility)('counts, applies a rate limit and sends a batch', async () => {
     const output = await outputOf((await programs()).example, PUBLIC);
-    expect(output.toLowerCase()).toMatch(new RegExp(`^page views: [12]\n${LOGINS}$`));
+    expect(output.toLowerCase()).toMatch(new RegExp(`^page views: [12]\n${LOGINS}${CLICKS}$`));
   });
 
   requires(facility)('connects with the password and the CA in ATOMIC_URL', async () => {
@@ -76,7 +77,7 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
       const url = `atomicrafts://${login}@${closed.conf}?ca=${join(closed.folder, 'tls/ca.crt')}`;
       return outputOf(['env', `ATOMIC_URL=${url}`, ...example]);
     };
-    expect((await outputWith(PASSWORD)).toLowerCase()).toBe(`page views: 1\n${LOGINS}`);
+    expect((await outputWith(PASSWORD)).toLowerCase()).toBe(`page views: 1\n${LOGINS}${CLICKS}`);
     await expect(outputWith('wrong')).rejects.toThrow('authentication failed');
   });
 
@@ -97,7 +98,9 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
         if (rejection === undefined) write(keyspace, call);
         else call.failed(rejection);
       };
-      expect((await outputOf(example, rig.address)).toLowerCase()).toBe(`page views: 1\n${LOGINS}`);
+      expect((await outputOf(example, rig.address)).toLowerCase()).toBe(
+        `page views: 1\n${LOGINS}${CLICKS}`,
+      );
       expect(rejections).toEqual([]);
     },
   );
@@ -109,7 +112,7 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
       await using rig = await AtomicGrpc.start();
       using proxy = await interruptingProxy(rig.address);
       expect((await outputOf(example, proxy.address)).toLowerCase()).toBe(
-        `page views: 1\n${LOGINS}`,
+        `page views: 1\n${LOGINS}${CLICKS}`,
       );
     },
   );

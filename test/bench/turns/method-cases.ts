@@ -99,7 +99,8 @@ const wait = { seconds: 0n, nanos: 200_000_000 };
 const lock = (key: string, n: number): api.LockRequest =>
   api.LockRequest.create({ name: key, token: longKey(n), ttl, wait });
 
-const transaction = (request: (n: number) => api.Operation['request']) => () =>
+/** The requests of Transaction and Batch have the same fields. */
+const longestList = (request: (n: number) => api.Operation['request']) => () =>
   api.TransactionRequest.create({
     operations: times(TRANSACTION_OPERATIONS_MAX, (n) => ({ request: request(n) })),
   });
@@ -134,15 +135,17 @@ const COUNTER_CASES = [
   // The key has a TTL, so it counts as a lock that is taken.
   method(COUNTERS.lock, (n) => lock(KEY, n), { title: 'that waits' }),
   method(COUNTERS.unlock, (n) => ({ token: idOf(n % FEW) }), FEW_RESERVATIONS),
-  write(
-    COUNTERS.transaction,
-    transaction(() => ({ $case: 'throttle', throttle: api.ThrottleRequest.create(bucket) })),
-  ),
-  method(
-    COUNTERS.transaction,
-    transaction((n) => ({ $case: 'get', get: api.GetRequest.create({ name: longKey(n) }) })),
-    { ...LONG_KEYS, title: 'of reads' },
-  ),
+  ...[COUNTERS.transaction, COUNTERS.batch].flatMap((definition) => [
+    write(
+      definition,
+      longestList(() => ({ $case: 'throttle', throttle: api.ThrottleRequest.create(bucket) })),
+    ),
+    method(
+      definition,
+      longestList((n) => ({ $case: 'get', get: api.GetRequest.create({ name: longKey(n) }) })),
+      { ...LONG_KEYS, title: 'of reads' },
+    ),
+  ]),
   method(COUNTERS.list, () => api.ListRequest.create({ pageSize: 1_000 }), LONG_KEYS),
   method(
     COUNTERS.listReservations,
@@ -180,10 +183,12 @@ const DECODING_CASES = [
     title: 'with too many amounts',
     result: INVALID,
   }),
-  method(raw(COUNTERS.transaction.path), () => filled(131_000, 0x12, 0), {
-    title: 'with repeated request IDs',
-    result: INVALID,
-  }),
+  ...[COUNTERS.transaction, COUNTERS.batch].map(({ path }) =>
+    method(raw(path), () => filled(131_000, 0x12, 0), {
+      title: 'with repeated request IDs',
+      result: INVALID,
+    }),
+  ),
 ];
 
 const PUBLIC_CASES = [

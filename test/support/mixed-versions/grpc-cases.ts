@@ -21,6 +21,7 @@ import { OTHER_USER, type Target } from './target.ts';
 export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
   '/atomic.v1.AtomicService/Describe': '0.5.0',
   [WatchServiceService.watchCalls.path]: '0.5.0',
+  '/atomic.v1.AtomicService/Batch': '0.6.0',
 };
 
 const COUNTERS = api.AtomicServiceService;
@@ -52,6 +53,7 @@ export async function runGrpcCases(target: Target): Promise<void> {
   for (const run of cases) await run(target);
   await runDescribeCases(target);
   if (target.memberHas('0.5.0')) await watch(target);
+  if (target.memberHas('0.6.0')) await batch(target);
 }
 
 async function watch({ member, keyspace, reader }: Target): Promise<void> {
@@ -128,6 +130,21 @@ async function transactions(target: Target): Promise<void> {
   await check(COUNTERS.transaction, of(add, add), { applied: false, failedIndex: 1 });
   await check(COUNTERS.transaction, of(add, get), { applied: true, results: [{}, two] });
   await check(COUNTERS.transaction, of(get), { applied: true, results: [two] });
+}
+
+/** Only the called member must know the method. */
+async function batch(target: Target): Promise<void> {
+  const check = checkerOf(target);
+  const name = 'independent';
+  const add = (delta: bigint) => ({ request: { $case: 'add', add: { name, delta } } }) as const;
+  const get = { request: { $case: 'get', get: { name } } } as const;
+  const operations = [add(2n), add(2n ** 63n - 1n), add(1n), get];
+  const once = api.BatchRequest.create({ operations, requestId: randomUUID() });
+  const three = { response: { get: { value: 3n } } };
+  const results = [{}, { response: { failure: { status: status.OUT_OF_RANGE } } }, {}, three];
+  await check(COUNTERS.batch, once, { results });
+  await check(COUNTERS.batch, once, { results });
+  await check(COUNTERS.batch, api.BatchRequest.create({ operations: [get] }), { results: [three] });
 }
 
 /** A write is repeated through another method, and applied once. */

@@ -39,6 +39,8 @@ const second = { seconds: 1n, nanos: 0 };
 const READ = { request: { $case: 'get', get: { name } } } as const;
 const WRITE = { request: { $case: 'add', add: { name, delta: 1n } } } as const;
 const hasReservation = (page?: api.ListReservationsResponse) => page?.reservations.length !== 0;
+const startsWithValue = ({ results: [first] }: api.BatchResponse): boolean =>
+  first?.response?.$case === 'get' && first.response.get.value === VALUE;
 
 /** Callers without credentials may use these. They show addresses, health and public definitions. */
 export const PUBLIC_METHODS = [
@@ -93,6 +95,12 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
     api.TransactionRequest.create({ operations: [READ], requestId: 'a' }),
     ' of reads with a request ID',
   ),
+  write(COUNTERS.batch, api.BatchRequest.create({ operations: [READ, WRITE] })),
+  write(
+    COUNTERS.batch,
+    api.BatchRequest.create({ operations: [READ], requestId: 'c' }),
+    ' of reads with a request ID',
+  ),
   write(BRAFT.exchange, { id: ID, value: 1n }),
   write(BRAFT.compareExchange, { id: ID, expectedValue: VALUE, newValue: 1n }),
   read(COUNTERS.get, api.GetRequest.create({ name }), ({ value }) => value === VALUE),
@@ -109,9 +117,9 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
   read(
     COUNTERS.transaction,
     api.TransactionRequest.create({ operations: [READ] }),
-    ({ results: [first] }) =>
-      first?.response?.$case === 'get' && first.response.get.value === VALUE,
+    startsWithValue,
   ),
+  read(COUNTERS.batch, api.BatchRequest.create({ operations: [READ] }), startsWithValue),
   read(BRAFT.get, { id: ID }, ({ oldValue }) => oldValue === VALUE),
 ];
 

@@ -48,12 +48,15 @@ export function writeIdOf(writeId: WriteId | undefined, count: number): WriteId 
   return writeId;
 }
 
-/** @throws ArgumentError unless a transaction may have this many operations. */
-export function checkTransactionSize(count: number): void {
+/** What an error message calls a request with several operations. */
+export type ListKind = 'transaction' | 'batch';
+
+/** @throws ArgumentError unless a Transaction or Batch may have this many operations. */
+export function checkOperationCount(count: number, kind: ListKind): void {
   if (count === 0) throw new ArgumentError('operations: is empty; send at least one operation');
   if (count <= TRANSACTION_OPERATIONS_MAX) return;
   throw new ArgumentError(
-    `operations: a transaction has at most ${TRANSACTION_OPERATIONS_MAX} operations; split it`,
+    `operations: a ${kind} has at most ${TRANSACTION_OPERATIONS_MAX} operations; split it`,
   );
 }
 

@@ -5,7 +5,7 @@ import { parseRows } from '../../../../common/counters/row-reader.ts';
 import type { RowSource } from '../../../../common/counters/rows.ts';
 import type { WriteBatch } from '../../../../common/counters/write-batch.ts';
 import type { OperationBatch } from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { ArgumentError, checkTransactionSize, requestIdOf, writeIdOf } from './arguments.ts';
+import { ArgumentError, checkOperationCount, requestIdOf, writeIdOf } from './arguments.ts';
 
 /** A valid batch. If `isRead` is true, it does not need a log entry. */
 export type ParsedBatch = WriteBatch & { readonly isRead: boolean };
@@ -20,7 +20,7 @@ export function parseBatch(batch: OperationBatch, source: RowSource): ParsedBatc
   const { transaction } = batch;
   const rows = parseRows(batch.operations, source);
   if (rows.count === 0) throw new ArgumentError('operations: the batch is empty');
-  if (transaction) checkTransactionSize(rows.count);
+  if (transaction) checkOperationCount(rows.count, 'transaction');
   const requestId = requestIdOf(batch.requestId);
   if (requestId !== undefined && rows.count > TRANSACTION_OPERATIONS_MAX) {
     throw new ArgumentError(

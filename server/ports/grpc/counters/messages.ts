@@ -1,4 +1,4 @@
-// The mapping between atomic.v1 messages and operations, shared by the unary calls and Transaction.
+// The mapping between atomic.v1 messages and operations, shared by all unary calls.
 import {
   NAME_BYTES_MAX,
   TTL_MS_MAX,

@@ -148,11 +148,11 @@ describe.each(OPERATION_TYPES)('the operation %s', (type) => {
 });
 
 it.each([
-  ['Operation', 'Request'],
-  ['OperationResult', 'Response'],
-])('the message %s has one case for each operation', (message, suffix) => {
+  ['Operation', 'Request', {}],
+  ['OperationResult', 'Response', { failure: '.atomic.v1.OutcomeDetail' }],
+])('the message %s has one case for each operation', (message, suffix, others) => {
   const cases = OPERATION_TYPES.map((type) => [type, `.atomic.v1.${methodOf(type)}${suffix}`]);
-  expect(fieldsOf(message)).toEqual(Object.fromEntries(cases));
+  expect(fieldsOf(message)).toEqual({ ...Object.fromEntries(cases), ...others });
 });
 
 it('service-config.json lists every unary method', () => {

@@ -1,3 +1,4 @@
+// The messages of Transaction and Batch, which each carry a list of operations.
 import type { Operation } from '../../../../common/counters/operation.ts';
 import {
   OPERATION_TYPES,
@@ -8,15 +9,18 @@ import {
   CANCELLED,
   DONE,
   resultAt,
+  type Result,
   type ResultColumns,
 } from '../../../../common/counters/results.ts';
+import { detailOf } from '../../../../common/grpc/failure.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { ArgumentError, checkTransactionSize } from './arguments.ts';
+import { ArgumentError, checkOperationCount, type ListKind } from './arguments.ts';
 import { requestedOperation, responseOf, type OperationRequest } from './messages.ts';
+import { failureOfResult } from './operation-failure.ts';
 
-/** Converts and validates the operations of a transaction. @throws ArgumentError */
-export function operationsOf({ operations }: api.TransactionRequest): Operation[] {
-  checkTransactionSize(operations.length);
+/** Converts and validates the operations of a request. @throws ArgumentError */
+export function operationsOf(operations: readonly api.Operation[], kind: ListKind): Operation[] {
+  checkOperationCount(operations.length, kind);
   return operations.map(({ request }, index) => {
     if (request === undefined) {
       const fields = OPERATION_TYPES.map((type) => wordsOf(type, '_')).join(', ');
@@ -27,6 +31,7 @@ export function operationsOf({ operations }: api.TransactionRequest): Operation[
       return nestedOperation(
         request.$case,
         Reflect.get(request, request.$case) as OperationRequest,
+        kind,
       );
     } catch (error) {
       if (!(error instanceof ArgumentError)) throw error;
@@ -35,7 +40,7 @@ export function operationsOf({ operations }: api.TransactionRequest): Operation[
   });
 }
 
-/** Returns the prefix of the fields of a transaction's operation, such as `operations[3].add.`. */
+/** Returns the prefix of the fields of an operation, such as `operations[3].add.`. */
 export function pathOf(index: number, type: OperationType): string {
   return `operations[${index}].${wordsOf(type, '_')}.`;
 }
@@ -48,16 +53,36 @@ export function transactionResponseOf(
   return {
     applied: failed === -1,
     failedIndex: failed === -1 ? undefined : failed,
-    results: operations.map((operation, index) => {
-      const { type } = operation;
-      const response = { $case: type, [type]: responseOf(operation, resultAt(columns, index)) };
-      return { response } as api.OperationResult;
-    }),
+    results: operations.map((operation, index) => resultOf(operation, resultAt(columns, index))),
   };
 }
 
-function nestedOperation(type: OperationType, request: OperationRequest): Operation {
-  const remedy = 'is not allowed in a transaction; set the request_id of the transaction instead';
+export function batchResponseOf(
+  operations: readonly Operation[],
+  columns: ResultColumns,
+): api.BatchResponse {
+  const results = operations.map((operation, index): api.OperationResult => {
+    const result = resultAt(columns, index);
+    const failure = failureOfResult(result);
+    if (failure === undefined) return resultOf(operation, result);
+    const message = pathOf(index, operation.type) + failure.message;
+    return { response: { $case: 'failure', failure: detailOf({ ...failure, message }) } };
+  });
+  return { results };
+}
+
+function resultOf(operation: Operation, result: Result): api.OperationResult {
+  const { type } = operation;
+  const response = { $case: type, [type]: responseOf(operation, result) };
+  return { response } as api.OperationResult;
+}
+
+function nestedOperation(
+  type: OperationType,
+  request: OperationRequest,
+  kind: ListKind,
+): Operation {
+  const remedy = `is not allowed in a ${kind}; set the request_id of the ${kind} instead`;
   if ((request.requestId ?? '') !== '') throw new ArgumentError(`request_id: ${remedy}`);
   if (request.writeId !== undefined) throw new ArgumentError(`write_id: ${remedy}`);
   return requestedOperation(type, request);
