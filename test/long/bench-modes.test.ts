@@ -34,8 +34,8 @@ async function resultsOf(...flags: readonly string[]): Promise<unknown> {
 
 it('compares with Valkey and etcd, and verifies every slot and warm-up', async () => {
   expect(await resultsOf('--slot-seconds=0.3', '--warm-up-seconds=0.01')).toMatchObject({
-    slots: Array(39).fill(EXACT),
-    warmUps: Array(18).fill(EXACT),
+    slots: Array(43).fill(EXACT),
+    warmUps: Array(20).fill(EXACT),
     changes: [],
   });
 });

@@ -113,6 +113,17 @@ export function pairedRatios<Item extends { readonly start: number; readonly rou
   });
 }
 
+/** Estimates the quotient of a figure of two rows. Returns undefined unless both were measured. */
+export function ratioOf(
+  [ours, theirs]: readonly [Row, Row],
+  slots: readonly CountingSlot[],
+  figure: Figure,
+): Estimate | undefined {
+  const of = (row: Row) => samplesOf(slotsOf(row, slots), figure);
+  const ratios = pairedRatios(of(ours), of(theirs), valueOf);
+  return ratios.length === 0 ? undefined : estimateOf(ratios.map(valueOf));
+}
+
 /**
  * Returns the other row against which we do worst, and the ratio of the throughputs. Returns undefined
  * if the pairing was not measured. The ratio uses the samples of `figureOf`, so it is the quotient of
@@ -122,12 +133,11 @@ export function compare(
   { workload, others, on = workload }: Pairing,
   slots: readonly CountingSlot[],
 ): { readonly other: Row; readonly ratio: Estimate } | undefined {
-  const ours = samplesOf(slotsOf({ workload, setup: 'own' }, slots), rateOf);
   return others
     .flatMap((setup) => {
       const other = { workload: on, setup };
-      const ratios = pairedRatios(ours, samplesOf(slotsOf(other, slots), rateOf), valueOf);
-      return ratios.length === 0 ? [] : [{ other, ratio: estimateOf(ratios.map(valueOf)) }];
+      const ratio = ratioOf([{ workload, setup: 'own' }, other], slots, rateOf);
+      return ratio === undefined ? [] : [{ other, ratio }];
     })
     .toSorted((a, b) => a.ratio.value - b.ratio.value)[0];
 }

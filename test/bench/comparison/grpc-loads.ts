@@ -1,10 +1,18 @@
+import { status } from '@grpc/grpc-js';
 import { connect, type AtomicClient } from '../../../client/index.ts';
+import { AtomicServiceService } from '../../../proto/gen/atomic/v1/atomic.ts';
+import { GrpcCaller } from '../../support/network/grpc-caller.ts';
 import { CLIENT_TIMEOUT_MS } from '../systems/atomicraft-client.ts';
 import { runClosedLoop } from '../systems/closed-loop.ts';
 import { EtcdServers } from '../systems/etcd-servers.ts';
 import { GoClient } from '../systems/go-client.ts';
 import type { CommitBuild } from '../../support/releases/commit-build.ts';
 import { CALLERS, startGroup, type Contender, type Context, type Load } from './contender.ts';
+
+const BATCHES = [
+  { workload: 'batch-16', batch: 16 },
+  { workload: 'batch-128', batch: 128 },
+] as const;
 
 /** Starts a group of this commit or of the baseline, with the client of the same commit. */
 export async function groupOverGrpc(context: Context, baseline?: CommitBuild): Promise<Contender> {
@@ -14,15 +22,28 @@ export async function groupOverGrpc(context: Context, baseline?: CommitBuild): P
   const options = { servers: cluster.conf, timeoutMs: CLIENT_TIMEOUT_MS };
   const client = running.use((baseline?.client.connect ?? connect)(options));
   const stockClient = running.use(new GoClient(peersProgram, 'atomic-load'));
-  // Unary calls to the leader. Each caller has its own connection and counter.
-  const stock: Load['run'] = async (length) => {
-    const { port } = await cluster.leader();
-    const plan = { operation: 'add', inFlight: CALLERS, connections: CALLERS, ...length } as const;
-    return stockClient.count(`127.0.0.1:${port}`, plan);
-  };
+  // Unary calls to the leader. Each caller has its own connection and counters.
+  const stock =
+    (batch = 0): Load['run'] =>
+    async (length) => {
+      const { port } = await cluster.leader();
+      const plan = {
+        operation: 'add',
+        inFlight: CALLERS,
+        connections: CALLERS,
+        ...length,
+      } as const;
+      return stockClient.count(`127.0.0.1:${port}`, {
+        ...plan,
+        batch,
+        pids: await pidsOf(servers),
+      });
+    };
+  const batches = (await hasBatch((await cluster.leader()).port)) ? BATCHES : [];
   const loads: readonly Load[] = [
     { workload: 'client', setup: system, run: compareExchangeLoad(client) },
-    { workload: 'stock', setup: system, run: stock },
+    { workload: 'stock', setup: system, run: stock() },
+    ...batches.map(({ workload, batch }) => ({ workload, setup: system, run: stock(batch) })),
   ];
   return { system, servers, loads };
 }
@@ -33,17 +54,35 @@ export async function etcd(context: Context): Promise<Contender> {
   const servers = running.use(new EtcdServers(peersProgram, size));
   await servers.healthy();
   const client = running.use(new GoClient(peersProgram, 'etcd-load'));
-  const casOver =
-    (connections: number): Load['run'] =>
+  const over =
+    (connections: number, batch = 0): Load['run'] =>
     async (length) => {
       const plan = { operation: 'cas', inFlight: CALLERS, connections, ...length } as const;
-      return client.count(await servers.leaderAddress(), plan);
+      const pids = await pidsOf(servers);
+      return client.count(await servers.leaderAddress(), { ...plan, batch, pids });
     };
   const loads: readonly Load[] = [
-    { workload: 'client', setup: 'etcd', run: casOver(1) },
-    { workload: 'stock', setup: 'etcd', run: casOver(CALLERS) },
+    { workload: 'client', setup: 'etcd', run: over(1) },
+    { workload: 'stock', setup: 'etcd', run: over(CALLERS) },
+    ...BATCHES.map(({ workload, batch }): Load => ({
+      workload,
+      setup: 'etcd',
+      run: over(CALLERS, batch),
+    })),
   ];
   return { system: 'etcd', servers, loads };
+}
+
+/** A baseline of version 0.5.0 or older lacks the method. */
+async function hasBatch(port: number): Promise<boolean> {
+  using caller = new GrpcCaller({ port });
+  const { code } = await caller.call(AtomicServiceService.batch.path, Buffer.alloc(0));
+  return status[code] !== 'UNIMPLEMENTED';
+}
+
+async function pidsOf(servers: Contender['servers']): Promise<readonly number[]> {
+  const { leader, followers } = await servers.pids();
+  return [leader, ...followers];
 }
 
 /** Each caller increments its own counter, as the callers of etcd do. */

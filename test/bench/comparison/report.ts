@@ -10,6 +10,7 @@ import {
   pauseSecondsOf,
   peakOf,
   rateOf,
+  ratioOf,
   rowsOf,
   serversCpuUsOf,
   type Pairing,
@@ -43,6 +44,8 @@ const PAIRINGS: readonly Pairing[] = [
   { workload: 'lock', others: SYNCED },
   { workload: 'client', others: ['etcd'] },
   { workload: 'stock', others: ['etcd'] },
+  { workload: 'batch-16', others: ['etcd'] },
+  { workload: 'batch-128', others: ['etcd'] },
   { workload: 'allowance', others: ['own'], on: 'add' },
 ];
 
@@ -60,13 +63,18 @@ export function markdownOf(measurements: Measurements): string {
   return [
     ...section(
       'All workloads',
-      'Unless stated, 64 connections call the leader, on one key. A pipeline counts as 16 operations with one latency.',
+      'Unless stated, 64 connections call the leader, on one key. A pipeline or a batch counts as all its operations, with one latency.',
       resultRows(slots),
     ),
     ...section(
       'Processor time',
       'Microseconds for each operation, in user and kernel mode:',
       processorRows(slots),
+    ),
+    ...section(
+      'Cost of an add',
+      "The leader's processor time for each add of a stock gRPC client, divided by that for a unary Add:",
+      addCostRows(slots),
     ),
     ...section(
       'Memory',
@@ -125,6 +133,26 @@ function processorRows(slots: readonly CountingSlot[]): Rows {
     'leader or primary': leaderCpuUsOf,
     'all servers': serversCpuUsOf,
   });
+}
+
+/** Compares with the baseline's unary Add if there is a baseline, and otherwise with our own. */
+function addCostRows(slots: readonly CountingSlot[]): Rows {
+  const setup = slots.some((slot) => slot.setup === 'baseline') ? 'baseline' : 'own';
+  const rows = (['stock', 'batch-16', 'batch-128'] as const).flatMap((workload) => {
+    if (workload === 'stock' && setup === 'own') return [];
+    const ratio = ratioOf(
+      [
+        { workload, setup: 'own' },
+        { workload: 'stock', setup },
+      ],
+      slots,
+      leaderCpuUsOf,
+    );
+    return ratio === undefined
+      ? []
+      : [[WORKLOADS[workload].title, SETUP_NAMES[setup], withError(ratio)]];
+  });
+  return [['workload', 'unary Add of', 'ratio'], ...rows];
 }
 
 function pauseRows(slots: readonly CountingSlot[]): Rows {

@@ -34,6 +34,8 @@ const COMPARED: readonly (Pairing & { readonly title: string })[] = [
   { title: 'Taking and releasing a `SET NX` lock', workload: 'lock', others: SYNCED },
   { title: 'Linearizable `GET`', workload: 'get', others: ['valkey'] },
   { title: '`Add` by a stock gRPC client', workload: 'stock', others: ['etcd'] },
+  { title: 'Adds in a `Batch` of 16', workload: 'batch-16', others: ['etcd'] },
+  { title: 'Adds in a `Batch` of 128', workload: 'batch-128', others: ['etcd'] },
   { title: 'Compare-and-swap, batched by our client', workload: 'client', others: ['etcd'] },
 ];
 
@@ -65,6 +67,10 @@ const LABELS: Readonly<Record<Setup, { name: string; colour: string }>> = {
 
 const own = (workload: Workload): Row => ({ workload, setup: 'own' });
 
+function nameOf({ workload, setup }: Row): string {
+  return workload.startsWith('batch') ? "etcd's puts in a transaction" : LABELS[setup].name;
+}
+
 function comparedIn({ slots }: Measurements) {
   return COMPARED.flatMap((pairing) => {
     const compared = compare(pairing, slots);
@@ -94,7 +100,7 @@ export function comparisonOf(measurements: Measurements): string {
     ...comparedIn(measurements).map(({ title, workload, other, ratio }) => [
       title,
       cell(own(workload), rateOf, '/s'),
-      `${LABELS[other.setup].name}: ${cell(other, rateOf, '/s')}`,
+      `${nameOf(other)}: ${cell(other, rateOf, '/s')}`,
       withError(ratio),
     ]),
     [

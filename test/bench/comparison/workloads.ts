@@ -50,6 +50,8 @@ export const WORKLOAD_NAMES = [
   'lock',
   'client',
   'stock',
+  'batch-16',
+  'batch-128',
   'add',
   'allowance',
   'sequence',
@@ -76,6 +78,8 @@ export const WORKLOADS: Readonly<Record<Workload, { part: Part; title: string }>
   lock: { part: 'scripts', title: 'Taking and releasing a lock' },
   client: { part: 'grpc', title: "CAS by 64 callers of the system's own client" },
   stock: { part: 'grpc', title: 'Stock Go gRPC client (Add; CAS for etcd)' },
+  'batch-16': { part: 'grpc', title: 'Stock Go gRPC client (Batch of 16 adds; puts for etcd)' },
+  'batch-128': { part: 'grpc', title: 'Stock Go gRPC client (Batch of 128 adds; puts for etcd)' },
   add: { part: 'local', title: 'Bounded add by 64 callers of our client' },
   allowance: { part: 'local', title: 'Allowance, decided in the client' },
   sequence: { part: 'local', title: 'Default sequence, issued in the client' },
@@ -95,7 +99,7 @@ export type Row = { readonly workload: Workload; readonly setup: Setup };
 export type SlotOutcome = CountingOutcome & {
   /** The longest time without a reply. Only the failover workloads use it. */
   readonly longestGapMs?: number;
-  /** The CPU time of each server, the leader's first. Only loads over the Redis protocol have it. */
+  /** The CPU time of each server, the leader's first. Only the loads of Go clients have it. */
   readonly serverCpuUs?: readonly number[];
   /** The operations that went through the log meanwhile. Only `rejected` has it. */
   readonly logged?: number;

@@ -4,6 +4,7 @@ inputs:
   - directory: ../../../proto
     types:
       - atomic.v1.AtomicService.Add
+      - atomic.v1.AtomicService.Batch
       - atomic.v1.AtomicService.CompareExchange
       - atomic.v1.AtomicService.Get
 managed:

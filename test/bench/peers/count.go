@@ -57,6 +57,9 @@ func count(connect func() (client, error), connections int, p plan) (countingRep
 		defer func() { _ = c.close() }()
 		clients[i] = c
 	}
+	if p.Batch > 0 {
+		return countInBatches(clients, p)
+	}
 	values := make([]int64, p.InFlight)
 	// The first total also opens every connection before the measurement starts.
 	total := func() (sum int64, err error) {

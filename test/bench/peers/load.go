@@ -32,6 +32,8 @@ type plan struct {
 	WarmUpMs int64 `json:"warmUpMs"`
 	// If positive, the loop is open: the callers take turns to start this many calls a second.
 	PerSecond int `json:"perSecond"`
+	// If positive, each call of count writes this many keys, instead of running Operation.
+	Batch int64 `json:"batch"`
 	// The server processes whose CPU time the report includes.
 	Pids []int `json:"pids"`
 	// The slot begins when the first call returns.

@@ -25,6 +25,9 @@ type client interface {
 	// add adds 1 and returns the resulting value.
 	add(ctx context.Context, key int64) (int64, error)
 	get(ctx context.Context, key int64) (int64, error)
+	// raise takes each key from next-1 to next, in one call.
+	raise(ctx context.Context, keys keyRange, next int64) error
+	sum(ctx context.Context, keys keyRange) (int64, error)
 	close() error
 }
 

@@ -48,7 +48,9 @@ type CountPlan = CountingPlan & {
   readonly operation: 'add' | 'cas';
   /** Number of clients that the callers share. Each client has its own connection. */
   readonly connections: number;
-};
+  /** Each call writes this many counters instead: a `Batch` of adds, or etcd's transaction of puts. */
+  readonly batch?: number;
+} & Pick<IncrPlan, 'pids'>;
 
 /** A closed loop of callers that take turns at one lock; see test/bench/peers/mutexes.go. */
 export type ContentionPlan = SlotLength & {

@@ -50,8 +50,27 @@ it('reports the processor time of the leader and of all servers for each operati
   expect(markdownOf(runOf(some))).toMatch(/INCR +\| Atomicraft +\| 20 +\| 31 /);
 });
 
+it("divides the leader's time for an add by that for the baseline's unary Add", () => {
+  const serverCpuUs = [100_000, 1, 1];
+  const markdown = markdownOf(
+    runOf([
+      ...slotsOf('baseline', 'stock', [1_000], { serverCpuUs }),
+      ...slotsOf('own', 'stock', [500], { serverCpuUs }),
+      ...slotsOf('own', 'batch-16', [4_000], { serverCpuUs }),
+    ]),
+  );
+  expect(markdown).toMatch(/\(Add; CAS for etcd\) +\| Baseline +\| 2 /);
+  expect(markdown).toMatch(/Batch of 16 [^|]+\| Baseline +\| 0\.25 /);
+});
+
 it('selects workloads by their names and by their parts', () => {
-  expect(workloadsOf(['grpc', 'get', 'stock'])).toEqual(['get', 'client', 'stock']);
+  expect(workloadsOf(['grpc', 'get', 'stock'])).toEqual([
+    'get',
+    'client',
+    'stock',
+    'batch-16',
+    'batch-128',
+  ]);
 });
 
 it('reports each ratio with its error', () => {

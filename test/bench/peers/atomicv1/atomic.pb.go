@@ -25,8 +25,7 @@
 // sequence of resets, and the incarnation identifies the server's disk (see GetReplicaResponse). A
 // server that knows that it was superseded by a reset reports the new lineage, with
 // `atomic-superseded` in place of `atomic-incarnation`. If a client sends the lineage and cluster id
-// that it last saw, a server of an older lineage rejects the call without executing it. The same
-// metadata holds `atomic-api-version: 2`; servers without it support only the columns of a batch.
+// that it last saw, a server of an older lineage rejects the call without executing it.
 //
 // Commit positions. The headers of a successful unary call hold `atomic-position`: a committed log
 // entry, at or after all that the response reflects, as text that begins with LINEAGE:TERM:INDEX. A
@@ -63,14 +62,14 @@ const (
 type Consistency int32
 
 const (
-	// The same as linearizable.
+	// The default, which is linearizable.
 	Consistency_CONSISTENCY_UNSPECIFIED Consistency = 0
-	// Confirmed by a quorum after the call arrived (ReadIndex).
+	// The read sees every write that was acknowledged before the call. A quorum confirms this.
 	Consistency_CONSISTENCY_LINEARIZABLE Consistency = 1
-	// Served under the leader lease if it is enabled and valid. Requires bounded clock drift.
+	// The leader skips the quorum check while its lease is enabled and valid. Requires bounded clock
+	// drift.
 	Consistency_CONSISTENCY_LEASE Consistency = 2
-	// Linearizable. Unlike the other levels, a follower also serves it during an upgrade from a
-	// version in which followers redirect to the leader.
+	// Linearizable. The project's client sends such reads to any member instead of the leader.
 	Consistency_CONSISTENCY_MEMBER Consistency = 3
 )
 
@@ -117,15 +116,71 @@ func (Consistency) EnumDescriptor() ([]byte, []int) {
 	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{0}
 }
 
+type OutcomeDetail_Outcome int32
+
+const (
+	// No outcome was given. Treat it as OUTCOME_UNKNOWN.
+	OutcomeDetail_OUTCOME_UNSPECIFIED OutcomeDetail_Outcome = 0
+	// This attempt was not executed. An earlier attempt of a retried call may have been.
+	OutcomeDetail_OUTCOME_NOT_PROPOSED OutcomeDetail_Outcome = 1
+	// May have been executed, or may be executed later: retry only idempotent operations.
+	OutcomeDetail_OUTCOME_UNKNOWN OutcomeDetail_Outcome = 2
+)
+
+// Enum value maps for OutcomeDetail_Outcome.
+var (
+	OutcomeDetail_Outcome_name = map[int32]string{
+		0: "OUTCOME_UNSPECIFIED",
+		1: "OUTCOME_NOT_PROPOSED",
+		2: "OUTCOME_UNKNOWN",
+	}
+	OutcomeDetail_Outcome_value = map[string]int32{
+		"OUTCOME_UNSPECIFIED":  0,
+		"OUTCOME_NOT_PROPOSED": 1,
+		"OUTCOME_UNKNOWN":      2,
+	}
+)
+
+func (x OutcomeDetail_Outcome) Enum() *OutcomeDetail_Outcome {
+	p := new(OutcomeDetail_Outcome)
+	*p = x
+	return p
+}
+
+func (x OutcomeDetail_Outcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (OutcomeDetail_Outcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_atomic_v1_atomic_proto_enumTypes[1].Descriptor()
+}
+
+func (OutcomeDetail_Outcome) Type() protoreflect.EnumType {
+	return &file_atomic_v1_atomic_proto_enumTypes[1]
+}
+
+func (x OutcomeDetail_Outcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use OutcomeDetail_Outcome.Descriptor instead.
+func (OutcomeDetail_Outcome) EnumDescriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{19, 0}
+}
+
 // Makes a write exactly-once: a retry with the same sequence number returns the stored result.
+// Resend a batch whole and unchanged; other arguments with its numbers fail with INVALID_ARGUMENT.
 // It requires a registered session; `request_id` is the simpler alternative.
 type WriteId struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	SessionId uint64                 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Starts at 1 and increases by one with each operation of the session.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID that RegisterSession returned.
+	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// The number of this write. It starts at 1 and increases by one with each operation of the
+	// session.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The lowest sequence number whose result the client has not received. The server may discard the
-	// results below it.
+	// results below it. A batch must start at this number or end within 8,192 numbers of it;
+	// otherwise it fails with INVALID_ARGUMENT and the reason WINDOW_EXCEEDED.
 	LowestPending uint64 `protobuf:"varint,3,opt,name=lowest_pending,json=lowestPending,proto3" json:"lowest_pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -184,16 +239,25 @@ func (x *WriteId) GetLowestPending() uint64 {
 
 type AddRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Id    *int64                 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
-	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// 1 if absent.
+	// The key as a number. Set either `id` or `name`.
+	Id *int64 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
+	// The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The amount to add, which may be negative. Default: 1.
 	Delta *int64 `protobuf:"varint,3,opt,name=delta,proto3,oneof" json:"delta,omitempty"`
-	// Inclusive bounds of the result.
+	// The lowest allowed result. Default: no bound.
 	Min *int64 `protobuf:"varint,4,opt,name=min,proto3,oneof" json:"min,omitempty"`
+	// The highest allowed result. It must not be below `min`. Default: no bound.
 	Max *int64 `protobuf:"varint,5,opt,name=max,proto3,oneof" json:"max,omitempty"`
-	// Set only if the key has no TTL, so repeated calls form a fixed window.
-	Ttl           *durationpb.Duration `protobuf:"bytes,6,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	RequestId     string               `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The time until the key expires. It applies only if the key has no TTL yet, so repeated calls
+	// form a fixed window.
+	Ttl *durationpb.Duration `protobuf:"bytes,6,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+	// returns the first result. Use a new ID of at most 64 bytes for each write.
+	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// If the sum is beyond `min` or `max`, stores that bound instead of rejecting the call. This also
+	// applies if the value was already beyond the bound.
+	Saturate      bool `protobuf:"varint,8,opt,name=saturate,proto3" json:"saturate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +341,13 @@ func (x *AddRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *AddRequest) GetSaturate() bool {
+	if x != nil {
+		return x.Saturate
+	}
+	return false
+}
+
 type AddResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The value after the call.
@@ -286,7 +357,9 @@ type AddResponse struct {
 	// The remaining TTL, if the key has one.
 	Ttl *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Whether the key exists after the call.
-	Exists        *bool `protobuf:"varint,4,opt,name=exists,proto3,oneof" json:"exists,omitempty"`
+	Exists *bool `protobuf:"varint,4,opt,name=exists,proto3,oneof" json:"exists,omitempty"`
+	// Only with `saturate`: the amount by which the value has changed.
+	Added         *int64 `protobuf:"varint,5,opt,name=added,proto3,oneof" json:"added,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -349,11 +422,21 @@ func (x *AddResponse) GetExists() bool {
 	return false
 }
 
+func (x *AddResponse) GetAdded() int64 {
+	if x != nil && x.Added != nil {
+		return *x.Added
+	}
+	return 0
+}
+
 type GetRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            *int64                 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
-	Consistency   Consistency            `protobuf:"varint,2,opt,name=consistency,proto3,enum=atomic.v1.Consistency" json:"consistency,omitempty"`
-	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key as a number. Set either `id` or `name`.
+	Id *int64 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
+	// How fresh the value must be. Default: linearizable.
+	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=atomic.v1.Consistency" json:"consistency,omitempty"`
+	// The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`.
+	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -410,9 +493,11 @@ func (x *GetRequest) GetName() string {
 }
 
 type GetResponse struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Value  *int64                 `protobuf:"varint,1,opt,name=value,proto3,oneof" json:"value,omitempty"`
-	Exists *bool                  `protobuf:"varint,2,opt,name=exists,proto3,oneof" json:"exists,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The value of the counter, or 0 if the key does not exist.
+	Value *int64 `protobuf:"varint,1,opt,name=value,proto3,oneof" json:"value,omitempty"`
+	// Whether the key exists.
+	Exists *bool `protobuf:"varint,2,opt,name=exists,proto3,oneof" json:"exists,omitempty"`
 	// The remaining TTL, if the key has one.
 	Ttl           *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -470,22 +555,191 @@ func (x *GetResponse) GetTtl() *durationpb.Duration {
 	return nil
 }
 
+type ExchangeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key as a number. Set either `id` or `name`.
+	Id *int64 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
+	// Required. The value to store.
+	Value *int64 `protobuf:"varint,2,opt,name=value,proto3,oneof" json:"value,omitempty"`
+	// Makes retries safe within a registered session. `request_id` is the simpler alternative.
+	WriteId *WriteId `protobuf:"bytes,3,opt,name=write_id,json=writeId,proto3,oneof" json:"write_id,omitempty"`
+	// The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`.
+	Name string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// Replaces the key's TTL. If absent, the key keeps its TTL.
+	Ttl *durationpb.Duration `protobuf:"bytes,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Stores the value only if the key does not exist.
+	IfAbsent bool `protobuf:"varint,6,opt,name=if_absent,json=ifAbsent,proto3" json:"if_absent,omitempty"`
+	// Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+	// returns the first result. Use a new ID of at most 64 bytes for each write.
+	RequestId     string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeRequest) Reset() {
+	*x = ExchangeRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeRequest) ProtoMessage() {}
+
+func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
+func (*ExchangeRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ExchangeRequest) GetId() int64 {
+	if x != nil && x.Id != nil {
+		return *x.Id
+	}
+	return 0
+}
+
+func (x *ExchangeRequest) GetValue() int64 {
+	if x != nil && x.Value != nil {
+		return *x.Value
+	}
+	return 0
+}
+
+func (x *ExchangeRequest) GetWriteId() *WriteId {
+	if x != nil {
+		return x.WriteId
+	}
+	return nil
+}
+
+func (x *ExchangeRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ExchangeRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+func (x *ExchangeRequest) GetIfAbsent() bool {
+	if x != nil {
+		return x.IfAbsent
+	}
+	return false
+}
+
+func (x *ExchangeRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type ExchangeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The value before the call, or 0 if the key did not exist.
+	OldValue *int64 `protobuf:"varint,1,opt,name=old_value,json=oldValue,proto3,oneof" json:"old_value,omitempty"`
+	// False if `if_absent` is set and the key exists.
+	Applied *bool `protobuf:"varint,2,opt,name=applied,proto3,oneof" json:"applied,omitempty"`
+	// Whether the key existed before the call.
+	Existed       *bool `protobuf:"varint,3,opt,name=existed,proto3,oneof" json:"existed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeResponse) Reset() {
+	*x = ExchangeResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeResponse) ProtoMessage() {}
+
+func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
+func (*ExchangeResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ExchangeResponse) GetOldValue() int64 {
+	if x != nil && x.OldValue != nil {
+		return *x.OldValue
+	}
+	return 0
+}
+
+func (x *ExchangeResponse) GetApplied() bool {
+	if x != nil && x.Applied != nil {
+		return *x.Applied
+	}
+	return false
+}
+
+func (x *ExchangeResponse) GetExisted() bool {
+	if x != nil && x.Existed != nil {
+		return *x.Existed
+	}
+	return false
+}
+
 type CompareExchangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Id    *int64                 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
-	// An absent key equals 0.
-	ExpectedValue *int64   `protobuf:"varint,2,opt,name=expected_value,json=expectedValue,proto3,oneof" json:"expected_value,omitempty"`
-	NewValue      *int64   `protobuf:"varint,3,opt,name=new_value,json=newValue,proto3,oneof" json:"new_value,omitempty"`
-	WriteId       *WriteId `protobuf:"bytes,4,opt,name=write_id,json=writeId,proto3,oneof" json:"write_id,omitempty"`
-	Name          string   `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
-	RequestId     string   `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The key as a number. Set either `id` or `name`.
+	Id *int64 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
+	// Required. The value that the counter must have. An absent key equals 0.
+	ExpectedValue *int64 `protobuf:"varint,2,opt,name=expected_value,json=expectedValue,proto3,oneof" json:"expected_value,omitempty"`
+	// Required. The value to store if the counter has `expected_value`.
+	NewValue *int64 `protobuf:"varint,3,opt,name=new_value,json=newValue,proto3,oneof" json:"new_value,omitempty"`
+	// Makes retries safe within a registered session. `request_id` is the simpler alternative.
+	WriteId *WriteId `protobuf:"bytes,4,opt,name=write_id,json=writeId,proto3,oneof" json:"write_id,omitempty"`
+	// The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`.
+	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	// Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+	// returns the first result. Use a new ID of at most 64 bytes for each write.
+	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CompareExchangeRequest) Reset() {
 	*x = CompareExchangeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[5]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -497,7 +751,7 @@ func (x *CompareExchangeRequest) String() string {
 func (*CompareExchangeRequest) ProtoMessage() {}
 
 func (x *CompareExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[5]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -510,7 +764,7 @@ func (x *CompareExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareExchangeRequest.ProtoReflect.Descriptor instead.
 func (*CompareExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{5}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CompareExchangeRequest) GetId() int64 {
@@ -559,9 +813,9 @@ type CompareExchangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether new_value was stored.
 	Exchanged *bool `protobuf:"varint,1,opt,name=exchanged,proto3,oneof" json:"exchanged,omitempty"`
-	// The value before the call.
+	// The value before the call, or 0 if the key did not exist.
 	OldValue *int64 `protobuf:"varint,2,opt,name=old_value,json=oldValue,proto3,oneof" json:"old_value,omitempty"`
-	// Whether the key existed before the call. Absent until all members are upgraded.
+	// Whether the key existed before the call.
 	Existed       *bool `protobuf:"varint,3,opt,name=existed,proto3,oneof" json:"existed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -569,7 +823,7 @@ type CompareExchangeResponse struct {
 
 func (x *CompareExchangeResponse) Reset() {
 	*x = CompareExchangeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[6]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +835,7 @@ func (x *CompareExchangeResponse) String() string {
 func (*CompareExchangeResponse) ProtoMessage() {}
 
 func (x *CompareExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[6]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +848,7 @@ func (x *CompareExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareExchangeResponse.ProtoReflect.Descriptor instead.
 func (*CompareExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{6}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CompareExchangeResponse) GetExchanged() bool {
@@ -618,6 +872,1005 @@ func (x *CompareExchangeResponse) GetExisted() bool {
 	return false
 }
 
+type DeleteRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key as a number. Set either `id` or `name`.
+	Id *int64 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
+	// The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Deletes the key only if it has this value. An absent key equals 0.
+	ExpectedValue *int64 `protobuf:"varint,3,opt,name=expected_value,json=expectedValue,proto3,oneof" json:"expected_value,omitempty"`
+	// Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+	// returns the first result. Use a new ID of at most 64 bytes for each write.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteRequest) Reset() {
+	*x = DeleteRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteRequest) ProtoMessage() {}
+
+func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
+func (*DeleteRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DeleteRequest) GetId() int64 {
+	if x != nil && x.Id != nil {
+		return *x.Id
+	}
+	return 0
+}
+
+func (x *DeleteRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DeleteRequest) GetExpectedValue() int64 {
+	if x != nil && x.ExpectedValue != nil {
+		return *x.ExpectedValue
+	}
+	return 0
+}
+
+func (x *DeleteRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type DeleteResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The value before the call, or 0 if the key did not exist.
+	OldValue *int64 `protobuf:"varint,1,opt,name=old_value,json=oldValue,proto3,oneof" json:"old_value,omitempty"`
+	// False if the value differs from `expected_value`.
+	Applied *bool `protobuf:"varint,2,opt,name=applied,proto3,oneof" json:"applied,omitempty"`
+	// Whether the key existed before the call.
+	Existed       *bool `protobuf:"varint,3,opt,name=existed,proto3,oneof" json:"existed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteResponse) Reset() {
+	*x = DeleteResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteResponse) ProtoMessage() {}
+
+func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
+func (*DeleteResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DeleteResponse) GetOldValue() int64 {
+	if x != nil && x.OldValue != nil {
+		return *x.OldValue
+	}
+	return 0
+}
+
+func (x *DeleteResponse) GetApplied() bool {
+	if x != nil && x.Applied != nil {
+		return *x.Applied
+	}
+	return false
+}
+
+func (x *DeleteResponse) GetExisted() bool {
+	if x != nil && x.Existed != nil {
+		return *x.Existed
+	}
+	return false
+}
+
+type ExpireRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key as a number. Set either `id` or `name`.
+	Id *int64 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
+	// The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The new TTL. If absent, the key no longer expires.
+	Ttl *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+	// returns the first result. Use a new ID of at most 64 bytes for each write.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpireRequest) Reset() {
+	*x = ExpireRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpireRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpireRequest) ProtoMessage() {}
+
+func (x *ExpireRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpireRequest.ProtoReflect.Descriptor instead.
+func (*ExpireRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ExpireRequest) GetId() int64 {
+	if x != nil && x.Id != nil {
+		return *x.Id
+	}
+	return 0
+}
+
+func (x *ExpireRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ExpireRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+func (x *ExpireRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type ExpireResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The value of the counter, or 0 if the key does not exist.
+	Value *int64 `protobuf:"varint,1,opt,name=value,proto3,oneof" json:"value,omitempty"`
+	// False if there is no such key; the call does not create it.
+	Exists *bool `protobuf:"varint,2,opt,name=exists,proto3,oneof" json:"exists,omitempty"`
+	// The remaining TTL, if the key has one.
+	Ttl           *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpireResponse) Reset() {
+	*x = ExpireResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpireResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpireResponse) ProtoMessage() {}
+
+func (x *ExpireResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpireResponse.ProtoReflect.Descriptor instead.
+func (*ExpireResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ExpireResponse) GetValue() int64 {
+	if x != nil && x.Value != nil {
+		return *x.Value
+	}
+	return 0
+}
+
+func (x *ExpireResponse) GetExists() bool {
+	if x != nil && x.Exists != nil {
+		return *x.Exists
+	}
+	return false
+}
+
+func (x *ExpireResponse) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+type ThrottleRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key as a number. Set either `id` or `name`.
+	Id *int64 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
+	// The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Required. The tokens that the bucket gains in each period. At least 1.
+	Count *int64 `protobuf:"varint,3,opt,name=count,proto3,oneof" json:"count,omitempty"`
+	// Required. The time in which the bucket gains `count` tokens, from 1 ms to 100 years.
+	Period *durationpb.Duration `protobuf:"bytes,4,opt,name=period,proto3" json:"period,omitempty"`
+	// The tokens to take. 0 only reads, and a negative cost refunds tokens, up to `burst`. Default:
+	// 1.
+	Cost *int64 `protobuf:"varint,5,opt,name=cost,proto3,oneof" json:"cost,omitempty"`
+	// The capacity of the bucket in tokens, at least 1. The bucket starts full. Default: `count`.
+	Burst *int64 `protobuf:"varint,6,opt,name=burst,proto3,oneof" json:"burst,omitempty"`
+	// Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+	// returns the first result. Use a new ID of at most 64 bytes for each write.
+	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Takes the cost even if the bucket holds less. Later calls wait until the debt is paid off.
+	AllowDebt     bool `protobuf:"varint,8,opt,name=allow_debt,json=allowDebt,proto3" json:"allow_debt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ThrottleRequest) Reset() {
+	*x = ThrottleRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ThrottleRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ThrottleRequest) ProtoMessage() {}
+
+func (x *ThrottleRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ThrottleRequest.ProtoReflect.Descriptor instead.
+func (*ThrottleRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ThrottleRequest) GetId() int64 {
+	if x != nil && x.Id != nil {
+		return *x.Id
+	}
+	return 0
+}
+
+func (x *ThrottleRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ThrottleRequest) GetCount() int64 {
+	if x != nil && x.Count != nil {
+		return *x.Count
+	}
+	return 0
+}
+
+func (x *ThrottleRequest) GetPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+func (x *ThrottleRequest) GetCost() int64 {
+	if x != nil && x.Cost != nil {
+		return *x.Cost
+	}
+	return 0
+}
+
+func (x *ThrottleRequest) GetBurst() int64 {
+	if x != nil && x.Burst != nil {
+		return *x.Burst
+	}
+	return 0
+}
+
+func (x *ThrottleRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *ThrottleRequest) GetAllowDebt() bool {
+	if x != nil {
+		return x.AllowDebt
+	}
+	return false
+}
+
+type ThrottleResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False if the bucket holds less than the cost; nothing has changed then.
+	Applied *bool `protobuf:"varint,1,opt,name=applied,proto3,oneof" json:"applied,omitempty"`
+	// The whole tokens in the bucket after the call.
+	Remaining *int64 `protobuf:"varint,2,opt,name=remaining,proto3,oneof" json:"remaining,omitempty"`
+	// The time until the same call can succeed. It is 0 unless the rate has rejected the call, and
+	// absent if the cost is above the burst.
+	RetryAfter *durationpb.Duration `protobuf:"bytes,3,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	// The time until the bucket is full.
+	ResetAfter    *durationpb.Duration `protobuf:"bytes,4,opt,name=reset_after,json=resetAfter,proto3" json:"reset_after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ThrottleResponse) Reset() {
+	*x = ThrottleResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ThrottleResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ThrottleResponse) ProtoMessage() {}
+
+func (x *ThrottleResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ThrottleResponse.ProtoReflect.Descriptor instead.
+func (*ThrottleResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ThrottleResponse) GetApplied() bool {
+	if x != nil && x.Applied != nil {
+		return *x.Applied
+	}
+	return false
+}
+
+func (x *ThrottleResponse) GetRemaining() int64 {
+	if x != nil && x.Remaining != nil {
+		return *x.Remaining
+	}
+	return 0
+}
+
+func (x *ThrottleResponse) GetRetryAfter() *durationpb.Duration {
+	if x != nil {
+		return x.RetryAfter
+	}
+	return nil
+}
+
+func (x *ThrottleResponse) GetResetAfter() *durationpb.Duration {
+	if x != nil {
+		return x.ResetAfter
+	}
+	return nil
+}
+
+// One operation of a Transaction or Batch. Its own `request_id` and `write_id` must be empty.
+type Operation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Request:
+	//
+	//	*Operation_Add
+	//	*Operation_Get
+	//	*Operation_Exchange
+	//	*Operation_CompareExchange
+	//	*Operation_Delete
+	//	*Operation_Expire
+	//	*Operation_Throttle
+	Request       isOperation_Request `protobuf_oneof:"request"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Operation) Reset() {
+	*x = Operation{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Operation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Operation) ProtoMessage() {}
+
+func (x *Operation) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Operation.ProtoReflect.Descriptor instead.
+func (*Operation) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Operation) GetRequest() isOperation_Request {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *Operation) GetAdd() *AddRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_Add); ok {
+			return x.Add
+		}
+	}
+	return nil
+}
+
+func (x *Operation) GetGet() *GetRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_Get); ok {
+			return x.Get
+		}
+	}
+	return nil
+}
+
+func (x *Operation) GetExchange() *ExchangeRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_Exchange); ok {
+			return x.Exchange
+		}
+	}
+	return nil
+}
+
+func (x *Operation) GetCompareExchange() *CompareExchangeRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_CompareExchange); ok {
+			return x.CompareExchange
+		}
+	}
+	return nil
+}
+
+func (x *Operation) GetDelete() *DeleteRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_Delete); ok {
+			return x.Delete
+		}
+	}
+	return nil
+}
+
+func (x *Operation) GetExpire() *ExpireRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_Expire); ok {
+			return x.Expire
+		}
+	}
+	return nil
+}
+
+func (x *Operation) GetThrottle() *ThrottleRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_Throttle); ok {
+			return x.Throttle
+		}
+	}
+	return nil
+}
+
+type isOperation_Request interface {
+	isOperation_Request()
+}
+
+type Operation_Add struct {
+	// Adds to a counter.
+	Add *AddRequest `protobuf:"bytes,1,opt,name=add,proto3,oneof"`
+}
+
+type Operation_Get struct {
+	// Reads a counter.
+	Get *GetRequest `protobuf:"bytes,2,opt,name=get,proto3,oneof"`
+}
+
+type Operation_Exchange struct {
+	// Stores a value.
+	Exchange *ExchangeRequest `protobuf:"bytes,3,opt,name=exchange,proto3,oneof"`
+}
+
+type Operation_CompareExchange struct {
+	// Stores a value if the counter has the expected value.
+	CompareExchange *CompareExchangeRequest `protobuf:"bytes,4,opt,name=compare_exchange,json=compareExchange,proto3,oneof"`
+}
+
+type Operation_Delete struct {
+	// Deletes a counter.
+	Delete *DeleteRequest `protobuf:"bytes,5,opt,name=delete,proto3,oneof"`
+}
+
+type Operation_Expire struct {
+	// Sets or clears the TTL of a counter.
+	Expire *ExpireRequest `protobuf:"bytes,6,opt,name=expire,proto3,oneof"`
+}
+
+type Operation_Throttle struct {
+	// Takes tokens from a token bucket.
+	Throttle *ThrottleRequest `protobuf:"bytes,7,opt,name=throttle,proto3,oneof"`
+}
+
+func (*Operation_Add) isOperation_Request() {}
+
+func (*Operation_Get) isOperation_Request() {}
+
+func (*Operation_Exchange) isOperation_Request() {}
+
+func (*Operation_CompareExchange) isOperation_Request() {}
+
+func (*Operation_Delete) isOperation_Request() {}
+
+func (*Operation_Expire) isOperation_Request() {}
+
+func (*Operation_Throttle) isOperation_Request() {}
+
+type OperationResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Response:
+	//
+	//	*OperationResult_Add
+	//	*OperationResult_Get
+	//	*OperationResult_Exchange
+	//	*OperationResult_CompareExchange
+	//	*OperationResult_Delete
+	//	*OperationResult_Expire
+	//	*OperationResult_Throttle
+	//	*OperationResult_Failure
+	Response      isOperationResult_Response `protobuf_oneof:"response"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OperationResult) Reset() {
+	*x = OperationResult{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OperationResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OperationResult) ProtoMessage() {}
+
+func (x *OperationResult) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OperationResult.ProtoReflect.Descriptor instead.
+func (*OperationResult) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *OperationResult) GetResponse() isOperationResult_Response {
+	if x != nil {
+		return x.Response
+	}
+	return nil
+}
+
+func (x *OperationResult) GetAdd() *AddResponse {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_Add); ok {
+			return x.Add
+		}
+	}
+	return nil
+}
+
+func (x *OperationResult) GetGet() *GetResponse {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_Get); ok {
+			return x.Get
+		}
+	}
+	return nil
+}
+
+func (x *OperationResult) GetExchange() *ExchangeResponse {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_Exchange); ok {
+			return x.Exchange
+		}
+	}
+	return nil
+}
+
+func (x *OperationResult) GetCompareExchange() *CompareExchangeResponse {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_CompareExchange); ok {
+			return x.CompareExchange
+		}
+	}
+	return nil
+}
+
+func (x *OperationResult) GetDelete() *DeleteResponse {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_Delete); ok {
+			return x.Delete
+		}
+	}
+	return nil
+}
+
+func (x *OperationResult) GetExpire() *ExpireResponse {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_Expire); ok {
+			return x.Expire
+		}
+	}
+	return nil
+}
+
+func (x *OperationResult) GetThrottle() *ThrottleResponse {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_Throttle); ok {
+			return x.Throttle
+		}
+	}
+	return nil
+}
+
+func (x *OperationResult) GetFailure() *OutcomeDetail {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_Failure); ok {
+			return x.Failure
+		}
+	}
+	return nil
+}
+
+type isOperationResult_Response interface {
+	isOperationResult_Response()
+}
+
+type OperationResult_Add struct {
+	// The result of an `add` operation.
+	Add *AddResponse `protobuf:"bytes,1,opt,name=add,proto3,oneof"`
+}
+
+type OperationResult_Get struct {
+	// The result of a `get` operation.
+	Get *GetResponse `protobuf:"bytes,2,opt,name=get,proto3,oneof"`
+}
+
+type OperationResult_Exchange struct {
+	// The result of an `exchange` operation.
+	Exchange *ExchangeResponse `protobuf:"bytes,3,opt,name=exchange,proto3,oneof"`
+}
+
+type OperationResult_CompareExchange struct {
+	// The result of a `compare_exchange` operation.
+	CompareExchange *CompareExchangeResponse `protobuf:"bytes,4,opt,name=compare_exchange,json=compareExchange,proto3,oneof"`
+}
+
+type OperationResult_Delete struct {
+	// The result of a `delete` operation.
+	Delete *DeleteResponse `protobuf:"bytes,5,opt,name=delete,proto3,oneof"`
+}
+
+type OperationResult_Expire struct {
+	// The result of an `expire` operation.
+	Expire *ExpireResponse `protobuf:"bytes,6,opt,name=expire,proto3,oneof"`
+}
+
+type OperationResult_Throttle struct {
+	// The result of a `throttle` operation.
+	Throttle *ThrottleResponse `protobuf:"bytes,7,opt,name=throttle,proto3,oneof"`
+}
+
+type OperationResult_Failure struct {
+	// Only in a BatchResponse: the operation has failed and changed nothing. It has the status and
+	// the reason with which the operation would have failed as a call of its own.
+	Failure *OutcomeDetail `protobuf:"bytes,8,opt,name=failure,proto3,oneof"`
+}
+
+func (*OperationResult_Add) isOperationResult_Response() {}
+
+func (*OperationResult_Get) isOperationResult_Response() {}
+
+func (*OperationResult_Exchange) isOperationResult_Response() {}
+
+func (*OperationResult_CompareExchange) isOperationResult_Response() {}
+
+func (*OperationResult_Delete) isOperationResult_Response() {}
+
+func (*OperationResult_Expire) isOperationResult_Response() {}
+
+func (*OperationResult_Throttle) isOperationResult_Response() {}
+
+func (*OperationResult_Failure) isOperationResult_Response() {}
+
+type BatchRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The 1 to 128 operations to run, in order. A `get` is linearizable, and sees the writes before
+	// it. If an operation is malformed, the call fails with INVALID_ARGUMENT and none runs.
+	Operations []*Operation `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
+	// Makes retries safe: within the request window (2 minutes by default), a call with the same ID
+	// returns the first results and failures. Only a batch that changed nothing may run again. Use a
+	// new ID of at most 64 bytes for each batch that writes.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchRequest) Reset() {
+	*x = BatchRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchRequest) ProtoMessage() {}
+
+func (x *BatchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
+func (*BatchRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *BatchRequest) GetOperations() []*Operation {
+	if x != nil {
+		return x.Operations
+	}
+	return nil
+}
+
+func (x *BatchRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type BatchResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One result or failure for each operation, in order.
+	Results       []*OperationResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchResponse) Reset() {
+	*x = BatchResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchResponse) ProtoMessage() {}
+
+func (x *BatchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
+func (*BatchResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *BatchResponse) GetResults() []*OperationResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+// Reports whether a failed request was proposed. Attached to gRPC errors as the binary trailer
+// `atomic-outcome-bin`, to the failed operations of a Batch, and to the failed batches of a Session.
+type OutcomeDetail struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether the failed attempt may have been executed.
+	Outcome OutcomeDetail_Outcome `protobuf:"varint,1,opt,name=outcome,proto3,enum=atomic.v1.OutcomeDetail_Outcome" json:"outcome,omitempty"`
+	// The gRPC status code that a unary call would have returned.
+	Status uint32 `protobuf:"varint,2,opt,name=status,proto3" json:"status,omitempty"`
+	// A description of the error, for people.
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// The name of the Raft error, as in braft (EPERM, EBUSY, ...), or a reason of the service,
+	// such as SESSION_EXPIRED or HISTORY_LOST.
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The peer ID of the leader, if it is known and is not the responding server. Its form is
+	// host:port:index:role; remove the last two fields to get the address to connect to.
+	Leader        *string `protobuf:"bytes,5,opt,name=leader,proto3,oneof" json:"leader,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutcomeDetail) Reset() {
+	*x = OutcomeDetail{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutcomeDetail) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutcomeDetail) ProtoMessage() {}
+
+func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
+func (*OutcomeDetail) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *OutcomeDetail) GetOutcome() OutcomeDetail_Outcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return OutcomeDetail_OUTCOME_UNSPECIFIED
+}
+
+func (x *OutcomeDetail) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *OutcomeDetail) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *OutcomeDetail) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *OutcomeDetail) GetLeader() string {
+	if x != nil && x.Leader != nil {
+		return *x.Leader
+	}
+	return ""
+}
+
 var File_atomic_v1_atomic_proto protoreflect.FileDescriptor
 
 const file_atomic_v1_atomic_proto_rawDesc = "" +
@@ -627,7 +1880,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04B\x020\x02R\tsessionId\x12\x1e\n" +
 	"\bsequence\x18\x02 \x01(\x04B\x020\x02R\bsequence\x12)\n" +
-	"\x0elowest_pending\x18\x03 \x01(\x04B\x020\x02R\rlowestPending\"\xeb\x01\n" +
+	"\x0elowest_pending\x18\x03 \x01(\x04B\x020\x02R\rlowestPending\"\x87\x02\n" +
 	"\n" +
 	"AddRequest\x12\x13\n" +
 	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x12\x12\n" +
@@ -637,20 +1890,23 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x03max\x18\x05 \x01(\x03H\x03R\x03max\x88\x01\x01\x12+\n" +
 	"\x03ttl\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\a \x01(\tR\trequestIdB\x05\n" +
+	"request_id\x18\a \x01(\tR\trequestId\x12\x1a\n" +
+	"\bsaturate\x18\b \x01(\bR\bsaturateB\x05\n" +
 	"\x03_idB\b\n" +
 	"\x06_deltaB\x06\n" +
 	"\x04_minB\x06\n" +
-	"\x04_max\"\xb2\x01\n" +
+	"\x04_max\"\xd7\x01\n" +
 	"\vAddResponse\x12\x19\n" +
 	"\x05value\x18\x01 \x01(\x03H\x00R\x05value\x88\x01\x01\x12\x1d\n" +
 	"\aapplied\x18\x02 \x01(\bH\x01R\aapplied\x88\x01\x01\x12+\n" +
 	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1b\n" +
-	"\x06exists\x18\x04 \x01(\bH\x02R\x06exists\x88\x01\x01B\b\n" +
+	"\x06exists\x18\x04 \x01(\bH\x02R\x06exists\x88\x01\x01\x12\x19\n" +
+	"\x05added\x18\x05 \x01(\x03H\x03R\x05added\x88\x01\x01B\b\n" +
 	"\x06_valueB\n" +
 	"\n" +
 	"\b_appliedB\t\n" +
-	"\a_exists\"v\n" +
+	"\a_existsB\b\n" +
+	"\x06_added\"v\n" +
 	"\n" +
 	"GetRequest\x12\x13\n" +
 	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x128\n" +
@@ -662,7 +1918,29 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x06exists\x18\x02 \x01(\bH\x01R\x06exists\x88\x01\x01\x12+\n" +
 	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttlB\b\n" +
 	"\x06_valueB\t\n" +
-	"\a_exists\"\x97\x02\n" +
+	"\a_exists\"\x90\x02\n" +
+	"\x0fExchangeRequest\x12\x13\n" +
+	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x12\x19\n" +
+	"\x05value\x18\x02 \x01(\x03H\x01R\x05value\x88\x01\x01\x122\n" +
+	"\bwrite_id\x18\x03 \x01(\v2\x12.atomic.v1.WriteIdH\x02R\awriteId\x88\x01\x01\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12+\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1b\n" +
+	"\tif_absent\x18\x06 \x01(\bR\bifAbsent\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\a \x01(\tR\trequestIdB\x05\n" +
+	"\x03_idB\b\n" +
+	"\x06_valueB\v\n" +
+	"\t_write_id\"\x98\x01\n" +
+	"\x10ExchangeResponse\x12 \n" +
+	"\told_value\x18\x01 \x01(\x03H\x00R\boldValue\x88\x01\x01\x12\x1d\n" +
+	"\aapplied\x18\x02 \x01(\bH\x01R\aapplied\x88\x01\x01\x12\x1d\n" +
+	"\aexisted\x18\x03 \x01(\bH\x02R\aexisted\x88\x01\x01B\f\n" +
+	"\n" +
+	"_old_valueB\n" +
+	"\n" +
+	"\b_appliedB\n" +
+	"\n" +
+	"\b_existed\"\x97\x02\n" +
 	"\x16CompareExchangeRequest\x12\x13\n" +
 	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x12*\n" +
 	"\x0eexpected_value\x18\x02 \x01(\x03H\x01R\rexpectedValue\x88\x01\x01\x12 \n" +
@@ -685,16 +1963,113 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\n" +
 	"_old_valueB\n" +
 	"\n" +
-	"\b_existed*w\n" +
+	"\b_existed\"\x9d\x01\n" +
+	"\rDeleteRequest\x12\x13\n" +
+	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12*\n" +
+	"\x0eexpected_value\x18\x03 \x01(\x03H\x01R\rexpectedValue\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tR\trequestIdB\x05\n" +
+	"\x03_idB\x11\n" +
+	"\x0f_expected_value\"\x96\x01\n" +
+	"\x0eDeleteResponse\x12 \n" +
+	"\told_value\x18\x01 \x01(\x03H\x00R\boldValue\x88\x01\x01\x12\x1d\n" +
+	"\aapplied\x18\x02 \x01(\bH\x01R\aapplied\x88\x01\x01\x12\x1d\n" +
+	"\aexisted\x18\x03 \x01(\bH\x02R\aexisted\x88\x01\x01B\f\n" +
+	"\n" +
+	"_old_valueB\n" +
+	"\n" +
+	"\b_appliedB\n" +
+	"\n" +
+	"\b_existed\"\x8b\x01\n" +
+	"\rExpireRequest\x12\x13\n" +
+	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12+\n" +
+	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tR\trequestIdB\x05\n" +
+	"\x03_id\"\x8a\x01\n" +
+	"\x0eExpireResponse\x12\x19\n" +
+	"\x05value\x18\x01 \x01(\x03H\x00R\x05value\x88\x01\x01\x12\x1b\n" +
+	"\x06exists\x18\x02 \x01(\bH\x01R\x06exists\x88\x01\x01\x12+\n" +
+	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttlB\b\n" +
+	"\x06_valueB\t\n" +
+	"\a_exists\"\x9e\x02\n" +
+	"\x0fThrottleRequest\x12\x13\n" +
+	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
+	"\x05count\x18\x03 \x01(\x03H\x01R\x05count\x88\x01\x01\x121\n" +
+	"\x06period\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06period\x12\x17\n" +
+	"\x04cost\x18\x05 \x01(\x03H\x02R\x04cost\x88\x01\x01\x12\x19\n" +
+	"\x05burst\x18\x06 \x01(\x03H\x03R\x05burst\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\a \x01(\tR\trequestId\x12\x1d\n" +
+	"\n" +
+	"allow_debt\x18\b \x01(\bR\tallowDebtB\x05\n" +
+	"\x03_idB\b\n" +
+	"\x06_countB\a\n" +
+	"\x05_costB\b\n" +
+	"\x06_burst\"\xe6\x01\n" +
+	"\x10ThrottleResponse\x12\x1d\n" +
+	"\aapplied\x18\x01 \x01(\bH\x00R\aapplied\x88\x01\x01\x12!\n" +
+	"\tremaining\x18\x02 \x01(\x03H\x01R\tremaining\x88\x01\x01\x12:\n" +
+	"\vretry_after\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"retryAfter\x12:\n" +
+	"\vreset_after\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"resetAfterB\n" +
+	"\n" +
+	"\b_appliedB\f\n" +
+	"\n" +
+	"_remaining\"\x98\x03\n" +
+	"\tOperation\x12)\n" +
+	"\x03add\x18\x01 \x01(\v2\x15.atomic.v1.AddRequestH\x00R\x03add\x12)\n" +
+	"\x03get\x18\x02 \x01(\v2\x15.atomic.v1.GetRequestH\x00R\x03get\x128\n" +
+	"\bexchange\x18\x03 \x01(\v2\x1a.atomic.v1.ExchangeRequestH\x00R\bexchange\x12N\n" +
+	"\x10compare_exchange\x18\x04 \x01(\v2!.atomic.v1.CompareExchangeRequestH\x00R\x0fcompareExchange\x122\n" +
+	"\x06delete\x18\x05 \x01(\v2\x18.atomic.v1.DeleteRequestH\x00R\x06delete\x122\n" +
+	"\x06expire\x18\x06 \x01(\v2\x18.atomic.v1.ExpireRequestH\x00R\x06expire\x128\n" +
+	"\bthrottle\x18\a \x01(\v2\x1a.atomic.v1.ThrottleRequestH\x00R\bthrottleB\t\n" +
+	"\arequest\"\xdc\x03\n" +
+	"\x0fOperationResult\x12*\n" +
+	"\x03add\x18\x01 \x01(\v2\x16.atomic.v1.AddResponseH\x00R\x03add\x12*\n" +
+	"\x03get\x18\x02 \x01(\v2\x16.atomic.v1.GetResponseH\x00R\x03get\x129\n" +
+	"\bexchange\x18\x03 \x01(\v2\x1b.atomic.v1.ExchangeResponseH\x00R\bexchange\x12O\n" +
+	"\x10compare_exchange\x18\x04 \x01(\v2\".atomic.v1.CompareExchangeResponseH\x00R\x0fcompareExchange\x123\n" +
+	"\x06delete\x18\x05 \x01(\v2\x19.atomic.v1.DeleteResponseH\x00R\x06delete\x123\n" +
+	"\x06expire\x18\x06 \x01(\v2\x19.atomic.v1.ExpireResponseH\x00R\x06expire\x129\n" +
+	"\bthrottle\x18\a \x01(\v2\x1b.atomic.v1.ThrottleResponseH\x00R\bthrottle\x124\n" +
+	"\afailure\x18\b \x01(\v2\x18.atomic.v1.OutcomeDetailH\x00R\afailureB\n" +
+	"\n" +
+	"\bresponse\"c\n" +
+	"\fBatchRequest\x124\n" +
+	"\n" +
+	"operations\x18\x01 \x03(\v2\x14.atomic.v1.OperationR\n" +
+	"operations\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\"E\n" +
+	"\rBatchResponse\x124\n" +
+	"\aresults\x18\x01 \x03(\v2\x1a.atomic.v1.OperationResultR\aresults\"\x90\x02\n" +
+	"\rOutcomeDetail\x12:\n" +
+	"\aoutcome\x18\x01 \x01(\x0e2 .atomic.v1.OutcomeDetail.OutcomeR\aoutcome\x12\x16\n" +
+	"\x06status\x18\x02 \x01(\rR\x06status\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1b\n" +
+	"\x06leader\x18\x05 \x01(\tH\x00R\x06leader\x88\x01\x01\"Q\n" +
+	"\aOutcome\x12\x17\n" +
+	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14OUTCOME_NOT_PROPOSED\x10\x01\x12\x13\n" +
+	"\x0fOUTCOME_UNKNOWN\x10\x02B\t\n" +
+	"\a_leader*w\n" +
 	"\vConsistency\x12\x1b\n" +
 	"\x17CONSISTENCY_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18CONSISTENCY_LINEARIZABLE\x10\x01\x12\x15\n" +
 	"\x11CONSISTENCY_LEASE\x10\x02\x12\x16\n" +
-	"\x12CONSISTENCY_MEMBER\x10\x032\xd5\x01\n" +
+	"\x12CONSISTENCY_MEMBER\x10\x032\x91\x02\n" +
 	"\rAtomicService\x124\n" +
 	"\x03Add\x12\x15.atomic.v1.AddRequest\x1a\x16.atomic.v1.AddResponse\x124\n" +
 	"\x03Get\x12\x15.atomic.v1.GetRequest\x1a\x16.atomic.v1.GetResponse\x12X\n" +
-	"\x0fCompareExchange\x12!.atomic.v1.CompareExchangeRequest\x1a\".atomic.v1.CompareExchangeResponseB\x8b\x01\n" +
+	"\x0fCompareExchange\x12!.atomic.v1.CompareExchangeRequest\x1a\".atomic.v1.CompareExchangeResponse\x12:\n" +
+	"\x05Batch\x12\x17.atomic.v1.BatchRequest\x1a\x18.atomic.v1.BatchResponseB\x8b\x01\n" +
 	"\rcom.atomic.v1B\vAtomicProtoP\x01Z(atomicraft.dev/test/bench/peers/atomicv1\xa2\x02\x03AXX\xaa\x02\tAtomic.V1\xca\x02\tAtomic\\V1\xe2\x02\x15Atomic\\V1\\GPBMetadata\xea\x02\n" +
 	"Atomic::V1b\x06proto3"
 
@@ -710,36 +2085,77 @@ func file_atomic_v1_atomic_proto_rawDescGZIP() []byte {
 	return file_atomic_v1_atomic_proto_rawDescData
 }
 
-var file_atomic_v1_atomic_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_atomic_v1_atomic_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_atomic_v1_atomic_proto_goTypes = []any{
 	(Consistency)(0),                // 0: atomic.v1.Consistency
-	(*WriteId)(nil),                 // 1: atomic.v1.WriteId
-	(*AddRequest)(nil),              // 2: atomic.v1.AddRequest
-	(*AddResponse)(nil),             // 3: atomic.v1.AddResponse
-	(*GetRequest)(nil),              // 4: atomic.v1.GetRequest
-	(*GetResponse)(nil),             // 5: atomic.v1.GetResponse
-	(*CompareExchangeRequest)(nil),  // 6: atomic.v1.CompareExchangeRequest
-	(*CompareExchangeResponse)(nil), // 7: atomic.v1.CompareExchangeResponse
-	(*durationpb.Duration)(nil),     // 8: google.protobuf.Duration
+	(OutcomeDetail_Outcome)(0),      // 1: atomic.v1.OutcomeDetail.Outcome
+	(*WriteId)(nil),                 // 2: atomic.v1.WriteId
+	(*AddRequest)(nil),              // 3: atomic.v1.AddRequest
+	(*AddResponse)(nil),             // 4: atomic.v1.AddResponse
+	(*GetRequest)(nil),              // 5: atomic.v1.GetRequest
+	(*GetResponse)(nil),             // 6: atomic.v1.GetResponse
+	(*ExchangeRequest)(nil),         // 7: atomic.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),        // 8: atomic.v1.ExchangeResponse
+	(*CompareExchangeRequest)(nil),  // 9: atomic.v1.CompareExchangeRequest
+	(*CompareExchangeResponse)(nil), // 10: atomic.v1.CompareExchangeResponse
+	(*DeleteRequest)(nil),           // 11: atomic.v1.DeleteRequest
+	(*DeleteResponse)(nil),          // 12: atomic.v1.DeleteResponse
+	(*ExpireRequest)(nil),           // 13: atomic.v1.ExpireRequest
+	(*ExpireResponse)(nil),          // 14: atomic.v1.ExpireResponse
+	(*ThrottleRequest)(nil),         // 15: atomic.v1.ThrottleRequest
+	(*ThrottleResponse)(nil),        // 16: atomic.v1.ThrottleResponse
+	(*Operation)(nil),               // 17: atomic.v1.Operation
+	(*OperationResult)(nil),         // 18: atomic.v1.OperationResult
+	(*BatchRequest)(nil),            // 19: atomic.v1.BatchRequest
+	(*BatchResponse)(nil),           // 20: atomic.v1.BatchResponse
+	(*OutcomeDetail)(nil),           // 21: atomic.v1.OutcomeDetail
+	(*durationpb.Duration)(nil),     // 22: google.protobuf.Duration
 }
 var file_atomic_v1_atomic_proto_depIdxs = []int32{
-	8, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
-	8, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
-	0, // 2: atomic.v1.GetRequest.consistency:type_name -> atomic.v1.Consistency
-	8, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
-	1, // 4: atomic.v1.CompareExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	2, // 5: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
-	4, // 6: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
-	6, // 7: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
-	3, // 8: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
-	5, // 9: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
-	7, // 10: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
-	8, // [8:11] is the sub-list for method output_type
-	5, // [5:8] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	22, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
+	22, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
+	0,  // 2: atomic.v1.GetRequest.consistency:type_name -> atomic.v1.Consistency
+	22, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
+	2,  // 4: atomic.v1.ExchangeRequest.write_id:type_name -> atomic.v1.WriteId
+	22, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
+	2,  // 6: atomic.v1.CompareExchangeRequest.write_id:type_name -> atomic.v1.WriteId
+	22, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
+	22, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
+	22, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
+	22, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
+	22, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
+	3,  // 12: atomic.v1.Operation.add:type_name -> atomic.v1.AddRequest
+	5,  // 13: atomic.v1.Operation.get:type_name -> atomic.v1.GetRequest
+	7,  // 14: atomic.v1.Operation.exchange:type_name -> atomic.v1.ExchangeRequest
+	9,  // 15: atomic.v1.Operation.compare_exchange:type_name -> atomic.v1.CompareExchangeRequest
+	11, // 16: atomic.v1.Operation.delete:type_name -> atomic.v1.DeleteRequest
+	13, // 17: atomic.v1.Operation.expire:type_name -> atomic.v1.ExpireRequest
+	15, // 18: atomic.v1.Operation.throttle:type_name -> atomic.v1.ThrottleRequest
+	4,  // 19: atomic.v1.OperationResult.add:type_name -> atomic.v1.AddResponse
+	6,  // 20: atomic.v1.OperationResult.get:type_name -> atomic.v1.GetResponse
+	8,  // 21: atomic.v1.OperationResult.exchange:type_name -> atomic.v1.ExchangeResponse
+	10, // 22: atomic.v1.OperationResult.compare_exchange:type_name -> atomic.v1.CompareExchangeResponse
+	12, // 23: atomic.v1.OperationResult.delete:type_name -> atomic.v1.DeleteResponse
+	14, // 24: atomic.v1.OperationResult.expire:type_name -> atomic.v1.ExpireResponse
+	16, // 25: atomic.v1.OperationResult.throttle:type_name -> atomic.v1.ThrottleResponse
+	21, // 26: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
+	17, // 27: atomic.v1.BatchRequest.operations:type_name -> atomic.v1.Operation
+	18, // 28: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
+	1,  // 29: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
+	3,  // 30: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
+	5,  // 31: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
+	9,  // 32: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
+	19, // 33: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
+	4,  // 34: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
+	6,  // 35: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
+	10, // 36: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
+	20, // 37: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
+	34, // [34:38] is the sub-list for method output_type
+	30, // [30:34] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_atomic_v1_atomic_proto_init() }
@@ -753,13 +2169,41 @@ func file_atomic_v1_atomic_proto_init() {
 	file_atomic_v1_atomic_proto_msgTypes[4].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[5].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[6].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[7].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[8].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[9].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[10].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[11].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[12].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[13].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[14].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[15].OneofWrappers = []any{
+		(*Operation_Add)(nil),
+		(*Operation_Get)(nil),
+		(*Operation_Exchange)(nil),
+		(*Operation_CompareExchange)(nil),
+		(*Operation_Delete)(nil),
+		(*Operation_Expire)(nil),
+		(*Operation_Throttle)(nil),
+	}
+	file_atomic_v1_atomic_proto_msgTypes[16].OneofWrappers = []any{
+		(*OperationResult_Add)(nil),
+		(*OperationResult_Get)(nil),
+		(*OperationResult_Exchange)(nil),
+		(*OperationResult_CompareExchange)(nil),
+		(*OperationResult_Delete)(nil),
+		(*OperationResult_Expire)(nil),
+		(*OperationResult_Throttle)(nil),
+		(*OperationResult_Failure)(nil),
+	}
+	file_atomic_v1_atomic_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_atomic_v1_atomic_proto_rawDesc), len(file_atomic_v1_atomic_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   7,
+			NumEnums:      2,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

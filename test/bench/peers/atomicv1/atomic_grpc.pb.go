@@ -25,8 +25,7 @@
 // sequence of resets, and the incarnation identifies the server's disk (see GetReplicaResponse). A
 // server that knows that it was superseded by a reset reports the new lineage, with
 // `atomic-superseded` in place of `atomic-incarnation`. If a client sends the lineage and cluster id
-// that it last saw, a server of an older lineage rejects the call without executing it. The same
-// metadata holds `atomic-api-version: 2`; servers without it support only the columns of a batch.
+// that it last saw, a server of an older lineage rejects the call without executing it.
 //
 // Commit positions. The headers of a successful unary call hold `atomic-position`: a committed log
 // entry, at or after all that the response reflects, as text that begins with LINEAGE:TERM:INDEX. A
@@ -59,6 +58,7 @@ const (
 	AtomicService_Add_FullMethodName             = "/atomic.v1.AtomicService/Add"
 	AtomicService_Get_FullMethodName             = "/atomic.v1.AtomicService/Get"
 	AtomicService_CompareExchange_FullMethodName = "/atomic.v1.AtomicService/CompareExchange"
+	AtomicService_Batch_FullMethodName           = "/atomic.v1.AtomicService/Batch"
 )
 
 // AtomicServiceClient is the client API for AtomicService service.
@@ -72,6 +72,10 @@ type AtomicServiceClient interface {
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
 	// Stores new_value if the current value equals expected_value.
 	CompareExchange(ctx context.Context, in *CompareExchangeRequest, opts ...grpc.CallOption) (*CompareExchangeResponse, error)
+	// Runs up to 128 independent operations in order, and returns a result or a failure for each. One
+	// that fails does not affect the others. This is the fastest way for a generated client to send
+	// many operations. A member with version 0.5.0 or older fails with UNIMPLEMENTED.
+	Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (*BatchResponse, error)
 }
 
 type atomicServiceClient struct {
@@ -112,6 +116,16 @@ func (c *atomicServiceClient) CompareExchange(ctx context.Context, in *CompareEx
 	return out, nil
 }
 
+func (c *atomicServiceClient) Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (*BatchResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BatchResponse)
+	err := c.cc.Invoke(ctx, AtomicService_Batch_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AtomicServiceServer is the server API for AtomicService service.
 // All implementations must embed UnimplementedAtomicServiceServer
 // for forward compatibility.
@@ -123,6 +137,10 @@ type AtomicServiceServer interface {
 	Get(context.Context, *GetRequest) (*GetResponse, error)
 	// Stores new_value if the current value equals expected_value.
 	CompareExchange(context.Context, *CompareExchangeRequest) (*CompareExchangeResponse, error)
+	// Runs up to 128 independent operations in order, and returns a result or a failure for each. One
+	// that fails does not affect the others. This is the fastest way for a generated client to send
+	// many operations. A member with version 0.5.0 or older fails with UNIMPLEMENTED.
+	Batch(context.Context, *BatchRequest) (*BatchResponse, error)
 	mustEmbedUnimplementedAtomicServiceServer()
 }
 
@@ -141,6 +159,9 @@ func (UnimplementedAtomicServiceServer) Get(context.Context, *GetRequest) (*GetR
 }
 func (UnimplementedAtomicServiceServer) CompareExchange(context.Context, *CompareExchangeRequest) (*CompareExchangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CompareExchange not implemented")
+}
+func (UnimplementedAtomicServiceServer) Batch(context.Context, *BatchRequest) (*BatchResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Batch not implemented")
 }
 func (UnimplementedAtomicServiceServer) mustEmbedUnimplementedAtomicServiceServer() {}
 func (UnimplementedAtomicServiceServer) testEmbeddedByValue()                       {}
@@ -217,6 +238,24 @@ func _AtomicService_CompareExchange_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AtomicService_Batch_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BatchRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AtomicServiceServer).Batch(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AtomicService_Batch_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AtomicServiceServer).Batch(ctx, req.(*BatchRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AtomicService_ServiceDesc is the grpc.ServiceDesc for AtomicService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -235,6 +274,10 @@ var AtomicService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CompareExchange",
 			Handler:    _AtomicService_CompareExchange_Handler,
+		},
+		{
+			MethodName: "Batch",
+			Handler:    _AtomicService_Batch_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
