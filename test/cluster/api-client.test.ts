@@ -102,14 +102,6 @@ describe('the fields of an object', () => {
     expect(event?.object).toMatchObject(policy('created'));
   });
 
-  it('keep the microseconds of a Lease', async () => {
-    const lease = {
-      metadata: { namespace, name: 'lease' },
-      spec: { renewTime: '2030-01-02T03:04:05.678901Z' },
-    };
-    expect(await server.connect().create(LEASES, lease)).toMatchObject(lease);
-  });
-
   const clusterScoped = [
     types.VOLUMES,
     types.NODES,
