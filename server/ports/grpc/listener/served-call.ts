@@ -5,8 +5,10 @@ import { trailersOf, type CallStatus } from './call-status.ts';
 import { STALLED_AFTER_MS, type Account } from '../../resources/caller-memory.ts';
 import type { Identity } from '../../access/identity.ts';
 
-/** The memory of an open call without its headers and messages: measured on the heap, with grpc-js. */
-const CALL_BYTES = 10_240;
+/** The memory of an open unary call without its headers and messages, as measured on the heap. */
+const UNARY_CALL_BYTES = 10_240;
+/** A stream counts as less, so that each connection that a port allows can keep a Session open. */
+const STREAM_BYTES = 4_096;
 /** A rejected call ends at once. Counted in full, a burst of them would close honest connections. */
 const REJECTED_CALL_BYTES = 256;
 /** A connection that holds less is served even if others have nearly filled the caller memory. */
@@ -92,7 +94,7 @@ export class ServedCall {
   }
 
   /** Counts the memory of a call that will be served, or returns false if too little is left. */
-  admit(): boolean {
+  admit({ isUnary }: { readonly isUnary: boolean }): boolean {
     const { memory, heldBytes, isAuthenticated, keyspace } = this.#account;
     // A rejected liveness probe would let clients get the server restarted.
     const isExhausted = memory.isExhausted(keyspace) && isAuthenticated;
@@ -101,7 +103,7 @@ export class ServedCall {
       this.#deps.onOverload?.(this);
       return false;
     }
-    this.hold(CALL_BYTES);
+    this.hold(isUnary ? UNARY_CALL_BYTES : STREAM_BYTES);
     return true;
   }
 
