@@ -2,6 +2,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:http2';
+import { status } from '@grpc/grpc-js';
 import { Redis } from 'ioredis';
 import { MembershipClient } from '../../client/index.ts';
 import { FENCE_KEY } from '../../common/counters/locks.ts';
@@ -302,7 +303,7 @@ describe.each(ROLES)('at the %s', (role) => {
     stream.close(constants.NGHTTP2_CANCEL);
     await untilWaiters(0);
     const ending = await connection.call(path, request, { 'grpc-timeout': '200m' });
-    expect(api.LockResponse.decode(ending.response).acquired).toBe(false);
+    expect(ending.code).toBe(status.DEADLINE_EXCEEDED);
     await untilWaiters(0);
     await holder.caller.unlock();
     expect(await hold()).toMatchObject({ fence: holder.fence + 1n });

@@ -1,10 +1,11 @@
 // Locks at the start of a group, and at the deadline of a call.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { connect as connectHttp2 } from 'node:http2';
-import { buffer } from 'node:stream/consumers';
+import { status } from '@grpc/grpc-js';
 import { connect } from '../../client/index.ts';
 import { AtomicServiceService, LockRequest } from '../../proto/gen/atomic/v1/atomic.ts';
-import { framed, PREFIX_BYTES } from '../../server/ports/grpc/listener/request-reader.ts';
+import { framed } from '../../server/ports/grpc/listener/request-reader.ts';
+import { endingOf } from '../support/network/grpc-caller.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
 const cluster: ClusterProcess = new ClusterProcess({
@@ -30,7 +31,7 @@ it('grants a lock that is the first call of a new group', async () => {
 
 it('ends a wait at the deadline of a caller that does not cancel it', async () => {
   await using held = await client.lock('taken');
-  const { path, requestSerialize, responseDeserialize } = AtomicServiceService.lock;
+  const { path, requestSerialize } = AtomicServiceService.lock;
   const hour = { seconds: 3_600n, nanos: 0 };
   const request = LockRequest.create({ name: held.name, token: 'paused', ttl: hour, wait: hour });
   const session = connectHttp2(`http://${client.server}`);
@@ -41,8 +42,8 @@ it('ends a wait at the deadline of a caller that does not cancel it', async () =
       'content-type': 'application/grpc',
       'grpc-timeout': '100m',
     });
-    const response = await buffer(call.end(framed(requestSerialize(request))));
-    expect(responseDeserialize(response.subarray(PREFIX_BYTES)).acquired).toBe(false);
+    const ending = endingOf(call.end(framed(requestSerialize(request))));
+    expect(await ending).toMatchObject({ code: status.DEADLINE_EXCEEDED });
   } finally {
     session.destroy();
   }

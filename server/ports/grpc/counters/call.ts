@@ -12,16 +12,11 @@ export type UnaryCall<Request> = ServerUnaryCall<Request, unknown> & {
   readonly guard?: (code: () => void) => void;
 };
 
-/** Returns the milliseconds until the caller's deadline, or Infinity if it has set none. */
-export function timeoutMsOf(call: UnaryCall<unknown>): number {
-  return Math.max(0, Number(call.getDeadline()) - Date.now());
-}
-
 /**
  * Returns the deadline of a unary call on the core's clock, or the server's default if it has none.
  */
 export function deadlineOf(call: UnaryCall<unknown>, core: AtomicServiceCore): number {
-  const timeoutMs = timeoutMsOf(call);
+  const timeoutMs = Math.max(0, Number(call.getDeadline()) - Date.now());
   return timeoutMs === Infinity ? core.deadlineAfter(0) : core.clock.now() + timeoutMs;
 }
 

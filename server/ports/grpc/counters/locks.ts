@@ -18,19 +18,17 @@ import { ttlOf } from './reservations.ts';
 
 type Call = Reply<api.LockResponse> & {
   readonly core: AtomicServiceCore;
-  readonly timeoutMs: number;
   readonly ended: () => AbortSignal;
 };
 
 /** @throws ArgumentError */
 export function lock(message: api.LockRequest, service: CounterService, call: Call): void {
-  const { core, seen, timeoutMs } = call;
+  const { core, seen } = call;
   const ttlMs = ttlOf(message);
-  const desiredWaitMs = waitMsOf(message);
-  const request = lockRequestOf({ ...message, ttlMs, keepsPlace: desiredWaitMs > 0 }, DIALECT);
-  // A caller that is paused or cut off cannot cancel the call at its deadline.
-  const waitMs = Math.min(desiredWaitMs, timeoutMs);
+  const waitMs = waitMsOf(message);
+  const request = lockRequestOf({ ...message, ttlMs, keepsPlace: waitMs > 0 }, DIALECT);
   const wait = new LockWait();
+  // grpc-js also ends the call at its deadline, even if the caller is paused or cut off.
   call.ended().addEventListener('abort', wait.cancel);
   const unsubscribe = core.onClose(wait.stopWaiting);
   const succeeded = call.succeededWith(

@@ -9,7 +9,7 @@ import type { CallStatus } from './call-status.ts';
 import type { ServedCall } from './served-call.ts';
 
 /** The prefix of a gRPC message: a compression flag and a four-byte length. */
-export const PREFIX_BYTES = 5;
+const PREFIX_BYTES = 5;
 /** The memory of a buffered message in addition to its content. */
 const MESSAGE_OVERHEAD_BYTES = 256;
 /** grpc-js keeps the only request of a call, and a copy of it, beside the decoded request. */
