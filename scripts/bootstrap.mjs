@@ -3,12 +3,13 @@
 import { install } from './bootstrap/install.mjs';
 import { rejectLostFlags } from './bootstrap/lost-flags.mjs';
 import { run } from './bootstrap/run.mjs';
-import { runtime } from './bootstrap/runtime.mjs';
+import { checkRuntime, runtime } from './bootstrap/runtime.mjs';
 import { commandFor, needsDevPackages } from './bootstrap/targets.mjs';
 
 async function main([target, ...rest]) {
   const command = commandFor(target, rest);
   if (target === 'atomic') rejectLostFlags(process.env);
+  checkRuntime();
   await install({ dev: needsDevPackages(target, rest) });
   process.exitCode = await run(command, runtime());
 }

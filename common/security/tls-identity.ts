@@ -1,12 +1,28 @@
 import { constants, createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import {
+  createSecureContext,
+  DEFAULT_CIPHERS,
+  type SecureContext,
+  type SecureContextOptions,
+} from 'node:tls';
 import { RaftError, messageOf } from '../model/error.ts';
 import { expiryMs, issuersOf, type CertificateChain } from './certificate-expiry.ts';
 import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
 import { namesIn, type NameRule } from './name-rule.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/**
+ * The weakest protocol and keys that a connection may use. From Node 24, OpenSSL's security level is 2
+ * by default, which rejects RSA keys below 2048 bits. The client also runs on Node 22.
+ */
+export const TLS_MINIMUMS = {
+  minVersion: 'TLSv1.2',
+  ...(Number.parseInt(process.versions.node, 10) < 24 && {
+    ciphers: `${DEFAULT_CIPHERS}:@SECLEVEL=2`,
+  }),
+} as const;
 
 /** The certificate, private key and trusted CAs of one side of a connection. */
 export type TlsIdentity = CertificateChain & {
@@ -82,7 +98,7 @@ export function trustFromFile(
   const paths = caFile === undefined ? [] : [caFile];
   const read = () => {
     const trusted = caFile === undefined ? {} : { ca: authoritiesIn(caFile) };
-    return { dialing: createSecureContext({ ...trusted, minVersion: 'TLSv1.2' }) };
+    return { dialing: createSecureContext({ ...trusted, ...TLS_MINIMUMS }) };
   };
   return new FileValue(paths, read, options);
 }
@@ -106,7 +122,7 @@ export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): Tls
   }
   const issuers = issuersOf(certificate, trusted, intermediates);
   const root = issuers.at(-1) ?? certificate;
-  const shared = { cert, key, ca, minVersion: 'TLSv1.2' } as const;
+  const shared = { cert, key, ca, ...TLS_MINIMUMS };
   try {
     return {
       certificate,

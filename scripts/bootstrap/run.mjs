@@ -9,14 +9,11 @@ const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP'];
  * Runs a command with the selected Node first in PATH and resolves with its exit code. Forwards
  * termination signals to the child and waits for it to exit.
  */
-export function run(command, runtime) {
+export function run(command, node) {
   const { program, args, cwd, cachesCode } = command;
-  const { node } = runtime;
   const path = [dirname(node), join(modules, '.bin'), process.env.PATH ?? ''].join(delimiter);
   const env = { ...process.env, PATH: path };
   if (cachesCode) env.NODE_COMPILE_CACHE ??= compiledModules;
-  const nodeOptions = [env.NODE_OPTIONS ?? '', ...runtime.nodeOptions];
-  env.NODE_OPTIONS = nodeOptions.join(' ').trim();
   const child = spawn(program === 'node' ? node : program, args, {
     cwd,
     env,

@@ -2,6 +2,8 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { requires } from '../support/requires.ts';
@@ -28,10 +30,21 @@ afterAll(() => {
 });
 
 describe(`the npm scripts on Node ${VERSION}`, () => {
-  it('run on that Node, with AsyncDisposableStack', async () => {
-    const code = 'process.version + " " + typeof AsyncDisposableStack';
-    const { stdout } = await npm('run', 'x', '--', 'node', '-p', code);
-    expect(stdout).toBe(`v${VERSION} function\n`);
+  it('run on that Node', async () => {
+    const { stdout } = await npm('run', 'x', '--', 'node', '--version');
+    expect(stdout).toBe(`v${VERSION}\n`);
+  });
+
+  it('use the installed Node if the pinned one cannot run, as on Alpine', async () => {
+    const copy = join(project.folder, 'copy');
+    const pinned = join(copy, `node_modules/node-linux-${process.arch}/bin/node`);
+    cpSync('scripts/bootstrap', join(copy, 'scripts/bootstrap'), { recursive: true });
+    mkdirSync(dirname(pinned), { recursive: true });
+    writeFileSync(pinned, '#!/missing/loader\n', { mode: 0o755 });
+    const code =
+      "import('./scripts/bootstrap/runtime.mjs').then((it) => console.log(it.runtime()))";
+    const { stdout } = await run(process.execPath, ['-e', code], { cwd: copy });
+    expect(stdout).toBe(`${process.execPath}\n`);
   });
 
   it('npm start runs servers and a client that counts', async () => {

@@ -10,6 +10,7 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { codeBlock } from '../support/documents/readme-commands.ts';
 import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
 import { reflect } from '../support/network/reflection.ts';
+import { chainOf } from '../support/network/certificate-chains.ts';
 import { requires } from '../support/requires.ts';
 import { followRaftReadme } from './raft-readme.ts';
 import { oldestNodeVersion, Project, type Output } from './project.ts';
@@ -20,7 +21,6 @@ const CLIENT_BYTES_MAX = 20_000_000;
 const RAFT_BYTES_MAX = 25_000_000;
 const ports = leasePorts();
 const PROGRAMS = ['atomic-server', 'atomic', 'atomic-operator', 'kubectl-atomic'];
-const OLDEST_NODE = oldestNodeVersion('package.json');
 const DOCUMENTS = [
   'README.md',
   'client/README.md',
@@ -39,6 +39,7 @@ const root = new Project();
 const client = new Project();
 const raft = new Project();
 const oldNode = new Project();
+const oldClientNode = new Project();
 const registry = new Registry();
 let secondAttempt: Output;
 
@@ -54,12 +55,14 @@ beforeAll(async () => {
     registry.install('client', client),
     registry.install('server/library', raft),
   ]);
-  if (process.platform === 'linux') await oldNode.installNode(OLDEST_NODE);
+  if (process.platform !== 'linux') return;
+  await oldNode.installNode(oldestNodeVersion('package.json'));
+  await oldClientNode.installNode(oldestNodeVersion('client/package.json'));
 });
 
 afterAll(async () => {
   await registry[Symbol.asyncDispose]();
-  for (const project of [root, client, raft, oldNode]) project.remove();
+  for (const project of [root, client, raft, oldNode, oldClientNode]) project.remove();
 });
 
 /** Returns a module that imports every entry point. */
@@ -216,9 +219,14 @@ describe('the installed packages', () => {
 });
 
 describe.each([
-  { version: process.versions.node, node: process.execPath, test: requires() },
-  { version: OLDEST_NODE, node: oldNode.bin('node'), test: requires('linux') },
-])('on Node $version', ({ node, test }) => {
+  { version: 'current', node: process.execPath, clientNode: process.execPath, test: requires() },
+  {
+    version: 'oldest',
+    node: oldNode.bin('node'),
+    clientNode: oldClientNode.bin('node'),
+    test: requires('linux'),
+  },
+])('on the $version Node', ({ node, clientNode, test }) => {
   test('import and require of the client return the same classes', async () => {
     client.write(
       'both.cjs',
@@ -229,7 +237,7 @@ describe.each([
         assert.throws(() => required.connect({ servers: 'no port' }), imported.AtomicError);
       });`,
     );
-    expect(await client.run(node, 'both.cjs')).toEqual({ stdout: '', stderr: '' });
+    expect(await client.run(clientNode, 'both.cjs')).toEqual({ stdout: '', stderr: '' });
   });
 
   test('import and require of the Raft library return the same values', async () => {
@@ -312,6 +320,31 @@ describe.each([
 // The rest of the tests use the client on the current Node.
 describe('the oldest Node, with the snippets of the documents,', () => {
   const node = process.platform === 'linux' ? oldNode.bin('node') : process.execPath;
+  const clientNode = process.platform === 'linux' ? oldClientNode.bin('node') : process.execPath;
+
+  it.each([
+    ['server', [{}, { rsaBits: 1_024 }]],
+    ['CA', [{ rsaBits: 1_024 }, {}]],
+  ])('rejects a %s with a weak key', async (_owner, links) => {
+    const { ca, cert, key } = await chainOf(['localhost'], links);
+    client.write('weak-ca.crt', ca);
+    client.write(
+      'weak.js',
+      `import { createSecureServer } from 'node:http2';
+      import { connect } from 'atomicraft-client';
+      const options = { ...${JSON.stringify({ cert, key })}, ciphers: 'DEFAULT:@SECLEVEL=1' };
+      const server = createSecureServer(options).on('stream', () => console.log('accepted'));
+      server.listen(0, 'localhost', async () => {
+        const servers = 'localhost:' + server.address().port;
+        const client = connect({ servers, tls: { caFile: 'weak-ca.crt' }, timeoutMs: 5_000 });
+        await client.get('visits').catch(({ message }) => console.log(message));
+        process.exit();
+      });`,
+    );
+    const { stdout } = await client.run(clientNode, 'weak.js');
+    expect(stdout).not.toContain('accepted');
+    expect(stdout).toContain('too weak');
+  });
 
   it('runs the monthly quotas and the nightly job, which are parts of programs', async () => {
     client.write(
@@ -335,7 +368,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       await client.close();`,
     );
     await withServers(node, async ({ conf }) => {
-      const { stdout } = await client.run(node, 'parts.js', conf);
+      const { stdout } = await client.run(clientNode, 'parts.js', conf);
       expect(stdout).toBe('true false\n200 429\nreported\n');
     });
   });
@@ -349,7 +382,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       if (extension === 'ts') await project.compile(ONLY_OWN_CODE, 'snippet.ts');
       await withServers(node, async () => {
         const file = extension === 'cjs' ? 'snippet.cjs' : 'snippet.js';
-        const { stdout } = await project.run(node, file);
+        const { stdout } = await project.run(project === root ? node : clientNode, file);
         if (expectedLines.length > 0) expect(stdout.trimEnd().split('\n')).toEqual(expectedLines);
       });
     });

@@ -27,7 +27,8 @@ export async function run(
 /** Returns the oldest Node version that the `engines` field of a manifest allows, such as 22.19.0. */
 export function oldestNodeVersion(manifest: string): string {
   const { engines } = JSON.parse(readFileSync(manifest, 'utf8')) as { engines: { node: string } };
-  return `${engines.node.replace('>=', '')}.0`;
+  const [major = '', minor = '0'] = engines.node.replace('>=', '').split('.');
+  return `${major}.${minor}.0`;
 }
 
 /** An empty npm project in a temporary folder, as a new user would create it. */

@@ -7,10 +7,11 @@ it.each([
   ['--dry-run', 'true'],
   ['--url', 'atomicraft://127.0.0.1:1'],
 ])('does not run a write whose %s was taken by npm', (flag, value) => {
-  const args = ['run', '--silent', 'atomic', 'add', 'seats', flag, value];
+  const args = ['run', 'atomic', 'add', 'seats', flag, value];
   const { status, stderr } = spawnSync('npm', args, { encoding: 'utf8' });
   expect({ status, stderr }).toEqual({
     status: 1,
-    stderr: expect.stringContaining(`npm took ${flag} as its own option`),
+    // npm 12 itself rejects the flags that it does not know.
+    stderr: expect.stringMatching(`npm took ${flag} as its own|(cli|abbreviated) flag[^]*${flag}`),
   });
 });
