@@ -141,14 +141,14 @@ groups:
       - alert: AtomicLeaderUnreachable
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
-            atomic_problems{kind="LeaderUnreachable", state="active"}
-            or atomic_cluster_problems{kind="LeaderUnreachable", state="active"}
+            atomic_problems{kind=~"LeaderUnreachable|LinkBroken", state="active"}
+            or atomic_cluster_problems{kind=~"LeaderUnreachable|LinkBroken", state="active"}
           ) > 0
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} cannot reach the leader and serves no clients.
+          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} cannot reach the leader or another member.
       - alert: AtomicConnectionLimit
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
