@@ -168,7 +168,9 @@ describe('the installed packages', () => {
       const read = (file: string) =>
         JSON.parse(readFileSync(file, 'utf8')) as Record<string, unknown>;
       const { version, engines, dependencies } = read(`${folder}/package.json`);
-      expect(read('package.json')).toMatchObject({ version, engines, dependencies });
+      // Only the client also runs on an older Node.
+      const node = folder === 'client' ? {} : { engines };
+      expect(read('package.json')).toMatchObject({ version, ...node, dependencies });
     },
   );
 

@@ -18,7 +18,6 @@ import {
   type CallMetadata,
 } from '../../../../common/grpc/call-metadata.ts';
 import type { Identity } from '../../access/identity.ts';
-import { assert } from '../../../raft/core/assert.ts';
 import { CallReport, UNDECODED } from '../../calls/call-report.ts';
 import type { Calls } from '../../calls/calls.ts';
 import { outcomeOfFailure } from '../../calls/outcome.ts';
@@ -89,7 +88,8 @@ export class ServedGroups {
     const { origin, calls, core } = group;
     const identity = identityOf(call);
     const { host, guard } = call;
-    assert(host !== undefined && guard !== undefined, 'the listener has not admitted the call');
+    if (host === undefined || guard === undefined)
+      throw new TypeError('the listener has not admitted the call');
     const report = new CallReport({ calls, clock: core.clock }, identity, host);
     // The service completes many calls in one loop, which an exception must not interrupt.
     const succeededWith: Reply<Response>['succeededWith'] = (convert) => (result, position, at) => {
