@@ -27,7 +27,7 @@ export async function transferAndConfirm(
   const target = toPeerId(peer);
   const leader = await confirmedLeader(options, (observer) => observer.getLeader());
   if (target === ANY_PEER ? leader !== previous : leader === target) return;
-  const cause = `the transfer timed out, and ${leader} leads`;
+  const cause = `the transfer did not complete in time, and ${leader} leads`;
   throw new Error(`${cause}; check that the target has caught up, and try again`);
 }
 
