@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { programFile } from './programs.ts';
@@ -13,7 +13,9 @@ export function atomicShell(home: string, variables: Readonly<Record<string, str
   const main = resolve(programFile('server/cli/main.ts'));
   mkdirSync(bin, { recursive: true });
   const script = `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`;
-  writeFileSync(join(bin, 'atomic'), script, { mode: 0o755 });
+  // Another shell may be starting the script, which fails while the file is open for writing.
+  writeFileSync(join(bin, 'atomic.new'), script, { mode: 0o755 });
+  renameSync(join(bin, 'atomic.new'), join(bin, 'atomic'));
   const env = { ...variables, HOME: home, PATH: [bin, process.env['PATH']].join(delimiter) };
   return async (shell: string, ...args: readonly string[]): Promise<string> => {
     const { stdout } = await promisify(execFile)(shell, args, { cwd: home, env, timeout: 120_000 });
