@@ -82,7 +82,7 @@ module.exports = {
     forbid(
       'main-is-not-imported',
       'main.ts is an entry point.',
-      { pathNot: '^test/support/processes/next-format-server\\.ts$' },
+      { pathNot: '^(scripts/atomic|test/support/processes/next-format-server)\\.ts$' },
       { path: MAIN },
     ),
     forbid(

@@ -38,11 +38,12 @@ COPY --chown=65532:0 dist/image/writable/ /
 FROM --platform=$BUILDPLATFORM ${NODE_IMAGE} AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
-# Of the development dependencies, only esbuild is needed; the lock file gives its version.
+# Of the development dependencies, only esbuild and the licence of the Lua build are needed.
+# The lock file gives their versions.
 # npm's records of the download are removed, because the registry's URL may contain a credential.
 RUN --mount=type=secret,id=npmrc \
   npm pkg delete devDependencies workspaces && \
-  npm pkg set 'dependencies.esbuild=*' && \
+  npm pkg set 'dependencies.esbuild=*' 'dependencies[wasmoon-lua5.1]=*' && \
   npm ci --userconfig=/run/secrets/npmrc --cache=/tmp/npm --ignore-scripts --no-audit --no-fund && \
   rm -rf /tmp/npm node_modules/.package-lock.json
 COPY . .

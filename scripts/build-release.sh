@@ -48,6 +48,8 @@ cp package.json package-lock.json .npmrc "$work/atomicraft"
 (
   cd "$work/atomicraft"
   npm pkg delete devDependencies workspaces
+  # The server contains this package's build of Lua.
+  npm pkg set 'dependencies[wasmoon-lua5.1]=*'
   npm install --silent --package-lock-only --offline --ignore-scripts
   npm sbom --package-lock-only --sbom-format=cyclonedx >"$release/atomicraft-$version.cdx.json"
 )

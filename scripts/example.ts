@@ -1,4 +1,5 @@
 // Runs examples/NAME/main.ts with the client of this clone, which need not be built.
+import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 
@@ -15,6 +16,11 @@ const [chosen = ''] = process.argv.splice(2, 1);
 if (!names.includes(chosen)) {
   console.error(`usage: npm run example -- NAME\nNAME is one of: ${names.join(', ')}`);
   process.exit(EXIT_USAGE);
+}
+
+// This example is an Express application, and Express is a development dependency.
+if (chosen === 'rate-limit') {
+  execFileSync(process.execPath, [`${import.meta.dirname}/install.mjs`], { stdio: 'inherit' });
 }
 
 registerHooks({

@@ -7,6 +7,8 @@ const FOLDER = '.cache';
 
 /** Bundles the programs that tests start hundreds of times; see test/support/processes/programs.ts. */
 export default async function bundleProgramsForTests() {
+  // The programs that tests start would otherwise spend most of their time compiling.
+  env['NODE_COMPILE_CACHE'] ??= resolve(FOLDER, 'compiled');
   // Go programs, such as esbuild, the compiler and the API server, then trade memory for CPU time.
   env['GOGC'] ??= '400';
   // Python would otherwise compile pip and the libraries at every start, if the machine forbids caches.
@@ -15,8 +17,6 @@ export default async function bundleProgramsForTests() {
   env['TEST_BUNDLES'] = JSON.stringify({
     'server/main.ts': await bundleProgram('atomic-server', FOLDER),
     'server/cli/main.ts': await bundleProgram('atomic', FOLDER),
-    ...(env['TEST_SUITE'] === 'cluster' && {
-      'operator/main.ts': await bundleProgram('atomic-operator', FOLDER),
-    }),
+    'operator/main.ts': await bundleProgram('atomic-operator', FOLDER),
   });
 }

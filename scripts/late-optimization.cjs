@@ -14,5 +14,3 @@ v8.setFlagsFromString = (flag) => {
   if (flag.startsWith('--invocation-count-for-')) delayOptimization();
   else setFlagsFromString(flag);
 };
-
-module.exports = { delayOptimization };

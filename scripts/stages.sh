@@ -10,6 +10,11 @@ selected=()
 summary_arguments=()
 background_groups=()
 
+# Puts the pinned Node first on the PATH.
+install_node_packages() {
+  node scripts/install.mjs && PATH=$PWD/node_modules/.bin:$PATH
+}
+
 install_test_tools() {
   scripts/install-packages.sh prometheus=promtool strace e2fsprogs=mkfs.ext4 nginx haproxy zsh fish &&
     install_chromium && install_s3_server && install_resp_servers
@@ -81,6 +86,10 @@ run_tests() {
   summary_arguments+=(--suites "$1" "$report")
   shift
   JEST_RESULTS_FILE=$report "$@"
+}
+
+system_jest() {
+  npx jest --config=jest.system.config.mjs "$@"
 }
 
 is_selected() {
@@ -166,5 +175,5 @@ run_stages() {
   done
   printf '\n== Summary\n'
   summary_arguments+=(--stage-line "$(printf '%-20s %12s' total "$(format_duration "$SECONDS")")")
-  npm run --silent x -- node scripts/ci-summary.ts "${summary_arguments[@]}" </dev/null
+  node scripts/ci-summary.ts "${summary_arguments[@]}" </dev/null
 }

@@ -16,6 +16,7 @@ readonly STAGES=(local cluster kubernetes namespaced jest budgets faults coverag
 readonly LOCAL_TEST=test/long/local-deploy.test.ts
 readonly NAMESPACED_TESTS=test/cluster/long/namespaced/
 readonly QUIET_TESTS=(test/system/reservation-expiry.test.ts test/long/envoy-redis.test.ts test/long/diagnosis.test.ts)
+readonly TIMEOUT=--testTimeout=1800000
 readonly SEEDS=25
 readonly LIBRARY_PACKAGES=(
   default-jdk-headless=javac maven=mvn
@@ -58,21 +59,26 @@ install_suite_tools() {
 }
 
 # Prints the test files that import budget.ts, directly or indirectly, except those that other
-# stages run. These ignore patterns replace the configured ones, so Jest searches all suites.
+# stages run.
 list_budget_tests() {
-  npm test --silent -- --listTests --findRelatedTests test/support/budget.ts \
-    --testPathIgnorePatterns '<rootDir>/test/(long|cluster/long)/' "${QUIET_TESTS[@]}" |
-    grep '\.test\.ts$' | xargs -d '\n' realpath --relative-to=. | sort
+  local related=(--listTests --findRelatedTests test/support/budget.ts)
+  { npx jest "${related[@]}" && system_jest "${related[@]}"; } |
+    grep '\.test\.ts$' | xargs -d '\n' realpath --relative-to=. |
+    grep -vE '^test/(long|cluster/long)/' | grep -vxFf <(printf '%s\n' "${QUIET_TESTS[@]}") | sort
 }
 
 # run_by_suite FILE...
 # Runs test files one at a time, each with the settings of its suite.
 run_by_suite() {
-  local suite files script status=0
+  local suite files command status=0
   for suite in $(printf '%s\n' "$@" | cut -d / -f 2 | sort -u); do
     mapfile -t files < <(printf '%s\n' "$@" | grep "^test/$suite/")
-    if [ "$suite" = cluster ]; then script='test:cluster'; else script='test'; fi
-    run_tests "$suite" npm run --silent "$script" -- "${files[@]}" --maxWorkers=1 || status=1
+    case $suite in
+      cluster) command=(npm run --silent test:cluster --) ;;
+      system | packages | docs | languages | long) command=(system_jest) ;;
+      *) command=(npx jest) ;;
+    esac
+    run_tests "$suite" "${command[@]}" "${files[@]}" --maxWorkers=1 "$TIMEOUT" || status=1
   done
   return "$status"
 }
@@ -80,14 +86,14 @@ run_by_suite() {
 # This test starts and stops the local Kubernetes cluster itself.
 stage_local() {
   start_searches
-  run_tests long npm test --silent -- "$LOCAL_TEST"
+  run_tests long system_jest "$LOCAL_TEST" "$TIMEOUT"
 }
 
 # Each of these tests needs the whole cluster.
 stage_cluster() {
   start_searches
   install_suite_tools &&
-    run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/ \
+    run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/ "$TIMEOUT" \
       --testPathIgnorePatterns "$NAMESPACED_TESTS"
 }
 
@@ -104,13 +110,14 @@ stage_kubernetes() {
 
 stage_namespaced() {
   install_suite_tools &&
-    run_tests cluster/long/namespaced npm run --silent test:cluster -- "$NAMESPACED_TESTS" --maxWorkers=3
+    run_tests cluster/long/namespaced npm run --silent test:cluster -- "$NAMESPACED_TESTS" --maxWorkers=3 "$TIMEOUT"
 }
 
 stage_jest() {
   install_suite_tools && scripts/install-packages.sh "${LIBRARY_PACKAGES[@]}" &&
     install_envoy && install_kvrocks &&
-    run_tests long npm test --silent -- test/long/ --testPathIgnorePatterns "$LOCAL_TEST" "${QUIET_TESTS[@]}"
+    run_tests long system_jest --selectProjects=long "$TIMEOUT" \
+      --testPathIgnorePatterns "$LOCAL_TEST" "${QUIET_TESTS[@]}"
 }
 
 stage_budgets() {
@@ -126,7 +133,7 @@ stage_faults() {
 }
 
 stage_coverage() {
-  npm test --silent -- --coverage
+  npm run --silent test:coverage
 }
 
 stage_fuzz() {
@@ -158,4 +165,4 @@ stage_quiet() {
   return "$status"
 }
 
-run_stages "$@"
+install_node_packages && run_stages "$@"

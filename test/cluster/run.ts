@@ -25,11 +25,15 @@ function takeRepeats(args: string[]): number {
 
 async function runJest(args: readonly string[]): Promise<number> {
   using proxy = await startApiProxy();
-  const child = spawn(process.execPath, [JEST, ...args], {
-    stdio: 'inherit',
-    cwd: PROJECT,
-    env: { ...process.env, TEST_SUITE: 'cluster', [PROXY_VARIABLE]: proxy.socket },
-  });
+  const child = spawn(
+    process.execPath,
+    [JEST, '--selectProjects=cluster', '--config=jest.system.config.mjs', ...args],
+    {
+      stdio: 'inherit',
+      cwd: PROJECT,
+      env: { ...process.env, [PROXY_VARIABLE]: proxy.socket },
+    },
+  );
   const [code] = (await once(child, 'close')) as [number | null];
   return code ?? 1;
 }

@@ -3,7 +3,15 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, globSync, lstatSync, readFileSync, rmSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  lstatSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
 import { oldestNodeVersion, Project, run } from '../packages/project.ts';
@@ -13,6 +21,7 @@ import { requires } from '../support/requires.ts';
 const NOT_SOURCES = ['.git', '.cache', 'node_modules', 'dist', 'runtime', 'data'];
 /** Half of what version 0.4.0 installed. */
 const START_MIB_MAX = 452;
+const PINNED = `node_modules/node-linux-${process.arch}`;
 const FAKE_TIMERS_TEST = 'test/unit/server/data-dir/backup-staging.test.ts';
 const SERVERS_TEST = 'test/integration/new-group.test.ts';
 const it = requires('linux');
@@ -20,6 +29,7 @@ const it = requires('linux');
 describe.each([
   { node: '20.20.0', npm: '10.8.2', usesPinnedNode: true },
   { node: oldestNodeVersion('package.json'), npm: '11.19.1', usesPinnedNode: false },
+  { node: '26.15.1', npm: '12.2.3', usesPinnedNode: false },
 ])('a fresh copy on Node $node with npm $npm', ({ node, npm, usesPinnedNode }) => {
   const host = new Project();
   const copy = new Project();
@@ -29,7 +39,6 @@ describe.each([
     ...process.env,
     ...Object.fromEntries(inherited.map((name) => [name, undefined])),
     PATH: [dirname(host.bin('node')), '/usr/bin', '/bin'].join(delimiter),
-    ATOMICRAFT_NODE: usesPinnedNode ? '' : host.bin('node'),
     NODE_OPTIONS: '',
     npm_config_prefer_offline: 'true',
   };
@@ -65,6 +74,11 @@ describe.each([
     );
   }
 
+  /** Returns the version of the Node that the npm scripts use. */
+  async function nodeOfScripts(): Promise<string> {
+    return (await shell("npx -c 'node --version'")).stdout.trim();
+  }
+
   beforeAll(async () => {
     port = leasePorts().first;
     cpSync('.', cwd, { recursive: true, filter: (path) => !NOT_SOURCES.includes(path) });
@@ -79,6 +93,21 @@ describe.each([
     host.remove();
   });
 
+  it('packs the client without installing the development tools', async () => {
+    await shell('cd client && npm pack --dry-run');
+    expect(existsSync(join(cwd, 'node_modules/jest'))).toBe(false);
+  });
+
+  it(`uses the ${usesPinnedNode ? 'pinned' : 'installed'} Node`, async () => {
+    if (!usesPinnedNode) {
+      // As on Alpine, which lacks the binary's loader.
+      writeFileSync(join(cwd, PINNED, 'bin/node'), '#!/missing/loader\n');
+      await shell('npm start -- --help');
+    }
+    const pinned = readFileSync('.nvmrc', 'utf8').trim();
+    expect(await nodeOfScripts()).toBe(`v${usesPinnedNode ? pinned : node}`);
+  });
+
   it('runs the product without installing the development tools', async () => {
     await startNpm('start', '--', `--port=${port}`).waitFor((output) => /qps=[1-9]/.test(output));
     for (const script of [
@@ -91,7 +120,7 @@ describe.each([
     ]) {
       await shell(`npm run ${script} -- --help`);
     }
-    await shell('npm run build -- image-files');
+    await shell('npm run build -- image-files && npm run build');
     const { stdout } = await shell('du -sm node_modules');
     expect(Number.parseInt(stdout, 10)).toBeLessThanOrEqual(START_MIB_MAX);
   });
@@ -112,12 +141,11 @@ describe.each([
   });
 
   it('keeps the tools when npm start installs a missing package', async () => {
-    const pinned = `node_modules/node-linux-${process.arch}`;
-    rmSync(join(cwd, pinned), { recursive: true });
+    rmSync(join(cwd, PINNED), { recursive: true });
     const before = installedPackages();
     await shell('npm start -- --help');
     expect(installedPackages()).toEqual(
-      expect.arrayContaining([...before, expect.stringContaining(pinned)]),
+      expect.arrayContaining([...before, expect.stringContaining(PINNED)]),
     );
   });
 

@@ -51,7 +51,7 @@ afterAll(async () => {
 });
 
 it('leaves nothing behind after Ctrl-C', async () => {
-  const args = ['scripts/bootstrap.mjs', 'deploy', '--local'];
+  const args = ['scripts/deploy.ts', '--local'];
   const child = spawn(process.execPath, args, {
     detached: true,
     stdio: ['ignore', 'pipe', 'inherit'],

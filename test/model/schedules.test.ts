@@ -13,7 +13,7 @@ function report(seed: number): string {
   if (violations.length === 0 && unsettled === undefined) return '';
   const { trace } = runSeed(seed, { plan, traced: true });
   const why = [...violations, ...(unsettled === undefined ? [] : [`not settled: ${unsettled}`])];
-  const again = `reproduce with: MODEL_SEED=${String(seed)} npm test -- test/model/schedules`;
+  const again = `reproduce with: MODEL_SEED=${String(seed)} npx jest test/model/schedules`;
   return [...trace, `seed ${String(seed)}`, ...why, again].join('\n');
 }
 

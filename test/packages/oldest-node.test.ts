@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { requires } from '../support/requires.ts';
@@ -13,12 +13,11 @@ const VERSION = oldestNodeVersion('package.json');
 const HANG_GUARD_MS = 120_000;
 
 const project = new Project();
+const node = project.bin('node');
 const env = {
-  ATOMICRAFT_NODE: project.bin('node'),
-  NODE_OPTIONS: '',
+  PATH: [dirname(node), process.env['PATH']].join(delimiter),
   JEST_RESULTS_FILE: undefined,
 };
-const npm = (...args: string[]) => run('npm', ['--silent', ...args], { cwd: '.', env });
 const it = requires('linux');
 
 beforeAll(async () => {
@@ -29,27 +28,26 @@ afterAll(() => {
   project.remove();
 });
 
-describe(`the npm scripts on Node ${VERSION}`, () => {
-  it('run on that Node', async () => {
-    const { stdout } = await npm('run', 'x', '--', 'node', '--version');
+describe(`on Node ${VERSION}`, () => {
+  it('the npm scripts use the installed Node if the pinned one cannot run, as on Alpine', async () => {
+    const copy = join(project.folder, 'copy');
+    const pinned = join(copy, `node_modules/node-linux-${process.arch}/bin/node`);
+    const installed = ['package.json', 'package-lock.json', 'node_modules/.package-lock.json'];
+    for (const path of [...installed, 'scripts/install.mjs', 'scripts/install']) {
+      cpSync(path, join(copy, path), { recursive: true });
+    }
+    mkdirSync(dirname(pinned), { recursive: true });
+    writeFileSync(pinned, '#!/bin/sh\nexit 127\n', { mode: 0o755 });
+    mkdirSync(join(copy, 'node_modules/.bin'));
+    symlinkSync(pinned, join(copy, 'node_modules/.bin/node'));
+    writeFileSync(join(copy, 'scripts/start.ts'), 'console.log(process.version as string);');
+    const { stdout } = await run('npm', ['--silent', 'start'], { cwd: copy, env });
     expect(stdout).toBe(`v${VERSION}\n`);
   });
 
-  it('use the installed Node if the pinned one cannot run, as on Alpine', async () => {
-    const copy = join(project.folder, 'copy');
-    const pinned = join(copy, `node_modules/node-linux-${process.arch}/bin/node`);
-    cpSync('scripts/bootstrap', join(copy, 'scripts/bootstrap'), { recursive: true });
-    mkdirSync(dirname(pinned), { recursive: true });
-    writeFileSync(pinned, '#!/missing/loader\n', { mode: 0o755 });
-    const code =
-      "import('./scripts/bootstrap/runtime.mjs').then((it) => console.log(it.runtime()))";
-    const { stdout } = await run(process.execPath, ['-e', code], { cwd: copy });
-    expect(stdout).toBe(`${process.execPath}\n`);
-  });
-
-  it('npm start runs servers and a client that counts', async () => {
+  it('the script of npm start runs servers and a client that counts', async () => {
     const flags = [`--runtime_dir=${project.folder}/runtime`, `--port=${leasePorts().first}`];
-    const start = spawn('npm', ['--silent', 'start', '--', ...flags], {
+    const start = spawn(node, ['scripts/start.ts', ...flags], {
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'inherit'],
       timeout: HANG_GUARD_MS,
@@ -64,13 +62,10 @@ describe(`the npm scripts on Node ${VERSION}`, () => {
     expect(lines.join('\n')).toMatch(/qps=[1-9][^]*Stopped\.$/);
   });
 
-  it('are not needed to run Jest', async () => {
-    const args = ['node_modules/.bin/jest', 'test/unit/server/data-dir/backup-staging.test.ts'];
-    const { stderr } = await run(project.bin('node'), args, { cwd: '.', env });
+  it('Jest passes tests that run `using` declarations in-process and in child processes', async () => {
+    const jest = ['--experimental-vm-modules', 'node_modules/.bin/jest'];
+    const args = ['--config=jest.system.config.mjs', 'test/system/backup.test.ts'];
+    const { stderr } = await run(node, [...jest, ...args], { cwd: '.', env });
     expect(stderr).toContain('Test Suites: 1 passed');
-  });
-
-  it('npm test passes tests that run `using` declarations in-process and in child processes', async () => {
-    await npm('test', '--', '--runInBand', 'test/system/backup.test.ts');
   });
 });

@@ -1,14 +1,13 @@
-import { readFileSync } from 'node:fs';
-import { registerHooks } from 'node:module';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 
 /** Replaces a text that occurs once in a file. All paths here are relative to the repository. */
 export type SourceMutant = readonly [file: string, text: string, replacement: string];
 
-const urlOf = (path: string): string => new URL(`../../${path}`, import.meta.url).href;
-let imports = 0;
+const RELATIVE_IMPORT = /(?<=from ')\.[^']+/g;
 
 /**
- * Imports a new instance of `entry` that uses the mutant. It does not work in Jest's sandbox.
+ * Imports a copy of `entry` that uses the mutant.
  *
  * @param through - the modules between `entry` and the mutated file. All others are shared.
  */
@@ -17,24 +16,21 @@ export async function importMutated<Module>(
   through: readonly string[],
   [file, text, replacement]: SourceMutant,
 ): Promise<Module> {
-  const parts = readFileSync(new URL(urlOf(file)), 'utf8').split(text);
+  const parts = readFileSync(file, 'utf8').split(text);
   if (parts.length !== 2) throw new Error(`${file} must contain "${text}" once; update the mutant`);
-  const query = `?mutant=${++imports}`;
-  const reloaded = new Set([...through, file].map(urlOf));
-  const hooks = registerHooks({
-    resolve: (specifier, context, next) => {
-      const resolved = next(specifier, context);
-      const isReloaded = context.parentURL?.endsWith(query) === true && reloaded.has(resolved.url);
-      return isReloaded ? { ...resolved, url: resolved.url + query } : resolved;
-    },
-    load: (url, context, next) => {
-      const loaded = next(url, context);
-      return url === urlOf(file) + query ? { ...loaded, source: parts.join(replacement) } : loaded;
-    },
-  });
+  // Inside the repository, the copies find its packages.
+  const folder = mkdtempSync(resolve('.cache/mutant-'));
+  const copied = [entry, ...through, file];
+  const locate = (path: string): string => resolve(copied.includes(path) ? folder : '.', path);
   try {
-    return (await import(urlOf(entry) + query)) as Module;
+    for (const path of copied) {
+      const source = path === file ? parts.join(replacement) : readFileSync(path, 'utf8');
+      const linked = source.replaceAll(RELATIVE_IMPORT, (to) => locate(join(dirname(path), to)));
+      mkdirSync(dirname(locate(path)), { recursive: true });
+      writeFileSync(locate(path), linked);
+    }
+    return (await import(locate(entry))) as Module;
   } finally {
-    hooks.deregister();
+    rmSync(folder, { recursive: true });
   }
 }

@@ -78,13 +78,11 @@ describe('the command', () => {
   }
 
   it.each([
-    ['npm', ['run', '-s', 'atomic', '--']],
-    ['node', ['../../scripts/bootstrap.mjs', 'atomic']],
-  ])("runs in the caller's folder if %s starts atomic in a clone", async (program, args) => {
-    const cwd = import.meta.dirname;
-    const child = spawn(program, [...args, 'lock', CONF, '--ttl', '1h', 'folder', '--', 'pwd'], {
-      cwd,
-    });
+    ['in a clone', import.meta.dirname, []],
+    ['elsewhere', '/', ['--prefix', process.cwd()]],
+  ])("runs in the caller's folder if npm starts atomic %s", async (_, cwd, flags) => {
+    const lock = ['lock', CONF, '--ttl', '1h', 'folder', '--', 'pwd'];
+    const child = spawn('npm', [...flags, 'run', '-s', 'atomic', '--', ...lock], { cwd });
     expect(await text(child.stdout)).toBe(`${cwd}\n`);
   });
 

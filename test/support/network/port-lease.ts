@@ -25,8 +25,7 @@ const spare: number[] = [];
 
 /**
  * Leases a block in which no process listens, or throws if there is none. The lease ends when it is
- * disposed, or with the test file or the process. A support module must therefore not lease while it
- * loads, because the test files of a worker share it.
+ * disposed, or with the test file or the process.
  *
  * @param firstTried The `first` of the block at which the search starts. It is random by default,
  *   so that late calls to a stopped server rarely reach its successor.
@@ -86,9 +85,9 @@ function tryListen(port: number): Server | undefined {
   return server.listening ? server.unref() : undefined;
 }
 
-// scripts/jest-environment.mjs calls this after each test file.
-Reflect.set(globalThis, Symbol.for('releasePorts'), () => {
+/** Ends all leases. test/support/after-each-file.ts calls this. */
+export function releasePorts(): void {
   for (const lock of locks) lock.close();
   locks.clear();
   spare.length = 0;
-});
+}

@@ -1,6 +1,6 @@
 // Writes the fixtures of the version in package.json, unless that version is released.
 //
-//   npm run -s x -- node test/support/releases/main.ts
+//   npx -c 'node test/support/releases/main.ts'
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { decodeRows } from '../../../common/counters/row-reader.ts';

@@ -11,7 +11,7 @@ afterAll(() => {
 });
 
 function run(script: string, ...args: readonly string[]) {
-  const env = { NODE_OPTIONS: '--experimental-vm-modules' };
+  const env = { NODE_OPTIONS: '--experimental-vm-modules', JEST_RESULTS_FILE: 'report.json' };
   const options = { cwd: folder, env, encoding: 'utf8', timeout: 120_000 } as const;
   return spawnSync(process.execPath, [resolve(script), ...args], options);
 }
@@ -24,7 +24,7 @@ it('summarizes a run of Jest with a failure on bigints and a suite that cannot b
     'jest.config.json': JSON.stringify({
       transform: {},
       cacheDirectory: 'cache',
-      reporters: [[resolve('scripts/json-reporter.mjs'), { file: 'report.json' }]],
+      reporters: [resolve('scripts/json-reporter.mjs')],
     }),
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);

@@ -11,9 +11,3 @@ export const runtimePackage = `node-${process.platform}-${process.arch}`;
 
 /** The pinned Node binary. It exists only on Linux. */
 export const pinnedNode = join(modules, runtimePackage, 'bin', 'node');
-
-/**
- * Folder for NODE_COMPILE_CACHE. Without the cache, short-lived processes spend most of their time
- * compiling the same modules.
- */
-export const compiledModules = join(root, '.cache', 'compiled');

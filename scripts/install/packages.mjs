@@ -1,17 +1,9 @@
 import { spawn } from 'node:child_process';
-import {
-  existsSync,
-  readFileSync,
-  renameSync,
-  mkdirSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { basename, dirname, join, relative } from 'node:path';
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { withLock } from './lock.mjs';
 import { modules, pinnedNode, root, runtimePackage } from './paths.mjs';
-import { forwardSignals } from './run.mjs';
+import { linkPinnedNode } from './pinned-node.mjs';
 
 const LOCK_FILE = join(root, 'package-lock.json');
 /** npm writes this file at the very end, so the packages that it lists are complete. */
@@ -33,7 +25,7 @@ const NPM_FLAGS = [
  * Installs the missing packages of package-lock.json, including the devDependencies if `dev` is true.
  * Packages that are up to date stay in place, because servers may be running from them.
  */
-export async function install({ dev }) {
+export async function installPackages({ dev }) {
   if (isInstalled(dev)) return;
   await withLock(async () => {
     // Another process may have installed while this one waited.
@@ -47,6 +39,7 @@ export async function install({ dev }) {
     const command = installed.size === 0 ? 'ci' : 'install';
     if (command === 'install') {
       removeUnfinished();
+      // Without the link, npm would replace the pinned Node while it is in use.
       linkPinnedNode();
     }
     await npm([command, includesDev ? '--include=dev' : '--omit=dev', ...NPM_FLAGS]);
@@ -93,18 +86,6 @@ function removeUnfinished() {
   }
 }
 
-/**
- * npm 10 deletes this link when it skips the Node package of the other processor type. Without the
- * link, `npm install` would replace the pinned Node while it is in use.
- */
-function linkPinnedNode() {
-  const link = join(modules, '.bin', 'node');
-  if (existsSync(link) || !existsSync(pinnedNode)) return;
-  mkdirSync(dirname(link), { recursive: true });
-  rmSync(link, { force: true });
-  symlinkSync(relative(dirname(link), pinnedNode), link);
-}
-
 /** Returns a lock file's entries in node_modules by their paths. A missing or truncated record has none. */
 function readPackages(file) {
   try {
@@ -124,7 +105,8 @@ function npm(npmArgs) {
   // Send npm's output to stderr, so that stdout contains only the output of the requested program.
   const child = spawn(program, args, { cwd: root, stdio: ['ignore', 2, 2] });
   // npm must not outlive the installation lock.
-  forwardSignals(child);
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+    process.on(signal, () => child.kill(signal));
   return new Promise((resolve, reject) => {
     child.once('error', (error) => {
       reject(new Error(`cannot run npm (${error.message}): install npm and try again`));

@@ -1,0 +1,15 @@
+// Installs the missing packages before an npm script: node scripts/install.mjs [--omit=dev]
+//
+// Plain JavaScript and built-in modules only, because it runs in a fresh clone, on Node 20.20 or newer.
+// The packages include the pinned Node, which npm then puts first in the script's PATH. See ADR 3.
+import { installPackages } from './install/packages.mjs';
+import { checkNode, selectNode } from './install/pinned-node.mjs';
+
+try {
+  checkNode();
+  await installPackages({ dev: !process.argv.includes('--omit=dev') });
+  selectNode();
+} catch (error) {
+  console.error(`atomicraft: ${error.message}`);
+  process.exitCode = 1;
+}

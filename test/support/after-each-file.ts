@@ -1,0 +1,4 @@
+import { afterAll } from '@jest/globals';
+import { releasePorts } from './network/port-lease.ts';
+
+afterAll(releasePorts);
