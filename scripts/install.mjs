@@ -1,4 +1,4 @@
-// Installs the missing packages before an npm script: node scripts/install.mjs [--omit=dev]
+// Installs the missing packages at the start of an npm script: node scripts/install.mjs [--omit=dev]
 //
 // Plain JavaScript and built-in modules only, because it runs in a fresh clone, on Node 20.20 or newer.
 // The packages include the pinned Node, which npm then puts first in the script's PATH. See ADR 3.
