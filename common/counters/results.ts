@@ -1,4 +1,4 @@
-import { supports } from './format.ts';
+import { supports, type Feature } from './format.ts';
 import { FIELD_BYTES } from './rows.ts';
 import { readInt64, readSigned } from './words.ts';
 
@@ -40,17 +40,13 @@ export function holdsBytes(status: number): boolean {
   return status === HOLDS_TEXT || status === HOLDS_HASH;
 }
 
-/** Whether version 0.2.0 knows a status. */
-export function isInOldestFormat(status: number): boolean {
-  return status < RANGE_EXHAUSTED;
-}
+/** The statuses that `OLDEST_FORMAT` lacks, each with its feature and the nearest earlier error. */
+const LATER_STATUSES = new Map<number, { readonly feature: Feature; readonly nearest: number }>();
 
 /** Returns the nearest error that a caller of an older format knows. It would take any other status for a result. */
 export function statusInFormat(status: number, format: number): number {
-  if (!supports(format, 'sequences')) return isInOldestFormat(status) ? status : MEMORY_FULL;
-  if (status === HOLDS_HASH && !supports(format, 'hashes')) return HOLDS_TEXT;
-  if (status === NOT_FOR_HASH && !supports(format, 'hashes')) return NOT_A_COUNTER;
-  return status === USED_BY_LOCKS && !supports(format, 'locks') ? NOT_FOR_SEQUENCE : status;
+  const later = LATER_STATUSES.get(status);
+  return later === undefined || supports(format, later.feature) ? status : later.nearest;
 }
 
 /** Whether a limit or a rule has rejected an operation. That also undoes the operations linked to it. */

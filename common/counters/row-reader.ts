@@ -1,5 +1,5 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { FORMAT_OF, OLDEST_FORMAT } from './format.ts';
+import { OLDEST_FORMAT } from './format.ts';
 import {
   ASCII_MAX,
   canonicalKey,
@@ -234,11 +234,8 @@ export function formatOfRows({ bytes }: Rows): number {
   let format = OLDEST_FORMAT;
   for (const row = new RowReader(bytes); row.next();) {
     format = Math.max(format, OPERATIONS[row.layout.type].since);
-    if (row.database > 0) format = Math.max(format, FORMAT_OF.databases);
     for (const field of row.layout.fields) {
-      if (!row.hasField(field)) continue;
-      const isNegative = field.negativeSince > field.since && (row.int64(field) ?? 0n) < 0n;
-      format = Math.max(format, isNegative ? field.negativeSince : field.since);
+      if (row.hasField(field)) format = Math.max(format, field.since);
     }
   }
   return format;

@@ -110,7 +110,8 @@ describe('snapshot validation', () => {
   });
 
   it.each([
-    [4, 'version 4: a development build wrote it'],
+    [4, 'convert it with version 0.5.0'],
+    [6, 'convert it with version 0.5.0'],
     [NEWEST_FORMAT + 1, `version ${NEWEST_FORMAT + 1}: upgrade`],
   ])('rejects format version %i', async (version, message) => {
     await using folder = await SnapshotFolder.create();

@@ -1,4 +1,4 @@
-import { FORMAT_OF, OLDEST_FORMAT } from '../format.ts';
+import { OLDEST_FORMAT } from '../format.ts';
 import { DATABASE_FLAGS, FIELDS_MAX, LINKED, NAME } from '../rows.ts';
 
 /** An argument of an operation, other than its key. */
@@ -10,8 +10,6 @@ export type FieldSpec = {
   readonly kind: 'int64' | 'duration' | 'boolean' | 'text';
   /** The first format version that has the field, if the operation is older. */
   readonly since?: number;
-  /** The first format version in which an int64 may be negative. */
-  readonly negativeSince?: number;
   readonly required?: true;
   /** The value if the caller omits the field. */
   readonly default?: bigint;
@@ -27,7 +25,7 @@ export type FieldSpec = {
 };
 
 /** A text in place of the int64 that a row stores or expects, which is then ignored. */
-export const TEXT_FIELD = { kind: 'text', since: FORMAT_OF.texts, memberOnly: true } as const;
+export const TEXT_FIELD = { kind: 'text', memberOnly: true } as const;
 
 export type FieldSpecs = Readonly<Record<string, FieldSpec>>;
 
@@ -58,7 +56,6 @@ export type Field = {
   readonly name: string;
   readonly kind: FieldSpec['kind'];
   readonly since: number;
-  readonly negativeSince: number;
   /** Whether every row has the field. */
   readonly isAlwaysSet: boolean;
   readonly defaultValue: bigint | undefined;
@@ -145,12 +142,11 @@ export function findField(fields: readonly Field[], name: string): Field | undef
 function fieldOf([name, spec]: [string, FieldSpec], index: number): Field {
   const isAlwaysSet = spec.required === true || spec.default !== undefined;
   const isPositional = isAlwaysSet || spec.positional === true;
-  const { kind, since = OLDEST_FORMAT, negativeSince = since, default: defaultValue, min } = spec;
+  const { kind, since = OLDEST_FORMAT, default: defaultValue, min } = spec;
   return {
     name,
     kind,
     since,
-    negativeSince,
     isAlwaysSet,
     defaultValue,
     min,

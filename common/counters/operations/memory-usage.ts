@@ -6,6 +6,6 @@ export const memoryUsage = defineMemberOperation({
   type: 'memoryUsage',
   code: 15,
   access: 'read',
-  since: FORMAT_OF.memoryUsage,
+  since: FORMAT_OF.counters,
   fields: {},
 });

@@ -29,7 +29,7 @@ export const lock = defineMemberOperation({
   type: 'lock',
   code: 16,
   access: 'write',
-  since: FORMAT_OF.locks,
+  since: FORMAT_OF.counters,
   fields: {
     parts: { kind: 'int64', required: true, min: 1n },
     ttlMs: { kind: 'duration', required: true },

@@ -7,7 +7,7 @@ export const setHash = defineMemberOperation({
   type: 'setHash',
   code: 17,
   access: 'write',
-  since: FORMAT_OF.hashes,
+  since: FORMAT_OF.counters,
   fields: {
     /** Default: the key's TTL stays. */
     ttlMs: { kind: 'duration' },

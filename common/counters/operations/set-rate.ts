@@ -9,7 +9,7 @@ export const setRate = defineMemberOperation({
   type: 'setRate',
   code: 14,
   access: 'write',
-  since: FORMAT_OF.movedRates,
+  since: FORMAT_OF.counters,
   fields: {
     ticksPerMs: { kind: 'int64', required: true, min: 1n },
     ticksPerToken: { kind: 'int64', required: true, min: 1n },

@@ -41,11 +41,11 @@ export const throttle = defineOperation({
     /** In whole milliseconds, from 1 ms to 100 years. */
     periodMs: { kind: 'duration', required: true },
     /** The tokens to take. 0 only reads, and a negative cost refunds tokens, up to `burst`. Default: 1. */
-    cost: { kind: 'int64', default: 1n, negativeSince: FORMAT_OF.refundsAndDebt },
+    cost: { kind: 'int64', default: 1n },
     /** The capacity of the bucket, which starts full. At least 1. Default: `count`. */
     burst: { kind: 'int64', min: 1n },
     /** Takes the cost even if the bucket holds less. Later calls wait until the debt is paid off. */
-    allowDebt: { kind: 'boolean', since: FORMAT_OF.refundsAndDebt },
+    allowDebt: { kind: 'boolean' },
   },
   check: (fields) =>
     new Rate(fields).fillsInTime

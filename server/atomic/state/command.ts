@@ -46,7 +46,6 @@ const REGISTER_SESSION = 53;
 const CLOSE_SESSION = 54;
 const EVALUATED = 55;
 const DELETE_KEYSPACE = 56;
-/** These need the features `separateSweeps` and `sequences`. */
 const KEYSPACE_TICK = 57;
 const SEQUENCES = 58;
 
@@ -169,7 +168,7 @@ export function encodeTick(stampMs: number, sweep: PositionRange): Uint8Array {
   return writer.byte(TICK).number(stampMs).number(sweep.from).number(sweep.to).data;
 }
 
-/** As `encodeTick`, with a range for each of at most `KEYSPACES_MAX` keyspaces. Needs `separateSweeps`. */
+/** As `encodeTick`, with a range for each of at most `KEYSPACES_MAX` keyspaces. */
 export function encodeKeyspaceTick(
   stampMs: number,
   sweeps: readonly (PositionRange & { readonly keyspace: string })[],
@@ -198,7 +197,7 @@ export function encodeDeleteKeyspace(keyspace: string): Uint8Array {
 }
 
 /**
- * Encodes a change of the sequences. Needs the feature `sequences`.
+ * Encodes a change of the sequences.
  *
  * @throws EntryError if the change is not valid, because every member would stop at it.
  */

@@ -358,10 +358,10 @@ export class Counters<Table extends RecordTable = KeyTable> {
     const current = this.#current;
     const environment = this.#environment;
     if (!row.layout.isRead) {
-      if (harmsLocks(current, row, environment)) return USED_BY_LOCKS;
+      if (harmsLocks(current, row)) return USED_BY_LOCKS;
       const sequence = sequenceOf(environment.sequences, current.record);
-      if (sequence !== undefined && !isExempt(current, sequence, row, environment.format))
-        return writeSequence(current, sequence, row, environment.format);
+      if (sequence !== undefined && !isExempt(current, sequence, row))
+        return writeSequence(current, sequence, row);
     }
     if (accepts(current.kind, row)) return this.#apply(type, row);
     if (current.kind === 'hash') return type === 'get' ? HOLDS_HASH : NOT_FOR_HASH;

@@ -112,7 +112,7 @@ function keyspaceHash(digests: KeyspaceDigests): StateHash {
   hash.add(members.sessions, members.results, 0, 3);
   hash.add(requests.hash.low, requests.hash.high, requests.size, 4);
   hash.add(reservations.hash.low, reservations.hash.high, reservations.size, 5);
-  // Without settlements, the hash is that of format 5.
+  // The data format leaves an empty table of settlements out of the hash.
   if (settlements.size > 0)
     hash.add(settlements.hash.low, settlements.hash.high, settlements.size, 6);
   return hash;

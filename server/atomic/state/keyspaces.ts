@@ -18,7 +18,7 @@ export type KeyspaceSummary = {
   readonly limitBytes: number | undefined;
 };
 
-/** A range of hash positions to sweep, in one keyspace or, in format 5, in all. */
+/** A range of hash positions to sweep, in one keyspace or in all. */
 export type Sweep = PositionRange & { readonly keyspace?: string | undefined };
 
 /** The keyspaces of one group, and their parts of its memory and of the work of an entry. */

@@ -6,6 +6,7 @@ import { Keyspaces } from '../../../server/atomic/state/keyspaces.ts';
 import type { SequenceChange } from '../../../server/atomic/state/sequences/sequence-encoding.ts';
 import { Sequence } from '../../../server/atomic/state/sequences/sequence.ts';
 import { Sequences } from '../../../server/atomic/state/sequences/sequences.ts';
+import { CounterCursor } from '../../../server/atomic/state/values/cursor.ts';
 import type { BackupFolder } from '../../../server/backup/store.ts';
 import { RangeRecords } from '../../../server/backup/ranges/range-records.ts';
 import { World } from './world.ts';
@@ -53,6 +54,22 @@ function changeEntries(change: (entry: SequenceChange, all: Sequences) => Sequen
   wrap(Sequences.prototype, 'apply', (all, real) => (entry) => real(change(entry, all)));
 }
 
+/** Lets the exchanges that store some values ignore the rules. */
+function allowExchanges(isAllowed: (value: bigint) => boolean): void {
+  let isExempt = false;
+  wrap(CounterCursor.prototype, 'find', (_, real) => (row) => {
+    const operation = row.operation();
+    isExempt = operation.type === 'exchange' && isAllowed(operation.value);
+    real(row);
+  });
+  wrap(Sequence.prototype, 'matches', (_, real) => (words, at) => {
+    if (!real(words, at)) return false;
+    const isCovered = !isExempt;
+    isExempt = false;
+    return isCovered;
+  });
+}
+
 /** Changes the folders of records that the commands use. */
 function changeFolders({ bucket }: World, change: (folder: BackupFolder) => BackupFolder): void {
   const real = bucket.folder.bind(bucket);
@@ -72,15 +89,13 @@ const MUTANTS: Record<string, { all?: () => void; each?: (world: World) => void 
     all: () => jest.spyOn(Sequence.prototype, 'startOf').mockImplementation((value) => value),
   },
   'lets a user set any value': {
-    all: () => jest.spyOn(Sequence.prototype, 'checkSet').mockReturnValue(DONE),
+    all: () => {
+      allowExchanges(() => true);
+    },
   },
   'lets a user initialize a key that has issued numbers': {
     all: () => {
-      wrap(
-        Sequence.prototype,
-        'checkSet',
-        (_, real) => (value, next, format) => (next === 0n ? DONE : real(value, next, format)),
-      );
+      allowExchanges((value) => value === 0n);
     },
   },
   'lets the administrator lower a key': {

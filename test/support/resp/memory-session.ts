@@ -1,5 +1,5 @@
 import { NOT_APPLIED } from '../../../common/counters/results.ts';
-import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../common/counters/format.ts';
+import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import { encodingOf, type Payload } from '../../../common/counters/procedures.ts';
 import { parseRows, RowReader } from '../../../common/counters/row-reader.ts';
 import { joinRows } from '../../../common/counters/row-writer.ts';
@@ -42,8 +42,6 @@ export class MemorySession {
   wallTimeMs = Date.UTC(2026, 0);
   /** The number of commands that had rows. Each is part of a single log entry. */
   executions = 0;
-  /** Whether the connection's member, unlike the leader, has yet to apply the entry that raises the format. */
-  isBehind = false;
   /** The size of the writes that procedures have logged. */
   loggedBytes = 0;
   #procedures = 0;
@@ -52,7 +50,7 @@ export class MemorySession {
   readonly #scripts = new ScriptCaches();
   readonly #server = serverFacts({
     wallTimeMs: () => this.wallTimeMs,
-    format: () => (this.isBehind ? OLDEST_FORMAT : this.state.format),
+    format: () => this.state.format,
     scripts: this.#scripts.of(DEFAULT_KEYSPACE),
   });
   readonly #evaluator: StepEvaluator;

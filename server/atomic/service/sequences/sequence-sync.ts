@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Failure } from '../../../../common/counters/failure.ts';
-import { OLDEST_PEER_RELEASE } from '../../../../common/model/oldest-release.ts';
 import { NEWEST_FORMAT } from '../../../../common/counters/format.ts';
 import {
   covers,
@@ -343,11 +342,7 @@ export class SequenceSync {
   /** Every member has loaded a state that was opened before, whatever a new configuration says. */
   #format(): number {
     const { node, stateMachine } = this.#deps;
-    return Math.max(
-      OLDEST_PEER_RELEASE.format,
-      stateMachine.state.format,
-      node.formatStatus().version,
-    );
+    return Math.max(stateMachine.state.format, node.formatStatus().version);
   }
 
   #prepared(): Preparation | undefined {

@@ -1,5 +1,4 @@
 // The keys that locks use: one for each held lock, and the counter of fencing numbers.
-import { supports } from '../../../../common/counters/format.ts';
 import { FENCE_KEY, FENCE_RAISED_MAX } from '../../../../common/counters/locks.ts';
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import {
@@ -36,21 +35,14 @@ setHeader(FENCE_RECORD, FENCE_KEY.length, INT64_WORDS);
 setKey(FENCE_RECORD, new TextEncoder().encode(FENCE_KEY), 0, FENCE_KEY.length);
 
 /** Whether the current key is the counter of fencing numbers. */
-export function isFenceKey(
-  { record }: { readonly record: Int32Array },
-  environment: Environment,
-): boolean {
-  return compareKeys(record, 0, FENCE_RECORD, 0) === 0 && supports(environment.format, 'locks');
+export function isFenceKey({ record }: { readonly record: Int32Array }): boolean {
+  return compareKeys(record, 0, FENCE_RECORD, 0) === 0;
 }
 
 /** Whether a write to the current key could free a lock, keep it taken, or repeat a fencing number. */
-export function harmsLocks(
-  current: CounterCursor,
-  row: RowReader,
-  environment: Environment,
-): boolean {
+export function harmsLocks(current: CounterCursor, row: RowReader): boolean {
   if (current.isLock) return !failsItsCondition(current, row);
-  return isFenceKey(current, environment) && !raises(current, row);
+  return isFenceKey(current) && !raises(current, row);
 }
 
 /** Returns DONE if the current key is free or a lock. A key that will end by itself counts as taken. */
@@ -63,7 +55,7 @@ export function checkLockKey({ exists, isLock, expiresAt, holds }: CounterCursor
 export function drawFence(current: CounterCursor, { sequences }: Environment): number {
   current.record.set(FENCE_RECORD);
   current.findRecordKey();
-  // An application may have stored anything here before the feature `locks`.
+  // An application may have stored anything here before the servers had locks.
   const last = largest(current.value, 0n);
   current.holds = 0;
   const sequence = sequenceOf(sequences, current.record);

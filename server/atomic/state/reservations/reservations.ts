@@ -316,7 +316,7 @@ export class Reservations {
     const counter = this.#counter;
     if (sequenceOf(this.#environment.sequences, counter.record) !== undefined)
       return NOT_FOR_SEQUENCE;
-    if (isFenceKey(counter, this.#environment)) return USED_BY_LOCKS;
+    if (isFenceKey(counter)) return USED_BY_LOCKS;
     if (isLock) return checkLockKey(counter);
     if (counter.kind === 'hash') return NOT_FOR_HASH;
     return HAS_NUMBER[counter.kind] ? DONE : NOT_A_COUNTER;

@@ -1,7 +1,7 @@
 // The rules of sequences in log entries and snapshots. They are small and rarely change, so they are JSON.
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
-import { FORMAT_OF, NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { raisesSchema } from '../../../../common/backup/raise.ts';
 import {
   keyPrefixSchema,
@@ -36,8 +36,8 @@ const key = z
     `not a text of 1 to ${NAME_BYTES_MAX} bytes`,
   );
 const lineage = z.string().max(LINEAGE_LENGTH_MAX);
-/** The format version of the state; absent before the feature `recordedFormat`. */
-const format = z.int().min(FORMAT_OF.recordedFormat).max(NEWEST_FORMAT).optional();
+/** The format version of the state. */
+const format = z.int().min(OLDEST_FORMAT).max(NEWEST_FORMAT);
 
 /** What a restore or a recovery has prepared for the start of a lineage. */
 export const preparationSchema = z.object({
@@ -95,11 +95,6 @@ export type SequenceChange = z.output<typeof changeSchema>;
 export type SequencesImage = z.output<typeof imageSchema>;
 
 type Failure = new (message: string) => Error;
-
-/** Returns the format version of a state with this image. Before the first opening, it has none. */
-export function formatOfImage(image: Pick<SequencesImage, 'format'> | undefined): number {
-  return image === undefined ? OLDEST_FORMAT : (image.format ?? FORMAT_OF.sequences);
-}
 
 /** The state hash covers these bytes, so the fields are sorted. */
 export function encodeSequences(value: SequenceChange | SequencesImage): Uint8Array {

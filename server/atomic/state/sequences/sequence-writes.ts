@@ -1,5 +1,4 @@
 // The writes to the keys that a rule covers.
-import { supports } from '../../../../common/counters/format.ts';
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import { DONE, NOT_FOR_SEQUENCE } from '../../../../common/counters/results.ts';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
@@ -8,7 +7,7 @@ import { readInt64 } from '../../../../common/counters/words.ts';
 import type { CounterCursor } from '../values/cursor.ts';
 import { NEVER } from '../table/record.ts';
 import type { Sequence } from './sequence.ts';
-import { exchange, matches } from '../values/any-kind.ts';
+import { matches } from '../values/any-kind.ts';
 import { add } from '../values/counter.ts';
 import { HAS_NUMBER } from '../values/kind.ts';
 
@@ -20,14 +19,9 @@ const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
  * Whether a write is executed as if there were no rule, because it changes no sequence's number: it
  * initializes a counter as libraries do, or ends a key that was never a sequence, such as a held lock.
  */
-export function isExempt(
-  current: CounterCursor,
-  sequence: Sequence,
-  row: RowReader,
-  format: number,
-): boolean {
+export function isExempt(current: CounterCursor, sequence: Sequence, row: RowReader): boolean {
   const { type } = row.layout;
-  if (type === 'add' || !supports(format, 'administeredSequences')) return false;
+  if (type === 'add') return false;
   if (type === 'exchange' && row.hasField(EXCHANGE.ifAbsent) && current.exists) {
     // The caller of a lock gets an error, because it would wait forever for a sequence to disappear.
     return (
@@ -82,29 +76,14 @@ export function raiseSequence(
 }
 
 /** Executes a write to a sequence, which accepts only those that cannot make it repeat a number. */
-export function writeSequence(
-  current: CounterCursor,
-  sequence: Sequence,
-  row: RowReader,
-  format: number,
-): number {
+export function writeSequence(current: CounterCursor, sequence: Sequence, row: RowReader): number {
   const { type } = row.layout;
   // A key with a TTL is a bucket from before the rule, which will expire.
   if (row.ttlMs !== undefined || current.expiresAt !== NEVER) return NOT_FOR_SEQUENCE;
   if (!HAS_NUMBER[current.kind]) return NOT_FOR_SEQUENCE;
-  if (type === 'add' && !row.hasField(ADD.saturate)) {
-    // A key that was too large for the rule has kept its holds, whose settlements can lower it.
-    const isLeftOut = supports(format, 'administeredSequences')
-      ? current.holds > 0
-      : current.value > sequence.highest;
-    return isLeftOut ? NOT_FOR_SEQUENCE : issue(current, sequence, row);
-  }
-  if (type !== 'exchange' || row.hasField(EXCHANGE.text)) return NOT_FOR_SEQUENCE;
-  const next = readInt64(row.bytes, row.offsetOf(EXCHANGE.value));
-  let status = sequence.checkSet(current.value, next, format);
-  if (status === DONE) status = exchange(current, row);
-  if (status === DONE) sequence.reach(next);
-  return status;
+  if (type !== 'add' || row.hasField(ADD.saturate)) return NOT_FOR_SEQUENCE;
+  // A key that was too large for the rule has kept its holds, whose settlements can lower it.
+  return current.holds > 0 ? NOT_FOR_SEQUENCE : issue(current, sequence, row);
 }
 
 function issue(current: CounterCursor, sequence: Sequence, row: RowReader): number {

@@ -1,4 +1,3 @@
-import { supports } from '../../../../common/counters/format.ts';
 import { INT64_MAX } from '../../../../common/counters/operation.ts';
 import {
   ADD_TOO_LARGE,
@@ -8,7 +7,6 @@ import {
   RANGE_EXHAUSTED,
 } from '../../../../common/counters/results.ts';
 import {
-  SEQUENCE_SET_MAX,
   largest,
   type RangeGrant,
   type SequenceStatus,
@@ -90,16 +88,6 @@ export class Sequence {
     return ceiling === INT64_MAX ? OVERFLOW : RANGE_EXHAUSTED;
   }
 
-  /** Returns DONE if a user may set a key with `value` to `next`, from which no number was issued. */
-  checkSet(value: bigint, next: bigint, format: number): number {
-    if (supports(format, 'administeredSequences')) return NOT_FOR_SEQUENCE;
-    const { state, ceiling } = this.#image;
-    const lowest = state === 'pending' ? largest(value, 1n) : ceiling + 1n;
-    if (next < lowest || next > SEQUENCE_SET_MAX) return NOT_FOR_SEQUENCE;
-    // Other histories may have issued numbers beyond the ceiling of a closed rule.
-    return state === 'closed' ? RANGE_EXHAUSTED : DONE;
-  }
-
   /** Records that a key has this value. */
   reach(value: bigint): void {
     this.uses++;
@@ -107,11 +95,11 @@ export class Sequence {
   }
 
   /** Takes over an existing counter. Returns it without the TTL and the holds that could lower it, if it has any. */
-  adopt(record: Int32Array, format: number): Int32Array | undefined {
+  adopt(record: Int32Array): Int32Array | undefined {
     const at = valueAt(record, 0);
     const value = int64At(record, at);
     if (value > ADOPTED_MAX) return undefined;
-    if (value < TIMESTAMP_MIN || !supports(format, 'administeredSequences')) this.reach(value);
+    if (value < TIMESTAMP_MIN) this.reach(value);
     if (expiryOf(record, 0) === NEVER && recordEnd(record, 0) === at + INT64_WORDS)
       return undefined;
     setHeader(record, keyBitsOf(record, 0), INT64_WORDS);

@@ -1,4 +1,4 @@
-import { OLDEST_FORMAT, supports } from '../../../../common/counters/format.ts';
+import { OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { byPrefix, endFor } from '../../../../common/backup/sequence-rules.ts';
 import { canonicalKey } from '../../../../common/counters/operation.ts';
 import {
@@ -15,7 +15,7 @@ import type { Keyspaces } from '../keyspaces.ts';
 import { raiseWithPauses, type RaiseResult } from '../raise.ts';
 import { int64At, valueAt } from '../table/record.ts';
 import { formerEndFor, NO_FORMER_RANGES, withEnds, type FormerRanges } from './former-ranges.ts';
-import { formatOfImage, type SequenceChange, type SequencesImage } from './sequence-encoding.ts';
+import type { SequenceChange, SequencesImage } from './sequence-encoding.ts';
 import { Sequence, sequenceOf, type SequenceImage } from './sequence.ts';
 import { Sessions } from '../retries/sessions.ts';
 import type { Pausable } from '../pausable.ts';
@@ -29,7 +29,7 @@ const NO_RANGE = { floor: 0n, ceiling: 0n, highest: 0n, isRecorded: true, openin
 
 /** The rules of a group's sequences, and the entries that change them. See docs/design/sequences.md. */
 export class Sequences {
-  /** The last lineage that was opened, or undefined before the feature `sequences`. */
+  /** The last lineage that was opened, or undefined before the first opening. */
   lineage: string | undefined;
   /** The highest format version with which a lineage was opened. */
   format = OLDEST_FORMAT;
@@ -59,15 +59,14 @@ export class Sequences {
   image(): SequencesImage | undefined {
     const { lineage, format, rules } = this;
     if (lineage === undefined) return undefined;
-    const image = { lineage, rules, removed: this.#removed };
-    return supports(format, 'recordedFormat') ? { ...image, former: this.#former, format } : image;
+    return { lineage, format, rules, removed: this.#removed, former: this.#former };
   }
 
   restore(image: SequencesImage): void {
     this.#removed = image.removed;
     this.#former = image.former ?? NO_FORMER_RANGES;
     this.lineage = image.lineage;
-    this.format = formatOfImage(image);
+    this.format = image.format;
     this.#replace(image.rules);
   }
 
@@ -75,7 +74,7 @@ export class Sequences {
   *apply(change: SequenceChange, onRaised?: OnRaised): Pausable<boolean | SetResult[]> {
     switch (change.type) {
       case 'open':
-        this.format = Math.max(this.format, formatOfImage(change));
+        this.format = Math.max(this.format, change.format);
         // Also in an open lineage, which an older format may have opened.
         this.#remember((change.ends ?? []).map((end) => ({ ...end, to: BigInt(end.to) })));
         if (change.lineage === this.lineage) return false;
@@ -104,7 +103,7 @@ export class Sequences {
   #close(token: string): void {
     for (const sequence of this.#all) {
       sequence.close(token);
-      if (supports(this.format, 'continuity')) sequence.invalidateRequests();
+      sequence.invalidateRequests();
     }
   }
 
@@ -120,7 +119,7 @@ export class Sequences {
   }
 
   #remember(ends: FormerRanges['ends']): void {
-    if (supports(this.format, 'formerRanges')) this.#former = withEnds(this.#former, ends);
+    this.#former = withEnds(this.#former, ends);
   }
 
   /** The state may be older than the leader's rules, and any rule may have issued numbers that it lacks. */
@@ -191,7 +190,7 @@ export class Sequences {
       const { sequences } = keyspace;
       if (sequences.length === 0) continue;
       yield* updateCounters(keyspace, sequences, (record) =>
-        sequenceOf(sequences, record)?.adopt(record, this.format),
+        sequenceOf(sequences, record)?.adopt(record),
       );
     }
   }

@@ -4,7 +4,7 @@
 //
 // The header holds the name's length in bytes (10 bits; 0 for an ID), the value's length in words
 // (14), the key's database (4), and a mark (4): for a text or a hash, its first mark plus the number
-// of zero bytes that follow it. The last two are 0 before format 6. An ID takes two words. A name is
+// of zero bytes that follow it. An ID takes two words. A name is
 // padded with zeros to whole words. Snapshots contain these words, so the layout must never change.
 import { Buffer } from 'node:buffer';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';

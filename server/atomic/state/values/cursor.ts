@@ -1,4 +1,3 @@
-import { supports } from '../../../../common/counters/format.ts';
 import { NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../../../../common/counters/operation.ts';
 import type { Ticks } from '../../../../common/counters/rate.ts';
 import { holdsBytes, KEY_ABSENT, NO_TTL } from '../../../../common/counters/results.ts';
@@ -179,10 +178,9 @@ export class CounterCursor {
     return this.#put(expiresAt, this.#addedBytes());
   }
 
-  /** As `store` for the current value, with its rate. A bucket of 0.2.0 gets that only if it fits. */
+  /** As `store` for the current value, with its rate. A stored bucket without a rate gets it only if it fits. */
   storeBucket(ticks: Ticks, expiresAt: number): boolean {
     const { record, low, high } = this;
-    if (!supports(this.#environment.format, 'storedRates')) return this.store(low, high, expiresAt);
     if (this.storeWithRate(ticks, expiresAt)) return true;
     setHeader(record, keyBitsOf(record, 0), INT64_WORDS);
     return this.#storedAt !== NO_RECORD && this.store(low, high, expiresAt);

@@ -10,16 +10,12 @@ import {
   type SessionRequest,
   type SessionResponse,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { FORMAT_OF, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import { lockRequestOf, type LockResult } from '../../../../common/counters/locks.ts';
 import { packParts } from '../../../../common/counters/procedures.ts';
 import { packTexts } from '../../../../common/counters/read-texts.ts';
 import { RowError } from '../../../../common/counters/row-reader.ts';
-import {
-  isInOldestFormat,
-  statusInFormat,
-  type ResultColumns,
-} from '../../../../common/counters/results.ts';
+import { statusInFormat, type ResultColumns } from '../../../../common/counters/results.ts';
 import {
   laterPosition,
   parsePosition,
@@ -108,7 +104,7 @@ export class ReceiverStream {
   /** Cancels the pending calls for locks, by the numbers of their batches. */
   readonly #lockCalls = new Map<number, AbortController>();
   /** The newest format whose statuses the caller knows. */
-  #format: number = FORMAT_OF.sequences;
+  #format = OLDEST_FORMAT;
   #results: BatchResult[] = [];
   /** The highest position of `#results`. */
   #position: CommitPosition | undefined;
@@ -234,15 +230,8 @@ export class ReceiverStream {
     const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
       const { values, ttls, texts } = results;
       const packedTexts = withTexts && texts !== undefined ? packTexts(texts) : undefined;
-      const exactStatuses = results.statuses.every(isInOldestFormat)
-        ? undefined
-        : inFormat(results.statuses, this.#format);
-      const statuses =
-        exactStatuses === undefined ? results.statuses : inFormat(exactStatuses, OLDEST_FORMAT);
-      this.#finish(
-        { number, statuses, exactStatuses, values, ttls, packedTexts, sessionId: 0 },
-        position,
-      );
+      const statuses = inFormat(results.statuses, this.#format);
+      this.#finish({ number, statuses, values, ttls, packedTexts, sessionId: 0 }, position);
     };
     const failed = (failure: Failure): void => {
       this.#fail(number, failure);
@@ -468,6 +457,7 @@ export class ReceiverStream {
 }
 
 function inFormat(statuses: Uint8Array, format: number): Uint8Array {
+  if (format >= NEWEST_FORMAT) return statuses;
   return statuses.map((status) => statusInFormat(status, format));
 }
 

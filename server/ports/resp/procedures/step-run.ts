@@ -1,5 +1,4 @@
 import { get } from '../../../../common/counters/operations/get.ts';
-import { OLDEST_PEER_RELEASE } from '../../../../common/model/oldest-release.ts';
 import { ResultReader } from '../../../../common/counters/result-reader.ts';
 import { RowWriter } from '../../../../common/counters/row-writer.ts';
 import type { Draft, KeyDescription, KeyspaceDescription } from '../../../atomic/service/draft.ts';
@@ -74,9 +73,7 @@ export class StepRun implements Leader {
     this.server = {
       scripts,
       wallTimeMs: () => draft.wallTimeMs,
-      // A new or restored state has an older format. If a step writes to it, the leader discards
-      // the draft, commits the opening and evaluates the step again.
-      format: () => Math.max(draft.format, OLDEST_PEER_RELEASE.format),
+      format: () => draft.format,
     };
   }
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { FORMAT_OF, NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../../common/counters/format.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../../common/counters/format.ts';
 import {
   FENCE_KEY,
   lockOperations,
@@ -52,7 +52,6 @@ class Member {
   readonly #keyspace = openDefault(this.log.state);
 
   constructor(format: number) {
-    if (format === OLDEST_FORMAT) return;
     this.log.state.sequences.restore({ lineage: 'test', format, rules: [RULE], removed: [] });
   }
 
@@ -144,7 +143,7 @@ function runBatch(draft: Draft, random: SimulationRandom): number {
   return draft.mark;
 }
 
-it.each([OLDEST_FORMAT, FORMAT_OF.texts, NEWEST_FORMAT])(
+it.each([...new Set([OLDEST_FORMAT, NEWEST_FORMAT])])(
   'gives the same state and WATCH results as all writes, in format %d',
   (format) => {
     let compactions = 0;

@@ -122,11 +122,6 @@ describe.each([
     expectRejected(command, /OOM/);
     expect(run('HDEL k e')).toBe(':1\r\n');
   });
-
-  it('works at a member that does not know yet that the group is upgraded', () => {
-    session.isBehind = true;
-    expect(run(command, 'TYPE k')).toBe('+hash\r\n');
-  });
 });
 
 it('limits the reply of HMGET in a script', () => {

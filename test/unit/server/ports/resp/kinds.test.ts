@@ -1,7 +1,6 @@
 // Every command on every kind of value. A new kind does not compile until the table has a column for
 // it, and a new command with a key fails the first test until it has a row.
 import { describe, expect, it } from '@jest/globals';
-import { FORMAT_OF, NEWEST_FORMAT } from '../../../../../common/counters/format.ts';
 import { FENCE_KEY, PERMITS_MAX } from '../../../../../common/counters/locks.ts';
 import { DEFAULT_KEYSPACE } from '../../../../../common/model/keyspace.ts';
 import { DEFAULT_SETTINGS } from '../../../../../server/atomic/service/desired-settings.ts';
@@ -251,15 +250,11 @@ describe.each(KINDS)('the kind %s', (kind) => {
     }
   });
 
-  it.each([FORMAT_OF.texts, NEWEST_FORMAT])(
-    'reports its part of the budget in format %i',
-    (format) => {
-      const session = sessionWith(kind);
-      session.state.sequences.format = format;
-      expect(call(session, 'MEMORY USAGE j')).toBe('nil');
-      expect(call(session, 'MEMORY USAGE k')).toBe(String(session.counters.table.logicalBytes));
-    },
-  );
+  it('reports its part of the budget', () => {
+    const session = sessionWith(kind);
+    expect(call(session, 'MEMORY USAGE j')).toBe('nil');
+    expect(call(session, 'MEMORY USAGE k')).toBe(String(session.counters.table.logicalBytes));
+  });
 
   it('is replaced by a renamed hash, which has no TTL', () => {
     const session = sessionWith(kind);
@@ -329,15 +324,6 @@ describe('the keys of locks', () => {
     expect(call(session, first)).not.toBe('-ERR');
     const hash = session.state.hash();
     expect([call(session, second), session.state.hash()]).toEqual(['-ERR', hash]);
-  });
-
-  it('treats the name of the counter as any other before the feature', () => {
-    const session = new MemorySession();
-    session.state.sequences.format = FORMAT_OF.texts;
-    expect(call(session, `SET ${FENCE_KEY} -5 EX 9`)).toBe('OK');
-    session.state.sequences.format = FORMAT_OF.locks;
-    expect(call(session, 'ATOMIC.LOCK k t 9')).toBe('1');
-    expect(call(session, `TTL ${FENCE_KEY}`)).toBe('-1');
   });
 });
 

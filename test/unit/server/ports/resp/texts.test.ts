@@ -1,6 +1,5 @@
 // The replies are compared with Valkey's in test/system/resp-differential.test.ts.
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { OLDEST_FORMAT } from '../../../../../common/counters/format.ts';
 import { DEFAULT_SETTINGS } from '../../../../../server/atomic/service/desired-settings.ts';
 import { bulk, bulks } from '../../../../../server/ports/resp/protocol/reply.ts';
 import { MemorySession } from '../../../../support/resp/memory-session.ts';
@@ -212,11 +211,7 @@ describe('a database', () => {
   });
 });
 
-describe('a member that does not know yet that the group is upgraded', () => {
-  beforeEach(() => {
-    session.isBehind = true;
-  });
-
+describe('a command with a database or a text', () => {
   it('selects a database in a transaction', () => {
     expect(run('MULTI', 'INCR k', 'SELECT 1', 'INCRBY k 5', 'EXEC')).toBe(
       '*3\r\n:1\r\n+OK\r\n:5\r\n',
@@ -230,10 +225,4 @@ describe('a member that does not know yet that the group is upgraded', () => {
     expect(run('SET k a', 'SET k 1 IFEQ a GET')).toBe(bulk('a'));
     expect(run('SET k a IFEQ 1', 'DELIFEQ k a')).toBe(':1\r\n');
   });
-});
-
-it('serves reads from an older state while the group cannot commit its opening', () => {
-  session.state.sequences.format = OLDEST_FORMAT;
-  expect(run('SELECT 1', 'GET k')).toBe('$-1\r\n');
-  expect(run('HLEN k')).toBe(':0\r\n');
 });

@@ -1,10 +1,5 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { FORMAT_OF, NEWEST_FORMAT } from '../../../../../../common/counters/format.ts';
-import { DEFAULT_SETTINGS } from '../../../../../../server/atomic/service/desired-settings.ts';
-import {
-  encodeConfigure,
-  encodeSequenceChange,
-} from '../../../../../../server/atomic/state/command.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../../../common/counters/format.ts';
 import { INT64_MAX, type RowOperation } from '../../../../../../common/counters/operation.ts';
 import * as status from '../../../../../../common/counters/results.ts';
 import { needsRange, type SequenceRule } from '../../../../../../common/counters/sequences.ts';
@@ -30,21 +25,6 @@ async function start(options: Partial<SequenceGroupOptions> = {}): Promise<Seque
   const group = await SequenceGroup.start({ lineage: 'first', rules: [ORDERS], ...options });
   groups.push(group);
   return group;
-}
-
-/** Returns a group that a leader of 0.3.0 has opened. It keeps that format until `upgrade` is called. */
-async function inFormat6(options: Partial<SequenceGroupOptions> = {}) {
-  const rules = [...(options.rules ?? [ORDERS])];
-  const log = [
-    encodeConfigure(new Uint8Array(8), DEFAULT_SETTINGS),
-    encodeSequenceChange({ type: 'open', lineage: 'first', token: 'old', rules }),
-  ];
-  const group = await start({ ...options, isContinuous: true, log });
-  const opening = jest.spyOn(group.core.sequences, 'opening').mockReturnValue(undefined);
-  const upgrade = (): void => {
-    opening.mockRestore();
-  };
-  return { group, upgrade };
 }
 
 async function opened(options: Partial<SequenceGroupOptions> = {}, bucket = new MemoryBucket()) {
@@ -143,19 +123,6 @@ describe('a sequence', () => {
     expect(await add(group, 'orders')).toBe(8n);
   });
 
-  it('is set by users in format 6, also when those entries are replayed after the upgrade', async () => {
-    const { group } = await inFormat6();
-    expect(await set(group, 'orders', 101n)).toBe(status.RANGE_EXHAUSTED);
-    await takeRanges(group, new MemoryBucket().folder());
-    for (const value of [0n, 100n, 2n ** 53n + 1n])
-      expect(await set(group, 'orders', value)).toBe(status.NOT_FOR_SEQUENCE);
-    expect(await set(group, 'orders', 101n)).toBe(status.DONE);
-    const upgraded = await start({ log: group.log });
-    expect(await upgraded.listSequences()).toMatchObject([{ state: 'closed' }]);
-    expect(await set(upgraded, 'orders', 102n)).toBe(status.NOT_FOR_SEQUENCE);
-    expect((await get(upgraded, 'orders'))?.value).toBe(101n);
-  });
-
   it('keeps no trace of a transaction that has failed', async () => {
     const group = await opened();
     const before = await group.listSequences();
@@ -241,16 +208,15 @@ describe('a new lineage', () => {
 
   it('starts a newer format before the next write, and neither closes nor raises again', async () => {
     const raises = [{ keyspace, prefix: 'invoices', amount: '1000' }];
-    const { group, upgrade } = await inFormat6({
+    const group = await start({
       sequences: { preparation: () => ({ lineage: 'first', raises }) },
     });
+    group.node.formats = { ...group.node.formats, version: OLDEST_FORMAT };
     await takeRanges(group, new MemoryBucket().folder());
     expect([await add(group, 'orders'), await add(group, 'invoices')]).toEqual([1n, 1n]);
-    expect(group.machine.state.format).toBe(FORMAT_OF.sequences);
-    // A snapshot of 0.3.0 must keep its hash.
-    expect(group.machine.state.sequences.image()).not.toHaveProperty('format');
+    expect(group.machine.state.format).toBe(OLDEST_FORMAT);
 
-    upgrade();
+    group.node.formats = { ...group.node.formats, version: NEWEST_FORMAT };
     const readOnly = jest
       .spyOn(group.node, 'apply')
       .mockRejectedValue(new RaftError('EREADONLY', 'read-only'));
@@ -349,34 +315,30 @@ describe('a rule that is added to a running group', () => {
     const END = { keyspace, prefix: 'orders:', to: '700', token: '' };
     const rules = [{ ...ORDERS, prefix: 'bills' }, ORDERS];
 
-    async function restored(ends: (typeof END)[], version = NEWEST_FORMAT): Promise<SequenceGroup> {
+    async function restored(ends: (typeof END)[]): Promise<SequenceGroup> {
       const options = {
         rules: [],
         sequences: { preparation: (lineage: string) => ({ lineage, ends }) },
       };
-      const log = version === NEWEST_FORMAT ? [] : (await inFormat6(options)).group.log;
-      const group = await start({ ...options, log });
+      const group = await start(options);
       await group.refresh();
       return group;
     }
 
-    it.each([FORMAT_OF.sequences, NEWEST_FORMAT])(
-      'starts closed if a restore in format %i has found its range',
-      async (version) => {
-        const group = await start({
-          isContinuous: true,
-          log: (await restored([END], version)).log,
-          rules,
-        });
-        await group.refresh();
-        expect(await group.listSequences()).toMatchObject([
-          { state: 'pending' },
-          { state: 'closed' },
-        ]);
-        await takeRanges(group, new MemoryBucket().folder());
-        expect([await add(group, 'bills'), await add(group, 'orders')]).toEqual([1n, 701n]);
-      },
-    );
+    it('starts closed if the restore has found its range', async () => {
+      const group = await start({
+        isContinuous: true,
+        log: (await restored([END])).log,
+        rules,
+      });
+      await group.refresh();
+      expect(await group.listSequences()).toMatchObject([
+        { state: 'pending' },
+        { state: 'closed' },
+      ]);
+      await takeRanges(group, new MemoryBucket().folder());
+      expect([await add(group, 'bills'), await add(group, 'orders')]).toEqual([1n, 701n]);
+    });
 
     it('keeps that range in snapshots, and through another restore', async () => {
       const first = await restored([END]);

@@ -81,12 +81,6 @@ describe('a repeated settlement', () => {
     expect(succeeds(log, settle('a', 1n))).toBe(false);
   });
 
-  it('fails in format 5, which stores nothing', () => {
-    const log = new StateLog().configure();
-    log.write(job('a'));
-    expect([succeeds(log, settle('a', 1n)), log.state.usage().settlements]).toEqual([false, 0]);
-  });
-
   it('is not affected by a transaction that is undone', () => {
     const log = newLog();
     log.write([...job('a'), ...reserve('b')]);

@@ -261,22 +261,29 @@ describe('a changed rate', () => {
     );
   });
 
-  it('is noticed in a bucket of format 5 once a call has stored its rate', () => {
-    const log = new StateLog().configure();
+  /** Returns a state whose bucket has no stored rate, as one that an earlier format has left. */
+  function withoutRate(rate: Rate, cost: bigint): StateLog {
+    const [source, log] = [new StateLog().configure(), new StateLog().configure()];
+    take(source, rate, cost);
+    const [{ value = 0n, ttlMs } = {}] = source.write([{ type: 'get', key: 'k' }]);
+    log.write([{ type: 'exchange', key: 'k', value, ttlMs }]);
+    return log;
+  }
+
+  it('is noticed in a bucket without a rate once a call has stored its rate', () => {
     const [slow, fast] = [per(5n, DAY_MS), per(1_000n, DAY_MS)];
-    take(log, slow, 4n);
+    const log = withoutRate(slow, 4n);
     const bytes = log.state.usage().keyBytes;
-    expect(take(log.useNewestFormat(), fast, 0n)).toMatchObject([{ remaining: 200n }]);
+    expect(take(log, fast, 0n)).toMatchObject([{ remaining: 200n }]);
     expect(take(log, slow, 1n)).toMatchObject([{ applied: true, remaining: 0n }]);
     expect(take(log, fast, 0n)).toMatchObject([{ remaining: 995n }]);
     expect(log.state.usage().keyBytes).toBe(bytes + 24);
   });
 
-  it('is not needed to charge a bucket of format 5 at a full budget', () => {
-    const log = new StateLog().configure();
-    take(log, per(5n, DAY_MS), 1n);
+  it('is not needed to charge a bucket without a rate at a full budget', () => {
+    const log = withoutRate(per(5n, DAY_MS), 1n);
     const { keyBytes } = log.state.usage();
-    log.configure({ memoryBudgetBytes: keyBytes }).useNewestFormat();
+    log.configure({ memoryBudgetBytes: keyBytes });
     expect(take(log, per(5n, DAY_MS), 1n)).toMatchObject([{ applied: true, remaining: 3n }]);
     expect(log.state.usage().keyBytes).toBe(keyBytes);
   });

@@ -1,0 +1,25 @@
+import { RaftError } from '../model/error.ts';
+
+/** The last release that reads the formats that this one has dropped. */
+const CONVERTING_RELEASE = '0.5.0';
+
+/** The remedy for data in such a format. */
+export const OLDER_FORMAT_STEPS =
+  `convert it with version ${CONVERTING_RELEASE}: run every member with that version, or restore ` +
+  'the backup with it; write to any key; then run `atomic admin snapshot` for every member, and ' +
+  'take a new backup (docs/guides/upgrades.md#data-of-older-formats)';
+
+/**
+ * A snapshot or a log entry has a format that this version no longer reads. The data is intact, so
+ * nothing may report it as corrupt, or repair, replace or delete it.
+ */
+export class OlderFormatError extends RaftError {
+  /** @param subject - such as "the snapshot". */
+  constructor(subject: string) {
+    super(
+      'EINVAL',
+      `${subject} has an older data format, which this version does not read; ` +
+        OLDER_FORMAT_STEPS,
+    );
+  }
+}
