@@ -23,6 +23,7 @@ import { parsePosition } from '../common/model/commit-position.ts';
 import { messageOf } from '../common/model/error.ts';
 import { percentEncoded } from '../common/model/lineage-path.ts';
 import { parsePeers } from '../common/model/peer-id.ts';
+import { AllocatorCache } from './allocator-cache.ts';
 import { Allowance, type AllowanceOptions } from './allowances/allowance.ts';
 import { Allowances } from './allowances/allowances.ts';
 import {
@@ -79,6 +80,7 @@ import type {
   TransactionResult,
   WriteOptions,
 } from './api/call-types.ts';
+import type { BlockAllocator, BlockAllocatorOptions } from './block-allocator.ts';
 import { accessOf, type Access, type AccessOptions } from './connection/access.ts';
 import type { ConnectionPool } from './connection/connection-pool.ts';
 import { ElapsedClock } from './elapsed-clock.ts';
@@ -99,8 +101,6 @@ import { LineageGuard } from './routing/lineage-guard.ts';
 import { Outage } from './routing/outage.ts';
 import { SeenPositions } from './routing/seen-positions.ts';
 import { ServerFinder } from './routing/server-finder.ts';
-import { SequenceCache } from './sequence-cache.ts';
-import type { Sequence, SequenceOptions } from './sequence.ts';
 import { canWait, Throttles } from './throttles/throttles.ts';
 import { isTracing, traced, untraced } from './tracing/spans.ts';
 
@@ -150,7 +150,7 @@ export class AtomicClient implements AsyncDisposable {
   readonly #clock = new ElapsedClock();
   readonly #locks: Locks;
   readonly #allowances: Allowances;
-  readonly #sequences: SequenceCache;
+  readonly #allocators: AllocatorCache;
   readonly #throttles: Throttles;
   #closing: Promise<void> | undefined;
 
@@ -185,7 +185,7 @@ export class AtomicClient implements AsyncDisposable {
     this.#finder = finder;
     this.#dispatcher = new Dispatcher({ ...rest, ...shared, finder, preference: 'leader' });
     this.#members = new Dispatcher({ ...rest, ...shared, finder, preference: 'member' });
-    this.#sequences = new SequenceCache({
+    this.#allocators = new AllocatorCache({
       waitingMax: rest.operationsWaitingMax,
       add: (key, delta, bounds) => untraced(() => this.add(key, delta, bounds)),
     });
@@ -586,15 +586,28 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   /**
-   * Returns a source of unique, increasing numbers that reserves them from a counter in blocks.
-   * Equal arguments return the same sequence, so it is cheap to call this for each request. The
-   * client keeps at least the 10,000 latest sequences. The unused numbers of older ones may be skipped.
+   * Returns an allocator, which reserves blocks of numbers from a counter and issues them from memory.
+   * Equal arguments return the same allocator, so it is cheap to call this for each request. The
+   * client keeps at least the 10,000 latest allocators. The unused numbers of older ones may be skipped.
+   *
+   * **Numbers can repeat if the counter goes back.** That happens when a backup is restored, when a
+   * recovery loses writes, and when the counter is deleted, is lowered or expires. This method does
+   * not protect the key. To prevent repeats, make the key a sequence with a rule on the servers; see
+   * docs/guides/sequences.md.
    *
    * @throws AtomicError `invalidArgument` if the key or an option is invalid.
    */
-  sequence(key: Key, options: SequenceOptions = {}): Sequence {
-    checkNames('options', options, OPTION_NAMES.sequence);
-    return this.#sequences.get(checkedKey(key), options);
+  blockAllocator(key: Key, options: BlockAllocatorOptions = {}): BlockAllocator {
+    checkNames('options', options, OPTION_NAMES.blockAllocator);
+    return this.#allocators.get(checkedKey(key), options);
+  }
+
+  /**
+   * @deprecated Use `blockAllocator`, which is the same. This method does not make the key a
+   * sequence, so its numbers can repeat after a restore.
+   */
+  sequence(key: Key, options?: BlockAllocatorOptions): BlockAllocator {
+    return this.blockAllocator(key, options);
   }
 
   /**

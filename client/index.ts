@@ -7,7 +7,9 @@ export type { Lock, LockedWork } from './locks/lock.ts';
 export type { Amounts, Reservation } from './reservation.ts';
 export type { Description, Holder, KeyKind, MemoryUsage } from '../common/counters/descriptions.ts';
 export type { ReservationInfo } from '../common/counters/reservations.ts';
-export type { Sequence, SequenceOptions } from './sequence.ts';
+export type { BlockAllocator, BlockAllocatorOptions } from './block-allocator.ts';
+// oxlint-disable-next-line typescript/no-deprecated -- Applications of 0.5.0 import these names.
+export type { Sequence, SequenceOptions } from './block-allocator.ts';
 export { AtomicError, type AtomicErrorCode, type Outcome } from './errors/atomic-error.ts';
 export type {
   RangeGrant,

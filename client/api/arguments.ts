@@ -51,7 +51,7 @@ export const OPTION_NAMES = {
   throttle: new Set(['waitMs', ...WRITE]),
   reserve: new Set(['ttlMs', 'id', 'keepOnExpiry', 'renew', ...CALL]),
   lock: new Set(['ttlMs', 'waitMs', 'permits', 'shared', 'owner', 'renew', 'signal']),
-  sequence: new Set(['blockSize']),
+  blockAllocator: new Set(['blockSize']),
   allowance: new Set(['max', 'ttlMs']),
   reservations: new Set(['key', 'prefix', ...CALL]),
   list: new Set(['prefix', 'pageToken', 'pageSize', 'withUsage', ...CALL]),

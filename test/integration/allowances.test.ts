@@ -113,7 +113,7 @@ it.each([{}, { max: 1.5 }, { max: 5, ttlMs: 0 }, { max: 5, ttl: 9 }])('rejects %
   expect(() => client.allowance('key', given as { max: number })).toThrow(/max|ttl/);
 });
 
-it("rejects a key under a sequence's rule, whose numbers a default sequence takes in small blocks", async () => {
+it("rejects a key under a sequence's rule, whose numbers a block allocator takes in small blocks", async () => {
   await using admin = new MembershipClient({
     group: 'Atomic',
     conf: cluster.conf,
@@ -126,14 +126,14 @@ it("rejects a key under a sequence's rule, whose numbers a default sequence take
 
   const call = client.allowance('orders', { max: 10 }).take();
   await expect(call).rejects.toMatchObject({ code: 'invalidArgument', reason: 'NOT_FOR_SEQUENCE' });
-  const orders = client.sequence('orders');
+  const orders = client.blockAllocator('orders');
   for (let number = 1n; number <= 1_000n; number++) expect(await orders.next()).toBe(number);
   await expect(orders.next()).rejects.toMatchObject({ code: 'rangeExhausted' });
 });
 
-it('lets a sequence use up its block after the client is closed', async () => {
+it('lets a block allocator use up its block after the client is closed', async () => {
   const closing = connect(options);
-  const numbers = closing.sequence('numbers');
+  const numbers = closing.blockAllocator('numbers');
   await numbers.next();
   await closing.close();
   for (let number = 2n; number <= 100n; number++) expect(await numbers.next()).toBe(number);

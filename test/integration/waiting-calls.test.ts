@@ -73,17 +73,17 @@ it.each([{ waitMs: -1 }, { waitMs: 2 ** 31 }, { requestId: 'a' }, { timeoutMs: 0
   },
 );
 
-it('shares the blocks of sequences with equal arguments', async () => {
-  for (const number of [1n, 2n, 3n]) expect(await client.sequence('7').next()).toBe(number);
-  expect(await client.sequence(7n, { blockSize: undefined }).next()).toBe(4n);
-  expect(await client.sequence('7', { blockSize: 1 }).next()).toBe(101n);
+it('shares the blocks of allocators with equal arguments', async () => {
+  for (const number of [1n, 2n, 3n]) expect(await client.blockAllocator('7').next()).toBe(number);
+  expect(await client.blockAllocator(7n, { blockSize: undefined }).next()).toBe(4n);
+  expect(await client.blockAllocator('7', { blockSize: 1 }).next()).toBe(101n);
 });
 
 it('ends take, next and throttle at their own timeouts during an outage', async () => {
   await using alone = connect({ servers: `127.0.0.1:${leasePort()}`, timeoutMs: HOUR_MS });
   const calls = [
     alone.allowance('quota', { max: 10 }).take(1, { timeoutMs: 5 }),
-    alone.sequence('orders').next({ timeoutMs: 5 }),
+    alone.blockAllocator('orders').next({ timeoutMs: 5 }),
     alone.throttle('rate', HOURLY, { waitMs: 5, timeoutMs: 5 }),
   ];
   const timeouts = calls.map(() => ({ reason: { code: 'timeout' } }));

@@ -171,7 +171,7 @@ describe('under OpenTelemetry with the instrumentation of gRPC', () => {
       await client.add('a', 2n ** 63n - 1n).catch(() => {});
       await client.transaction([{ type: 'get', key: 'a' }]);
       await client.listPage();
-      for (let call = 0; call < 60; call++) await client.sequence('b').next();
+      for (let call = 0; call < 60; call++) await client.blockAllocator('b').next();
       await client.allowance('c', { max: 10 }).take();
       for (const _ of [1, 2]) await client.throttle('d', { count: 1, periodMs: 200 }, { waitMs: 9000 });
       const options = { id: 'id', ttlMs: 1500, renew: true };

@@ -66,25 +66,27 @@ describe('the patterns of the guides', () => {
   });
 });
 
-describe('client.sequence', () => {
+describe('client.blockAllocator', () => {
   it('starts a new block in each client', async () => {
     for (const first of [1n, 101n]) {
       await using other = connect({ servers: cluster.conf, timeoutMs: 60_000 });
-      const numbers = other.sequence('orders', { blockSize: 100 });
+      const numbers = other.blockAllocator('orders', { blockSize: 100 });
       expect([await numbers.next(), await numbers.next()]).toEqual([first, first + 1n]);
     }
   });
 
-  it('gives concurrent callers of several sequences different numbers', async () => {
-    const sequences = [1, 7, 100].map((blockSize) => client.sequence('shared', { blockSize }));
-    const calls = sequences.flatMap((each) => Array.from({ length: 200 }, () => each.next()));
+  it('gives concurrent callers of several allocators different numbers', async () => {
+    const allocators = [1, 7, 100].map((blockSize) =>
+      client.blockAllocator('shared', { blockSize }),
+    );
+    const calls = allocators.flatMap((each) => Array.from({ length: 200 }, () => each.next()));
     expect(new Set(await Promise.all(calls)).size).toBe(600);
   });
 
   it('does not start again after its counter was deleted', async () => {
-    const sequence = client.sequence('deleted', { blockSize: 1 });
-    await sequence.next();
+    const allocator = client.blockAllocator('deleted', { blockSize: 1 });
+    await allocator.next();
     await client.delete('deleted');
-    await expect(sequence.next()).rejects.toThrow('holds 0, but must hold at least 1');
+    await expect(allocator.next()).rejects.toThrow('holds 0, but must hold at least 1');
   });
 });

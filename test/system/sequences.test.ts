@@ -169,6 +169,26 @@ it('continues above the ranges of its source when it is restored into another de
   expect(await redis.call('INCR', 'orders')).toBe(':201\r\n');
 });
 
+it('repeats the numbers of a block allocator after a restore, unless its key is a sequence', async () => {
+  const nextNumbers = async ({ conf }: ClusterProcess) => {
+    await using client = connect({ servers: conf, timeoutMs });
+    const next = (key: string) => client.blockAllocator(key, { blockSize: 10 }).next();
+    return { plain: await next('invoices'), underRule: await next('orders') };
+  };
+  const first = newCluster(1, 'first');
+  await first.start();
+  await take(first, 'blocks');
+  const [location] = (await admin(first, 'backup', '--into=s3://backups/blocks')).split(': ');
+  expect(await nextNumbers(first)).toEqual({ plain: 1n, underRule: 1n });
+
+  const second = newCluster(1, 'second');
+  const target = [`--data-path=${join(second.folder, '0')}`, '--restore-id=r'];
+  expect(await admin(second, 'restore', `--from=${location ?? ''}`, ...target)).toContain('ready');
+  await second.start();
+  await take(second, 'restored-blocks');
+  expect(await nextNumbers(second)).toEqual({ plain: 1n, underRule: 101n });
+});
+
 it('raises fencing numbers across a restore, and renews and releases locks while their rule is closed', async () => {
   const rules = RULES.replace('orders', 'fence:');
   const lock = (redis: RawClient, name: string, token: string): Promise<string> =>

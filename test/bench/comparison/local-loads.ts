@@ -26,7 +26,7 @@ export async function groupWithLocalCalls(
   const loads = [
     loadOf('add', addLoad(client)),
     loadOf('allowance', allowanceLoad(client)),
-    loadOf('sequence', sequenceLoad(client)),
+    loadOf('allocator', allocatorLoad(client)),
   ];
   return { system, servers, loads };
 }
@@ -48,9 +48,13 @@ function allowanceLoad(client: AtomicClient): CountingLoad {
   };
 }
 
-/** The only sequence of a key leaves no gaps, so its next number counts its calls. */
-function sequenceLoad(client: AtomicClient): CountingLoad {
-  const sequence = client.sequence('numbers');
+/** The only allocator of a key leaves no gaps, so its next number counts its calls. */
+function allocatorLoad(client: AtomicClient): CountingLoad {
+  // oxlint-disable-next-line typescript/no-deprecated -- A baseline up to 0.5.0 has only this name.
+  const allocator = client.sequence('numbers');
   let reads = 0n;
-  return { increment: () => sequence.next(), total: async () => (await sequence.next()) - ++reads };
+  return {
+    increment: () => allocator.next(),
+    total: async () => (await allocator.next()) - ++reads,
+  };
 }

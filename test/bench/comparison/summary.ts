@@ -51,7 +51,7 @@ const EXPECTED: readonly (readonly [Workload, title: string])[] = [
   ['get', '`GET`, 64 connections'],
   ['add', '`add`, 64 callers of our client'],
   ['allowance', 'Allowance, decided in the client'],
-  ['sequence', 'Sequence, issued in the client'],
+  ['allocator', 'Block allocator, in the client'],
 ];
 
 const SYNCED_VALKEY = { name: 'Valkey, synced to a replica', colour: '#e69f00' };

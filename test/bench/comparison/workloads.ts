@@ -8,7 +8,7 @@ export const LOADS_OF_PART: Readonly<Record<Part, string>> = {
   resp: 'Redis loads without scripts',
   scripts: 'scripts and CL.THROTTLE',
   grpc: 'gRPC loads',
-  local: 'allowances and sequences',
+  local: 'allowances and block allocators',
   failover: 'failovers',
 };
 
@@ -54,7 +54,7 @@ export const WORKLOAD_NAMES = [
   'batch-128',
   'add',
   'allowance',
-  'sequence',
+  'allocator',
   'killed',
   'stopped',
   'frozen',
@@ -82,7 +82,7 @@ export const WORKLOADS: Readonly<Record<Workload, { part: Part; title: string }>
   'batch-128': { part: 'grpc', title: 'Stock Go gRPC client (Batch of 128 adds; puts for etcd)' },
   add: { part: 'local', title: 'Bounded add by 64 callers of our client' },
   allowance: { part: 'local', title: 'Allowance, decided in the client' },
-  sequence: { part: 'local', title: 'Default sequence, issued in the client' },
+  allocator: { part: 'local', title: 'Default block allocator, in the client' },
   killed: { part: 'failover', title: 'The leader is killed (SIGKILL)' },
   stopped: { part: 'failover', title: 'The leader is stopped (SIGTERM)' },
   frozen: { part: 'failover', title: 'The leader is frozen (SIGSTOP)' },

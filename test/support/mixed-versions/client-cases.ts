@@ -64,7 +64,8 @@ export async function runClientCases(
     const debt = { ...rate, cost: 3, allowDebt: true };
     expect(await client.throttle(key, debt)).toMatchObject({ applied: true });
   }
-  expect(await client.sequence(`${prefix}:sequence`).next()).toBe(1n);
+  // oxlint-disable-next-line typescript/no-deprecated -- The released clients have only this name.
+  expect(await client.sequence(`${prefix}:numbers`).next()).toBe(1n);
 
   expect(await admin.listPeers()).toMatchObject({ leaderId: leader.peer });
   expect(await admin.getStatus(server.peer)).toMatchObject({ peerId: server.peer });

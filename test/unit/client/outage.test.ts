@@ -92,8 +92,8 @@ describe('in a known outage', () => {
         client.throttle('a', RATE),
         client.throttle('a', RATE, { waitMs: 0 }),
         client.lock('a', { waitMs: 0 }),
-        client.sequence('a').next(),
-        client.sequence('b').next({ timeoutMs: TIMEOUT_MS }),
+        client.blockAllocator('a').next(),
+        client.blockAllocator('b').next({ timeoutMs: TIMEOUT_MS }),
         client.allowance('a', { max: 9 }).take(1, { timeoutMs: TIMEOUT_MS }),
       ].map(errorOf),
     );
@@ -117,7 +117,7 @@ describe('in a known outage', () => {
       client.throttle('a', { ...RATE, cost: -1 }),
       client.transaction([{ type: 'throttle', key: 'a', ...RATE, allowDebt: true }]),
       client.add('a', 1, LONG),
-      client.sequence('a').next(LONG),
+      client.blockAllocator('a').next(LONG),
     ].map(errorOf);
     for (let round = 0; round < 3; round++) {
       await expect(client.add('a')).rejects.toMatchObject(NOT_SENT);

@@ -6,7 +6,7 @@ import { AtomicError } from './errors/atomic-error.ts';
 import { traced } from './tracing/spans.ts';
 import { busyError, rejectionOf, Waiters } from './waiting/waiters.ts';
 
-export type SequenceOptions = {
+export type BlockAllocatorOptions = {
   /**
    * How many numbers one write reserves. With 1, numbers also increase across clients.
    * By default, blocks start at 100 and grow under load, and the next one is reserved in advance.
@@ -14,7 +14,7 @@ export type SequenceOptions = {
   readonly blockSize?: number | undefined;
 };
 
-/** The part of `AtomicClient` that a sequence uses. */
+/** The part of `AtomicClient` that an allocator uses. */
 export type Adder = {
   /** How many callers may wait for a block. */
   readonly waitingMax: number;
@@ -32,11 +32,14 @@ const BLOCK_SIZE_MIN = 100;
 const BLOCK_SIZE_MAX = 65_536;
 
 /**
- * Returns unique positive numbers from a counter, which holds the highest reserved number. The
- * numbers of one `Sequence` increase in the order of the calls. They can have gaps: the rest of its
- * blocks is lost when the process exits, and so is a block whose reservation has an unknown outcome.
+ * Reserves blocks of positive numbers from a counter, and returns the numbers from memory. The counter
+ * holds the highest reserved number. The numbers of one allocator increase in the order of the calls.
+ * They can have gaps: the rest of its blocks is lost when the process exits, and so is a block whose
+ * reservation has an unknown outcome.
+ *
+ * **Numbers can repeat if the counter goes back**, for example after a restore. See `AtomicClient.blockAllocator`.
  */
-export class Sequence {
+export class BlockAllocator {
   readonly #client: Adder;
   readonly #key: Key;
   readonly #fixedSize: number | undefined;
@@ -52,7 +55,7 @@ export class Sequence {
   #isReserving = false;
 
   /** @throws AtomicError `invalidArgument` if `blockSize` is not a positive integer. */
-  constructor(client: Adder, key: Key, { blockSize }: SequenceOptions = {}) {
+  constructor(client: Adder, key: Key, { blockSize }: BlockAllocatorOptions = {}) {
     if (blockSize !== undefined && (!Number.isSafeInteger(blockSize) || blockSize < 1)) {
       const given = typeof blockSize === 'number' ? blockSize : typeof blockSize;
       const message = `blockSize: expected a positive integer, got ${given}; give a number such as 100, or omit it`;
@@ -66,7 +69,7 @@ export class Sequence {
 
   /**
    * Returns the next number. Rejects with an `AtomicError` if the reservation fails, and with the
-   * code `rejected` if the counter is below a number that this sequence has reserved. It is safe to
+   * code `rejected` if the counter is below a number that this allocator has reserved. It is safe to
    * call again after any error.
    *
    * @param options - end this call's wait for a block, without affecting other calls.
@@ -159,15 +162,20 @@ export class Sequence {
     const count = BigInt(size);
     const { end } = this.#block;
     if (end + count > INT64_MAX) {
-      const message = `sequence ${this.#key} has reached the end of int64; use another key`;
+      const message = `the counter ${this.#key} has reached the end of int64; use another key`;
       throw new AtomicError('rejected', message);
     }
     const { value, applied } = await this.#client.add(this.#key, count, { min: end + count });
     if (applied) return { last: value - count, end: value };
     throw new AtomicError(
       'rejected',
-      `sequence ${this.#key} holds ${value}, but must hold at least ${end}: it was ` +
+      `the counter ${this.#key} holds ${value}, but must hold at least ${end}: it was ` +
         'deleted, lowered or restored; raise it above every number that is in use',
     );
   }
 }
+
+/** @deprecated Use `BlockAllocator`. A sequence is a key under a rule of the servers. */
+export type Sequence = BlockAllocator;
+/** @deprecated Use `BlockAllocatorOptions`. */
+export type SequenceOptions = BlockAllocatorOptions;

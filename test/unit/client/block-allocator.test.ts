@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
-import { SequenceCache } from '../../../client/sequence-cache.ts';
-import { Sequence } from '../../../client/sequence.ts';
+import { AllocatorCache } from '../../../client/allocator-cache.ts';
+import { BlockAllocator } from '../../../client/block-allocator.ts';
 import { INT64_MAX, type Key } from '../../../common/counters/operation.ts';
 
 type Fault = 'none' | 'notProposed' | 'unknown';
@@ -33,54 +33,56 @@ class FaultyCounter {
   }
 }
 
-const take = (sequence: Sequence, count: number): Promise<bigint[]> =>
-  Promise.all(Array.from({ length: count }, () => sequence.next()));
+const take = (allocator: BlockAllocator, count: number): Promise<bigint[]> =>
+  Promise.all(Array.from({ length: count }, () => allocator.next()));
 
-describe('Sequence', () => {
+describe('BlockAllocator', () => {
   it('starts at 1 and writes once per block', async () => {
     const counter = new FaultyCounter();
-    const sequence = new Sequence(counter, 'orders', { blockSize: 3 });
-    expect(await take(sequence, 2)).toEqual([1n, 2n]);
-    expect(await take(sequence, 2)).toEqual([3n, 4n]);
+    const allocator = new BlockAllocator(counter, 'orders', { blockSize: 3 });
+    expect(await take(allocator, 2)).toEqual([1n, 2n]);
+    expect(await take(allocator, 2)).toEqual([3n, 4n]);
     expect(counter.deltas).toEqual([3n, 3n]);
   });
 
   it('serves all waiting callers with one write, and keeps no spare number with blockSize 1', async () => {
     const counter = new FaultyCounter();
-    const sequence = new Sequence(counter, 'orders', { blockSize: 1 });
-    expect(await take(sequence, 5)).toEqual([1n, 2n, 3n, 4n, 5n]);
+    const allocator = new BlockAllocator(counter, 'orders', { blockSize: 1 });
+    expect(await take(allocator, 5)).toEqual([1n, 2n, 3n, 4n, 5n]);
     expect(counter.deltas).toEqual([1n, 4n]);
   });
 
   it('skips a block whose reservation has an unknown outcome', async () => {
     const counter = new FaultyCounter();
     counter.faults = ['unknown'];
-    const sequence = new Sequence(counter, 'orders', { blockSize: 10 });
-    await expect(sequence.next()).rejects.toMatchObject({ code: 'timeout' });
-    expect(await sequence.next()).toBe(11n);
+    const allocator = new BlockAllocator(counter, 'orders', { blockSize: 10 });
+    await expect(allocator.next()).rejects.toMatchObject({ code: 'timeout' });
+    expect(await allocator.next()).toBe(11n);
   });
 
   it('rejects while the counter is below a number that it has returned', async () => {
     const counter = new FaultyCounter();
-    const sequence = new Sequence(counter, 'orders', { blockSize: 2 });
-    await take(sequence, 2);
+    const allocator = new BlockAllocator(counter, 'orders', { blockSize: 2 });
+    await take(allocator, 2);
     counter.value = 1n;
-    await expect(sequence.next()).rejects.toThrow('holds 1, but must hold at least 2');
+    await expect(allocator.next()).rejects.toThrow('holds 1, but must hold at least 2');
     expect(counter.value).toBe(1n);
     counter.value = 50n;
-    expect(await sequence.next()).toBe(51n);
+    expect(await allocator.next()).toBe(51n);
   });
 
   it('rejects at the end of int64', async () => {
     const counter = new FaultyCounter();
     counter.value = INT64_MAX - 1n;
-    const sequence = new Sequence(counter, 'orders', { blockSize: 1 });
-    expect(await sequence.next()).toBe(INT64_MAX);
-    await expect(sequence.next()).rejects.toThrow('end of int64');
+    const allocator = new BlockAllocator(counter, 'orders', { blockSize: 1 });
+    expect(await allocator.next()).toBe(INT64_MAX);
+    await expect(allocator.next()).rejects.toThrow('end of int64');
   });
 
   it.each([0, -1, 1.5, NaN])('rejects the block size %d', (blockSize) => {
-    expect(() => new Sequence(new FaultyCounter(), 'orders', { blockSize })).toThrow('blockSize');
+    expect(() => new BlockAllocator(new FaultyCounter(), 'orders', { blockSize })).toThrow(
+      'blockSize',
+    );
   });
 
   it('returns unique numbers in call order, with concurrent calls and failed writes', async () => {
@@ -94,13 +96,13 @@ describe('Sequence', () => {
         // Small default blocks, so that the script reaches their ends.
         if (blockSize === undefined) counter.deltaMax = 4n;
         const newUser = () => ({
-          sequence: new Sequence(counter, 'orders', { blockSize }),
+          allocator: new BlockAllocator(counter, 'orders', { blockSize }),
           calls: [] as Promise<bigint[]>[],
         });
         const users = [newUser(), newUser()] as const;
         for (const step of script) {
           if (step === 'wait') await nextTurn();
-          else users[step].calls.push(take(users[step].sequence, 1).catch(() => []));
+          else users[step].calls.push(take(users[step].allocator, 1).catch(() => []));
         }
         const all: bigint[] = [];
         for (const { calls } of users) {
@@ -115,7 +117,7 @@ describe('Sequence', () => {
   });
 });
 
-describe('the blocks of a default sequence', () => {
+describe('the blocks of a default allocator', () => {
   let nowMs = 0;
 
   beforeEach(() => {
@@ -127,79 +129,79 @@ describe('the blocks of a default sequence', () => {
   });
 
   /** Takes numbers one by one, and returns the last. */
-  async function takeInTurn(sequence: Sequence, count: number): Promise<bigint> {
-    for (let call = 1; call < count; call++) await sequence.next();
-    return sequence.next();
+  async function takeInTurn(allocator: BlockAllocator, count: number): Promise<bigint> {
+    for (let call = 1; call < count; call++) await allocator.next();
+    return allocator.next();
   }
 
   it('are reserved once half of the previous one is used', async () => {
     const counter = new FaultyCounter();
-    const sequence = new Sequence(counter, 'orders');
-    await takeInTurn(sequence, 50);
+    const allocator = new BlockAllocator(counter, 'orders');
+    await takeInTurn(allocator, 50);
     expect(counter.deltas).toEqual([100n]);
-    await sequence.next();
+    await allocator.next();
     await nextTurn();
     expect(counter.value).toBe(300n);
     counter.faults = ['notProposed', 'notProposed'];
-    expect(await takeInTurn(sequence, 249)).toBe(300n);
+    expect(await takeInTurn(allocator, 249)).toBe(300n);
   });
 
   it('grow under load up to a limit, without gaps, and shrink after it', async () => {
     const counter = new FaultyCounter();
-    const sequence = new Sequence(counter, 'orders');
-    expect(await takeInTurn(sequence, 200_000)).toBe(200_000n);
+    const allocator = new BlockAllocator(counter, 'orders');
+    expect(await takeInTurn(allocator, 200_000)).toBe(200_000n);
     expect(counter.deltas.slice(0, 4)).toEqual([100n, 200n, 400n, 800n]);
     expect(counter.deltas.slice(-2)).toEqual([65_536n, 65_536n]);
     nowMs += 3_600_000;
     const reserved = counter.deltas.length;
-    while (counter.deltas.length === reserved) await sequence.next();
+    while (counter.deltas.length === reserved) await allocator.next();
     expect(counter.deltas.at(-1)).toBe(100n);
   });
 
   it('neither grow nor come early with a blockSize', async () => {
     const counter = new FaultyCounter();
-    await takeInTurn(new Sequence(counter, 'orders', { blockSize: 100 }), 300);
+    await takeInTurn(new BlockAllocator(counter, 'orders', { blockSize: 100 }), 300);
     expect(counter.deltas).toEqual([100n, 100n, 100n]);
   });
 
   it('do not grow through failed writes', async () => {
     const counter = new FaultyCounter();
     counter.faults = Array<Fault>(10).fill('unknown');
-    const sequence = new Sequence(counter, 'orders');
-    for (let call = 0; call < 10; call++) await expect(sequence.next()).rejects.toThrow();
-    expect(await sequence.next()).toBe(1_001n);
+    const allocator = new BlockAllocator(counter, 'orders');
+    for (let call = 0; call < 10; call++) await expect(allocator.next()).rejects.toThrow();
+    expect(await allocator.next()).toBe(1_001n);
   });
 
   it('hide a failed write in advance from the callers', async () => {
     const counter = new FaultyCounter();
     counter.faults = ['none', 'notProposed'];
-    expect(await takeInTurn(new Sequence(counter, 'orders'), 150)).toBe(150n);
+    expect(await takeInTurn(new BlockAllocator(counter, 'orders'), 150)).toBe(150n);
   });
 
   it.each([1n, 50n, 500n])('shrink once to a rule that allows adds of %d', async (deltaMax) => {
     const counter = new FaultyCounter();
     counter.deltaMax = deltaMax;
-    expect(await takeInTurn(new Sequence(counter, 'orders'), 3_000)).toBe(3_000n);
+    expect(await takeInTurn(new BlockAllocator(counter, 'orders'), 3_000)).toBe(3_000n);
     expect(counter.deltas.filter((delta) => delta > deltaMax).length).toBeLessThan(8);
   });
 
   it('do not stay small after the key has rejected adds of every size', async () => {
     const counter = new FaultyCounter();
-    const sequence = new Sequence(counter, 'orders');
+    const allocator = new BlockAllocator(counter, 'orders');
     counter.deltaMax = 0n;
-    await expect(sequence.next()).rejects.toMatchObject({ reason: 'NOT_FOR_SEQUENCE' });
+    await expect(allocator.next()).rejects.toMatchObject({ reason: 'NOT_FOR_SEQUENCE' });
     counter.deltaMax = INT64_MAX;
-    expect([await sequence.next(), counter.value]).toEqual([1n, 100n]);
+    expect([await allocator.next(), counter.value]).toEqual([1n, 100n]);
   });
 
   it('use up a range to its last number, and continue in the next', async () => {
     const counter = new FaultyCounter();
     counter.ceiling = 1_234n;
-    const sequence = new Sequence(counter, 'orders');
-    expect(await takeInTurn(sequence, 1_234)).toBe(1_234n);
-    await expect(sequence.next()).rejects.toMatchObject({ code: 'rangeExhausted' });
+    const allocator = new BlockAllocator(counter, 'orders');
+    expect(await takeInTurn(allocator, 1_234)).toBe(1_234n);
+    await expect(allocator.next()).rejects.toMatchObject({ code: 'rangeExhausted' });
     counter.ceiling = 1_000_000n;
-    expect(await sequence.next()).toBe(1_235n);
+    expect(await allocator.next()).toBe(1_235n);
     expect(counter.deltas.at(-1)).toBe(100n);
   });
 });
@@ -209,31 +211,31 @@ describe('a caller that waits for a block', () => {
     [10, 1n],
     [1, 2n],
   ])('gives up alone: with blockSize %d, the next gets %d', async (blockSize, number) => {
-    const sequence = new Sequence(new FaultyCounter(), 'orders', { blockSize });
+    const allocator = new BlockAllocator(new FaultyCounter(), 'orders', { blockSize });
     const controller = new AbortController();
     const { signal } = controller;
-    const [first, second] = [sequence.next({ signal }), sequence.next()];
+    const [first, second] = [allocator.next({ signal }), allocator.next()];
     controller.abort();
     await expect(first).rejects.toMatchObject({ code: 'cancelled' });
     expect(await second).toBe(number);
-    await expect(sequence.next({ signal })).rejects.toMatchObject({ code: 'cancelled' });
-    expect(await sequence.next()).toBe(number + 1n);
+    await expect(allocator.next({ signal })).rejects.toMatchObject({ code: 'cancelled' });
+    expect(await allocator.next()).toBe(number + 1n);
   });
 
   it('outlasts the timeout of a write if it has its own', async () => {
     const counter = new FaultyCounter();
     counter.faults = ['notProposed'];
-    expect(await new Sequence(counter, 'orders').next({ timeoutMs: 600_000 })).toBe(1n);
+    expect(await new BlockAllocator(counter, 'orders').next({ timeoutMs: 600_000 })).toBe(1n);
   });
 
   it('is rejected if too many wait', async () => {
-    const sequence = new Sequence(new FaultyCounter(), 'orders');
-    await expect(take(sequence, 1_001)).rejects.toMatchObject({ code: 'busy' });
+    const allocator = new BlockAllocator(new FaultyCounter(), 'orders');
+    await expect(take(allocator, 1_001)).rejects.toMatchObject({ code: 'busy' });
   });
 });
 
-it('evicts only the sequences that are not in use, and repeats no number', async () => {
-  const cache = new SequenceCache(new FaultyCounter());
+it('evicts only the allocators that are not in use, and repeats no number', async () => {
+  const cache = new AllocatorCache(new FaultyCounter());
   const [busy, idle] = [cache.get('busy', {}), cache.get('idle', {})];
   await idle.next();
   for (let other = 0n; other < 20_000n; other++) {
