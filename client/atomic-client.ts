@@ -73,6 +73,7 @@ import type {
   OperationResults,
   ReservationsOptions,
   ReserveOptions,
+  SetOptions,
   ThrottleOptions,
   ThrottleRate,
   ThrottleResult,
@@ -285,6 +286,26 @@ export class AtomicClient implements AsyncDisposable {
   /** Like `get`, but also returns whether the key exists and its remaining TTL. */
   lookup(key: Key, options: GetOptions = NO_OPTIONS): Promise<LookupResult> {
     return this.#run({ type: 'get', key }, options, CLIENT_OPERATIONS.get.api.result);
+  }
+
+  /**
+   * Stores `value`, as the command `atomic set` does. Unlike `exchange`, it removes the key's TTL,
+   * unless `ttlMs` sets a new one.
+   *
+   * @throws AtomicError `invalidArgument` if `exchange` would reject the key, which stays unchanged.
+   */
+  set(key: Key, value: Int64, options: SetOptions = NO_OPTIONS): Promise<void> {
+    const request = (): ClientRequest => {
+      checkNames('options', options, OPTION_NAMES.set);
+      // Neither operation has a condition, so the transaction is applied unless the call fails.
+      const operations = [
+        objectOperation({ type: 'exchange', key, value }),
+        objectOperation({ type: 'expire', key, ttlMs: options.ttlMs }),
+      ];
+      const requestId = requestIdOf(options);
+      return { operations, path: 'write', transaction: true, requestId, method: 'set' };
+    };
+    return this.#submit(request, options, () => undefined);
   }
 
   /**

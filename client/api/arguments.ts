@@ -47,6 +47,7 @@ export const OPTION_NAMES = {
   read: new Set(READ),
   write: new Set(WRITE),
   create: new Set(['ttlMs', ...WRITE]),
+  set: new Set(['ttlMs', ...WRITE]),
   rate: new Set(layoutOf('throttle').clientFields.map(({ name }) => name)),
   throttle: new Set(['waitMs', ...WRITE]),
   reserve: new Set(['ttlMs', 'id', 'keepOnExpiry', 'renew', ...CALL]),

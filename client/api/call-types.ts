@@ -70,6 +70,10 @@ export type ExchangeOptions = WriteOptions & Omit<OperationArguments<'exchange'>
  * @interface
  */
 export type CreateOptions = Omit<ExchangeOptions, 'ifAbsent'>;
+export type SetOptions = WriteOptions & {
+  /** Time to live in whole milliseconds, from 1 ms to 100 years. Default: the key no longer expires. */
+  readonly ttlMs?: number | undefined;
+};
 /**
  * Besides the options of any write: `expectedValue`, to delete the key only if it has that value.
  * @interface

@@ -21,6 +21,8 @@ export type ClientRequest<Row extends RowOperation = Operation> = Pick<
   'path' | 'transaction' | 'requestId'
 > & {
   readonly operations: readonly Row[];
+  /** Replaces the name of a transaction that its caller does not know of. */
+  readonly method?: string;
   /** The call settles, renews or waits, so the client sends it even in a known outage. */
   readonly keepsTrying?: boolean;
 };
@@ -35,7 +37,9 @@ function correctsRate(operation: RowOperation): boolean {
 }
 
 /** Returns the name of a call in a trace. */
-export function operationNameOf({ operations, transaction }: ClientRequest<RowOperation>): string {
+export function operationNameOf(request: ClientRequest<RowOperation>): string {
+  const { operations, transaction, method } = request;
+  if (method !== undefined) return method;
   const type = operations[0]?.type ?? '';
   // Other operations, such as `reserve`, may use a transaction that their caller does not know of.
   return transaction === true && type in CLIENT_OPERATIONS ? 'transaction' : type;
@@ -43,7 +47,7 @@ export function operationNameOf({ operations, transaction }: ClientRequest<RowOp
 
 /** Returns the error of a call whose results start at `at`, if one of them is an error. */
 export function errorOfResults(
-  { operations, transaction }: ClientRequest<RowOperation>,
+  { operations, transaction, method }: ClientRequest<RowOperation>,
   results: ResultColumns,
   at: number,
 ): AtomicError | undefined {
@@ -51,7 +55,7 @@ export function errorOfResults(
     const status = results.statuses[at + index] ?? 0;
     if (status !== OVERFLOW && status !== MISMATCH && !REJECTIONS.has(status)) continue;
     const operation = operations[index];
-    const where = transaction === true ? `operations[${index}]: ` : '';
+    const where = transaction === true && method === undefined ? `operations[${index}]: ` : '';
     if (status === MISMATCH) return mismatchError(operation, resultAt(results, at + index), where);
     if (operation?.type === 'reserve') {
       const parts = operations.slice(index).map((_, part) => resultAt(results, at + index + part));

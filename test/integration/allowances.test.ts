@@ -131,6 +131,14 @@ it("rejects a key under a sequence's rule, whose numbers a block allocator takes
   await expect(orders.next()).rejects.toMatchObject({ code: 'rangeExhausted' });
 });
 
+it('applies a repeated `set` once, and names only the key if it is rejected', async () => {
+  await client.set('limit', 5, { requestId: 'first' });
+  await client.add('limit');
+  await client.set('limit', 5, { requestId: 'first' });
+  expect(await client.get('limit')).toBe(6n);
+  await expect(client.set('orders', 5)).rejects.toThrow(/^"orders": the key is a sequence/);
+});
+
 it('lets a block allocator use up its block after the client is closed', async () => {
   const closing = connect(options);
   const numbers = closing.blockAllocator('numbers');

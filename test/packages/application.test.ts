@@ -170,6 +170,7 @@ describe('under OpenTelemetry with the instrumentation of gRPC', () => {
     await request('other', async () => {
       await client.add('a', 2n ** 63n - 1n).catch(() => {});
       await client.transaction([{ type: 'get', key: 'a' }]);
+      await client.set('a', 1);
       await client.listPage();
       for (let call = 0; call < 60; call++) await client.blockAllocator('b').next();
       await client.allowance('c', { max: 10 }).take();
@@ -194,6 +195,7 @@ describe('under OpenTelemetry with the instrumentation of gRPC', () => {
   const OTHER_CALLS = [
     'add: overflow',
     'transaction',
+    'set',
     'list',
     'next',
     'take',

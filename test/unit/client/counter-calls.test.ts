@@ -34,6 +34,17 @@ describe('operations', () => {
     expect(await client.delete(7n)).toEqual({ applied: true, existed: true, oldValue: 3n });
   });
 
+  it('sets a value, and replaces or removes its TTL', async () => {
+    const client = clientOf([await serve()]);
+    await expect(client.set('a', 3, { ttlMs: 900 })).resolves.toBeUndefined();
+    expect(await client.lookup('a')).toEqual({ value: 3n, exists: true, ttlMs: 900 });
+    await client.set('a', 0n);
+    expect(await client.lookup('a')).toEqual({ value: 0n, exists: true, ttlMs: undefined });
+    await expect(client.set('a', 1.5)).rejects.toThrow(/^value: /);
+    await expect(client.set('a', 1, { ttlMs: 0 })).rejects.toThrow(/^ttlMs: /);
+    await expect(client.set('a', 1, untyped({ ifAbsent: true }))).rejects.toThrow(/^ifAbsent: /);
+  });
+
   it('keeps `sequence` as the former name of `blockAllocator`', async () => {
     const client = clientOf([await serve()]);
     const options = { blockSize: 5 };

@@ -49,12 +49,7 @@ function setCommand(terminal: Terminal): Command {
   return withAction(withRequestIdFlag(command), terminal, async (client, options) => {
     const [key, value] = command.processedArgs as [Key, bigint];
     const { ttl: ttlMs } = command.opts<{ readonly ttl?: number }>();
-    const operations = [
-      { type: 'exchange', key, value },
-      { type: 'expire', key, ttlMs },
-    ] as const;
-    // Neither operation has a condition, so the transaction is applied unless the call fails.
-    await client.transaction(operations, options);
+    await client.set(key, value, { ...options, ttlMs });
     return { json: { done: true }, text: 'OK', failure: undefined };
   });
 }
