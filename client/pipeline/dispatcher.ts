@@ -1,8 +1,7 @@
 import { SLOW_GROUP, type Failure } from '../../common/counters/failure.ts';
-import { encodeRows } from '../../common/counters/row-writer.ts';
 import type { Call, CounterService, LinkService } from '../../common/counters/service.ts';
 import type { CommitPosition } from '../../common/model/commit-position.ts';
-import type { PendingCall } from '../../common/session/batch.ts';
+import { BARRIER_ROWS, type PendingCall } from '../../common/session/batch.ts';
 import type { Route, RoutedBatch } from '../../common/session/route.ts';
 import { Sender } from '../../common/session/sender.ts';
 import { MESSAGE_BYTES } from '../../common/session/stream.ts';
@@ -106,9 +105,9 @@ export class Dispatcher implements Route {
     const { finder, outage } = this.#options;
     if ((await finder.verify(address)) === undefined || !outage.isKnown) return;
     await new Promise((done) => {
-      const rows = encodeRows([{ type: 'get', key: 0n }]);
       const deadline = this.#clock.now() + PROBE_TIMEOUT_MS;
-      this.sender.enqueue({ path: 'linearizable', rows, deadline, succeeded: done, failed: done });
+      const call = { deadline, succeeded: done, failed: done };
+      this.sender.enqueue({ ...call, path: 'linearizable', rows: BARRIER_ROWS });
     });
   }
 

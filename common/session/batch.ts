@@ -59,7 +59,7 @@ export type PendingCall = {
  */
 export type BatchState = 'forming' | 'held' | 'postponed' | 'sent' | 'done';
 
-/** The rows of a write that must go through the log, but changes nothing. */
+/** The rows of a call that must reach the leader or the log, but changes nothing. */
 export const BARRIER_ROWS = encodeRows([{ type: 'get', key: 0n }]);
 
 const NO_PROCEDURE = new Uint8Array(0);
