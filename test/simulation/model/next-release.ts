@@ -1,12 +1,14 @@
 import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
-import { decodeRows } from '../../../common/counters/row-reader.ts';
+import { decodeRows, formatOfRows } from '../../../common/counters/row-reader.ts';
+import type { Rows } from '../../../common/counters/rows.ts';
+import { OLDEST_PEER_RELEASE } from '../../../common/model/oldest-release.ts';
 import type { Formats } from '../../../server/atomic/service/admission/format-check.ts';
 
 /** The format version that servers announce before their upgrade. */
 export const PREVIOUS_FORMAT = NEWEST_FORMAT - 1;
 
-/** The operations of the newest format, with the invention that `expire` and `delete` are among them. */
+/** The simulator pretends that these are new too, so that every release tests an upgrade. */
 const NEW_TYPES: ReadonlySet<RowOperation['type']> = new Set([
   'lock',
   'setHash',
@@ -16,6 +18,10 @@ const NEW_TYPES: ReadonlySet<RowOperation['type']> = new Set([
 
 export const NEXT_RELEASE: Formats = {
   newest: NEWEST_FORMAT,
-  ofRows: (rows) =>
-    decodeRows(rows).some(({ type }) => NEW_TYPES.has(type)) ? NEWEST_FORMAT : PREVIOUS_FORMAT,
+  ofRows: (rows) => (areNew(rows) ? NEWEST_FORMAT : PREVIOUS_FORMAT),
 };
+
+function areNew(rows: Rows): boolean {
+  if (formatOfRows(rows) > OLDEST_PEER_RELEASE.format) return true;
+  return decodeRows(rows).some(({ type }) => NEW_TYPES.has(type));
+}

@@ -19,6 +19,8 @@ export function fixturesOf(version: string) {
     contents: path('contents.json'),
     /** The baseline of `buf breaking`; see scripts/verify.ts. */
     proto: path('proto.binpb'),
+    /** The rows of its data format; see operations.ts. Releases before 0.5.0 lack the file. */
+    operations: path('operations.txt'),
     redisCommands: path('redis-commands.txt'),
     /** What members send each other for scripts and WATCH; see procedures.ts. */
     procedures: path('procedures.json'),

@@ -3,6 +3,7 @@
 //   npx -c 'node test/support/releases/main.ts'
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { OPERATIONS } from '../../../common/counters/operations/table.ts';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
@@ -15,6 +16,7 @@ import { fill } from './calls.ts';
 import { crdFields } from './crd-fields.ts';
 import { FixtureServer, KEYSPACES, PEER, RULE } from './fixture-server.ts';
 import { fixturesOf } from './fixtures.ts';
+import { operationsOf } from './operations.ts';
 import { procedureSamples } from './procedures.ts';
 import { RELEASES } from './releases.ts';
 
@@ -130,5 +132,6 @@ for (const folder of [fixtures.data, fixtures.backup]) {
 }
 await writeData();
 writeJson(fixtures.procedures, procedureSamples());
+writeLines(fixtures.operations, operationsOf(NEWEST_FORMAT));
 writeLines(fixtures.crdFields, crdFields());
 await run('buf', ['build', 'proto', '--exclude-source-info', `--output=${fixtures.proto}`]);
