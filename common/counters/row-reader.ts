@@ -11,7 +11,8 @@ import {
   type RowOperation,
 } from './operation.ts';
 import type { Field } from './operations/layout.ts';
-import { LAYOUTS, OPERATIONS, layoutOf } from './operations/table.ts';
+import { LAYOUTS, layoutOf } from './operations/table.ts';
+import { bufferOf, sizeOf, type RowWriter } from './row-writer.ts';
 import {
   ABSOLUTE,
   DATABASE_FLAGS,
@@ -230,11 +231,12 @@ function checkRow(row: RowReader, source: RowSource): void {
 }
 
 /** Returns the first format version that has everything in valid rows. */
-export function formatOfRows({ bytes }: Rows): number {
+export function formatOfRows(rows: Rows | RowWriter): number {
+  const end = sizeOf(rows);
   let format = OLDEST_FORMAT;
-  for (const row = new RowReader(bytes); row.next();) {
-    format = Math.max(format, OPERATIONS[row.layout.type].since);
-    for (const field of row.layout.fields) {
+  for (const row = new RowReader(bufferOf(rows)); row.endAt < end && row.next();) {
+    format = Math.max(format, row.layout.since);
+    for (const field of row.layout.laterFields) {
       if (row.hasField(field)) format = Math.max(format, field.since);
     }
   }

@@ -43,4 +43,6 @@ export type Route = {
   beforeResult?(position?: CommitPosition, failure?: Failure): void;
   /** Returns the newest log entry that a member knows of; see common/counters/arrivals.ts. */
   newestEntry?(): EntryId;
+  /** Returns whether the group is known to have this build's newest format. A client does not know. */
+  isUpgraded?(): boolean;
 };

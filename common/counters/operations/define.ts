@@ -74,16 +74,14 @@ export type Presentation<Given, Help, Returned> = {
 export function defineMemberOperation<const Type extends string, const Fields extends FieldSpecs>(
   spec: LayoutSpec<Type, Fields>,
 ) {
-  const { since, fields } = spec;
-  return { since, fields, layout: new Layout<Type, keyof Fields & string>(spec, true) };
+  return { fields: spec.fields, layout: new Layout<Type, keyof Fields & string>(spec, true) };
 }
 
 /** Defines a row that clients may send, but that the APIs present as part of a larger call. */
 export function defineRow<const Type extends string, const Fields extends FieldSpecs>(
   spec: LayoutSpec<Type, Fields>,
 ) {
-  const { since, fields } = spec;
-  return { since, fields, layout: new Layout<Type, keyof Fields & string>(spec, false) };
+  return { fields: spec.fields, layout: new Layout<Type, keyof Fields & string>(spec, false) };
 }
 
 /** Defines an operation of all APIs. */

@@ -74,6 +74,7 @@ export class Layout<Type extends string = string, Name extends string = never> {
   readonly type: Type;
   readonly code: number;
   readonly isRead: boolean;
+  readonly since: number;
   /** The fields in their order, and by name. */
   readonly fields: readonly Field[];
   readonly field: Readonly<Record<Name, Field>>;
@@ -84,6 +85,8 @@ export class Layout<Type extends string = string, Name extends string = never> {
   readonly ttl: Field | undefined;
   readonly parts: (LayoutSpec<Type, unknown>['parts'] & { readonly field: Field }) | undefined;
   readonly isPart: boolean;
+  /** The fields that a later format than the operation's has added. */
+  readonly laterFields: readonly Field[];
   /** The fields that have a `min`. */
   readonly boundedFields: readonly Field[];
   /** Undefined if the operation is member-only. */
@@ -107,6 +110,7 @@ export class Layout<Type extends string = string, Name extends string = never> {
     this.type = spec.type;
     this.code = spec.code;
     this.isRead = spec.access === 'read';
+    this.since = spec.since;
     this.fields = fields;
     this.field = Object.fromEntries(fields.map((field) => [field.name, field])) as Record<
       Name,
@@ -121,6 +125,7 @@ export class Layout<Type extends string = string, Name extends string = never> {
     const partsField = findField(fields, 'parts');
     this.parts = spec.parts && partsField && { ...spec.parts, field: partsField };
     this.isPart = spec.isPart === true;
+    this.laterFields = fields.filter(({ since }) => since > spec.since);
     this.boundedFields = fields.filter(({ min }) => min !== undefined);
     this.forClients = isMemberOnly
       ? undefined

@@ -70,6 +70,8 @@ export type RouterOptions = {
   /** Default: the member always serves. */
   readonly availability?: Pick<Availability, 'rejection' | 'leaderCandidates' | 'isBehind'>;
   readonly limits?: Partial<RouterLimits>;
+  /** See `Route.isUpgraded`. Default: that is never known. */
+  readonly isUpgraded?: () => boolean;
 };
 
 /** Counts of batches. */
@@ -236,6 +238,7 @@ export class ForwardingRouter {
           this.#observePosition(position);
         },
         newestEntry: () => laterEntry(this.#reportedEntry, this.#options.node.lastLogId()),
+        isUpgraded: () => this.#options.isUpgraded?.() === true,
       }),
     };
     this.#routes.set(keyspace, route);

@@ -21,7 +21,7 @@ export function leaderSender(
 
 /** Like `leaderSender`, for all keyspaces. */
 export function leaderRouter(
-  options: Pick<RouterOptions, 'clock' | 'limits' | 'pacer'>,
+  options: Pick<RouterOptions, 'clock' | 'limits' | 'pacer' | 'isUpgraded'>,
   serviceOf: (keyspace: string) => Partial<LinkService>,
 ): ForwardingRouter {
   const peer = toPeerId('self:1');

@@ -2,7 +2,7 @@ import type { ResultReader } from '../../../../common/counters/result-reader.ts'
 import { REJECTIONS } from '../../../../common/counters/failure.ts';
 import { NEWEST_FORMAT } from '../../../../common/counters/format.ts';
 import type { LockRequest, LockResult } from '../../../../common/counters/locks.ts';
-import { joinRows, type RowWriter } from '../../../../common/counters/row-writer.ts';
+import type { RowWriter } from '../../../../common/counters/row-writer.ts';
 import type { CounterPage, ListQuery } from '../../../../common/counters/service.ts';
 import type { KeyDescription, KeyspaceDescription } from '../../../atomic/service/draft.ts';
 import type { Credentials } from '../../access/credentials.ts';
@@ -203,7 +203,7 @@ export const WRITES_KEY = { ...READS_KEY, access: 'write' } as const;
 /** Whether the forming batch needs a format version that the group is not known to have. */
 export function needsUpgrade({ rows, server }: CommandContext): boolean {
   const format = server.format();
-  return format < NEWEST_FORMAT && formatOfRows(joinRows([rows])) > format;
+  return format < NEWEST_FORMAT && formatOfRows(rows) > format;
 }
 
 export function hasArity({ arity }: Pick<Command, 'arity'>, { length }: Request): boolean {
