@@ -13,6 +13,7 @@ import * as admin from '../support/mixed-versions/administration.ts';
 import { runBucketCases } from '../support/mixed-versions/bucket-cases.ts';
 import { runClientCases } from '../support/mixed-versions/client-cases.ts';
 import { runCorrectionCases } from '../support/mixed-versions/correction-cases.ts';
+import { EXAMPLES_SINCE, runExampleCases } from '../support/mixed-versions/example-cases.ts';
 import {
   ADDED_METHODS,
   runGrpcCases,
@@ -264,10 +265,11 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
     using client = await logIn(group.cluster.server(0), LOAD_USER);
     const list = elementsOf(await client.call('COMMAND', 'LIST'));
     const names = list.map((element) => element.split('\r\n')[1] ?? '');
-    expect(names.filter((name) => !hasRedisCase(name))).toEqual([]);
-    const released = names.filter((name) =>
-      has.old(ADDED_COMMANDS[name]?.since ?? release.version),
-    );
+    expect(names.filter((name) => !hasRedisCase(name) && !EXAMPLES_SINCE.has(name))).toEqual([]);
+    // An example may be a new option of an old command, which has a case of its own.
+    const sinceOf = (name: string) =>
+      hasRedisCase(name) ? ADDED_COMMANDS[name]?.since : EXAMPLES_SINCE.get(name);
+    const released = names.filter((name) => has.old(sinceOf(name) ?? release.version));
     expect(released.sort()).toEqual(linesOf(fixturesOf(release.version).redisCommands));
   });
 
@@ -297,6 +299,7 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
         await runRedisCases(target);
         await runGrpcCases(target);
         await runBucketCases(target);
+        await runExampleCases(target);
         for (const version of VERSIONS)
           await runClientCases(target, builds[version].client, version, has[version]);
       }),
@@ -465,7 +468,8 @@ describe.each(VERSIONS)('the %s members', (version) => {
     );
     const others = (await definedMethods()).filter((path) => !internal.includes(path));
     const missing = others.filter((path) => !served[version].has(path));
-    const newer = others.filter((path) => !has.old(ADDED_METHODS[path] ?? release.version));
+    const sinceOf = (path: string) => ADDED_METHODS[path] ?? EXAMPLES_SINCE.get(path);
+    const newer = others.filter((path) => !has.old(sinceOf(path) ?? release.version));
     expect(missing).toEqual({ old: newer, new: [] }[version]);
   });
 });

@@ -132,8 +132,8 @@ describe('the classification', () => {
   it('has every Redis command of the server', async () => {
     const [list = ''] = await redis('leader', 'other', ['COMMAND', 'LIST']);
     const names = elementsOf(list).map((element) => element.split('\r\n')[1]);
-    const classified = [...REDIS_COMMANDS.map(({ name }) => name), ...PARENT_COMMANDS];
-    expect(classified.sort()).toEqual(names.sort());
+    const classified = new Set([...REDIS_COMMANDS.map(({ name }) => name), ...PARENT_COMMANDS]);
+    expect([...classified].sort()).toEqual(names.sort());
   });
 });
 

@@ -1,4 +1,5 @@
-// Every gRPC method that a user may call, except Session, with its most expensive request.
+// The gRPC methods that a user may call, with their most expensive requests. session-cases.ts has
+// Session, and operation-cases.ts has the methods of single operations.
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { TRANSACTION_OPERATIONS_MAX } from '../../../common/counters/operation.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
@@ -42,7 +43,7 @@ type MethodOptions = Setup & {
 const CALLS = { single: 1, concurrent: DEFAULT_GRPC_PORT_LIMITS.concurrentStreamsMax };
 
 /** Returns the cases of one row. The requests are compressed, so that many arrive in one read. */
-function method<Request>(
+export function method<Request>(
   { path, requestSerialize }: Method<Request>,
   request: (n: number) => NoInfer<Request>,
   { title, result = /^OK/, messages = 1, connections = 1, ...setup }: MethodOptions = {},
@@ -68,7 +69,7 @@ function method<Request>(
 }
 
 /** Returns the cases of a write without and with request IDs. */
-function write<Request extends { readonly requestId: string }>(
+export function write<Request extends { readonly requestId: string }>(
   definition: Method<Request>,
   request: (n: number) => NoInfer<Request>,
   options: MethodOptions = {},
@@ -90,9 +91,8 @@ const filled = (bytes: number, ...field: number[]): Buffer =>
 
 const COUNTERS = api.AtomicServiceService;
 const BRAFT = braft.AtomicServiceService;
-const name = KEY;
 const ttl = { seconds: 3_600n, nanos: 0 };
-const bucket = { name: longKey(1), count: 999_983n, period: ttl, burst: 10n ** 9n };
+export const BUCKET = { name: longKey(1), count: 999_983n, period: ttl, burst: 10n ** 9n };
 const holds = HELD_KEYS.map((key) => ({ name: key, amount: 1n, max: PLENTY }));
 
 const wait = { seconds: 0n, nanos: 200_000_000 };
@@ -106,20 +106,6 @@ const longestList = (request: (n: number) => api.Operation['request']) => () =>
   });
 
 const COUNTER_CASES = [
-  method(COUNTERS.get, () => api.GetRequest.create({ name })),
-  method(COUNTERS.get, () => api.GetRequest.create({ name }), {
-    title: 'on many connections',
-    connections: 32,
-    result: /^OK|REFUSED_STREAM|GOAWAY/,
-  }),
-  write(COUNTERS.add, () => api.AddRequest.create({ name, delta: 1n, max: PLENTY, ttl })),
-  write(COUNTERS.exchange, (n) => api.ExchangeRequest.create({ name: longKey(n), value: 2n, ttl })),
-  write(COUNTERS.compareExchange, (n) =>
-    api.CompareExchangeRequest.create({ name: longKey(n + 1), expectedValue: 0n, newValue: 1n }),
-  ),
-  write(COUNTERS.delete, (n) => api.DeleteRequest.create({ name: longKey(n) }), LONG_KEYS),
-  write(COUNTERS.expire, () => api.ExpireRequest.create({ name, ttl })),
-  write(COUNTERS.throttle, () => api.ThrottleRequest.create(bucket)),
   write(
     COUNTERS.reserve,
     (n) => api.ReserveRequest.create({ reservationId: longKey(n), ttl, holds }),
@@ -138,7 +124,7 @@ const COUNTER_CASES = [
   ...[COUNTERS.transaction, COUNTERS.batch].flatMap((definition) => [
     write(
       definition,
-      longestList(() => ({ $case: 'throttle', throttle: api.ThrottleRequest.create(bucket) })),
+      longestList(() => ({ $case: 'throttle', throttle: api.ThrottleRequest.create(BUCKET) })),
     ),
     method(
       definition,

@@ -1,4 +1,5 @@
-// Every Redis command with its most expensive arguments. redis-shapes.ts multiplies each row.
+// The Redis commands that operation-cases.ts lacks, with their most expensive arguments.
+// redis-shapes.ts multiplies each row.
 import { TEXT_BYTES_MAX } from '../../../common/counters/operation.ts';
 import { digestOf } from '../../../server/ports/resp/commands/script-cache.ts';
 import type { Request } from '../../support/resp/raw-client.ts';
@@ -29,7 +30,7 @@ const HUGE_BYTES = MIB - 4_096;
 const SCRIPT_BYTES = 256 * 1_024;
 const HOUR = String(HOUR_MS);
 /** Valid as a TTL and as a Unix time in seconds. */
-const LATER = '3000000000';
+export const LATER = '3000000000';
 /** A key that is not UTF-8 gets an alias, which takes a hash. */
 const aliased = (index: number): string => `\xff${index}`;
 const huge = (text: string): string => text.repeat(HUGE_BYTES / text.length);
@@ -53,12 +54,12 @@ function titleOf(request: Request): string {
 }
 
 /** A row whose command never varies. */
-function fixed(request: Request, options?: RedisOptions): Case[] {
+export function fixed(request: Request, options?: RedisOptions): Case[] {
   return redis(titleOf(request), () => [request], options);
 }
 
 /** A row whose command removes something from `KEY`, which the next command restores. */
-function restored(request: Request, reply = ONE): Case[] {
+export function restored(request: Request, reply = ONE): Case[] {
   return redis(request[0].toLowerCase(), () => [request, set(KEY)], { reply });
 }
 
@@ -76,22 +77,18 @@ function lua(title: string, source: string, reply?: RegExp): Case[] {
 }
 
 const KEY_CASES = [
-  ...['GET', 'TYPE', 'STRLEN', 'TTL', 'PTTL', 'EXPIRETIME', 'PEXPIRETIME', 'INCR', 'DECR'].map(
-    (name) => fixed([name, KEY]),
+  ...['TYPE', 'STRLEN', 'TTL', 'PTTL', 'EXPIRETIME', 'PEXPIRETIME', 'INCR', 'DECR'].map((name) =>
+    fixed([name, KEY]),
   ),
-  ...['INCRBY', 'DECRBY', 'GETSET'].map((name) => fixed([name, KEY, '1000000'])),
+  ...['INCRBY', 'DECRBY'].map((name) => fixed([name, KEY, '1000000'])),
   ...['SETEX', 'PSETEX'].map((name) => fixed([name, KEY, HOUR, '1'])),
   ...['EXPIRE', 'PEXPIRE', 'EXPIREAT'].map((name) => fixed([name, KEY, LATER], { reply: ONE })),
   fixed(['PEXPIREAT', KEY, `${LATER}000`], { reply: ONE }),
   fixed(['GETEX', KEY, 'PXAT', `${LATER}000`]),
-  fixed(['INCREX', KEY, 'BYINT', '1', 'UBOUND', LATER, 'SATURATE', 'EXAT', LATER]),
-  fixed(['CL.THROTTLE', longKey(1), LATER, '999983', '86399']),
   fixed(['MEMORY', 'USAGE', KEY], { reply: /^:/ }),
   fixed(['DBSIZE'], LONG_KEYS),
   restored(['GETDEL', KEY], /^\$1\r/),
-  restored(['DELIFEQ', KEY, '1']),
   restored(['DELEX', KEY, 'IFNE', '2']),
-  restored(['PERSIST', KEY]),
   redis('set new keys', (n) => [['SET', longKey(n + 1), '1', 'GET', 'EXAT', LATER]], ROOMY),
   redis('setnx', (n) => [['SETNX', longKey(n + 1), '1']], { reply: ONE }),
   ...['RENAME', 'RENAMENX'].map((name) =>

@@ -1,4 +1,5 @@
-// Every row type and batch kind of the Session stream. session-shapes.ts multiplies each row.
+// The batch kinds of the Session stream, and the row types that operation-cases.ts lacks.
+// session-shapes.ts multiplies each row.
 import { lockOperations } from '../../../common/counters/locks.ts';
 import type { Key, RowOperation } from '../../../common/counters/operation.ts';
 import { HOLDS_MAX } from '../../../common/counters/operations/reservation-rows.ts';
@@ -15,7 +16,6 @@ import {
   FEW_RESERVATIONS,
   HELD_KEYS,
   HOUR_MS,
-  KEY,
   LONG_KEYS,
   MANY,
   MANY_RESERVATIONS,
@@ -32,7 +32,7 @@ import { batchOf, batchesOf, kind, message, operations, type Rows } from './sess
 const ttlMs = HOUR_MS;
 const SHORT_KEYS = times(HOLDS_MAX, shortKey);
 const MEMBERS_ONLY = { result: /^INVALID_ARGUMENT.*member/ };
-const IN_ONE_BATCH = { shapes: ['batch', 'batch that ends with a write'] } as const;
+export const IN_ONE_BATCH = { shapes: ['batch', 'batch that ends with a write'] } as const;
 
 export function reserve(id: string, keys: readonly Key[], lastMax = PLENTY): RowOperation[] {
   const holds = keys.map((key, at): RowOperation => {
@@ -54,33 +54,7 @@ export const throttle: Rows = () => [
   { type: 'throttle', key: 't', count: 999_983n, periodMs: 86_399_999, burst: 10n ** 9n, cost: 1n },
 ];
 
-// A short key allows the most rows in a message, and a long one has the highest cost for each row.
 const ROW_CASES = [
-  operations('get', () => [{ type: 'get', key: shortKey(0) }]),
-  operations('get a long key', () => [{ type: 'get', key: KEY }], IN_ONE_BATCH),
-  operations('add', () => [
-    { type: 'add', key: 'k', delta: 1n, max: PLENTY, saturate: true, ttlMs },
-  ]),
-  operations(
-    'add to new keys',
-    (n) => [{ type: 'add', key: shortKey(n), delta: 1n, ttlMs }],
-    ROOMY,
-  ),
-  operations('add beyond the limit', (n) => [{ type: 'add', key: longKey(n), delta: 1n }]),
-  operations('exchange', (n) => [{ type: 'exchange', key: 'k', value: BigInt(n), ttlMs }]),
-  operations('compareExchange', () => [
-    { type: 'compareExchange', key: shortKey(0), expectedValue: 1n, newValue: 1n },
-  ]),
-  operations('delete', () => [
-    { type: 'delete', key: shortKey(0) },
-    { type: 'exchange', key: shortKey(0), value: 1n },
-  ]),
-  operations('delete long keys', (n) => [{ type: 'delete', key: longKey(n) }], {
-    ...LONG_KEYS,
-    ...IN_ONE_BATCH,
-  }),
-  operations('expire', (n) => [{ type: 'expire', key: shortKey(0), ttlMs: ttlMs + n }]),
-  operations('throttle', throttle),
   operations('count', () => [{ type: 'count', key: 0n }], {
     result: /code 7 is unknown/,
     shapes: ['batch'],

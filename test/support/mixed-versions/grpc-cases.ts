@@ -17,7 +17,7 @@ import { runDescribeCases } from './describe-cases.ts';
 import { GROUP as group } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
 
-/** The version that added each method which the oldest peer release lacks. */
+/** The version that added each method which the oldest peer release lacks, unless it is an operation. */
 export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
   '/atomic.v1.AtomicService/Describe': '0.5.0',
   [WatchServiceService.watchCalls.path]: '0.5.0',

@@ -226,7 +226,10 @@ type AddedCommand = {
   readonly rejection?: RegExp;
 };
 
-/** The later commands, as COMMAND LIST names them, and options. They use what `CASES` have written. */
+/**
+ * The later commands, as COMMAND LIST names them, and options. They use what `CASES` have written.
+ * The command of a new operation needs no entry, because example-cases.ts sends it.
+ */
 export const ADDED_COMMANDS: Readonly<Record<string, AddedCommand>> = {};
 
 /** The leader lacks a script that the follower has, so the follower supplies it. */

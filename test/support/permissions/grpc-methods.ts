@@ -1,9 +1,11 @@
 // The class of every gRPC method and of every kind of batch in a Session stream. It is written by
 // hand, independently of the server's rules.
+import { isDeepStrictEqual } from 'node:util';
 import type { Operation } from '../../../common/counters/operation.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import * as braft from '../../../proto/gen/example/atomic.ts';
+import { EXAMPLES, type Example } from '../counters/operation-examples.ts';
 import { HELD_KEY, ID, KEY, RESERVATION, VALUE } from './victim.ts';
 
 /** A valid request that aims at the victim's data. */
@@ -66,15 +68,7 @@ export const RESTRICTED_METHODS = Object.entries({
 }).flatMap(([service, methods]) => methods.split(' ').map((method) => `/${service}/${method}`));
 
 export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
-  write(COUNTERS.add, api.AddRequest.create({ name, delta: 1n })),
-  write(COUNTERS.exchange, api.ExchangeRequest.create({ name, value: 1n })),
-  write(
-    COUNTERS.compareExchange,
-    api.CompareExchangeRequest.create({ name, expectedValue: VALUE, newValue: 1n }),
-  ),
-  write(COUNTERS.delete, api.DeleteRequest.create({ name })),
-  write(COUNTERS.expire, api.ExpireRequest.create({ name })),
-  write(COUNTERS.throttle, api.ThrottleRequest.create({ name, count: 1n, period: second })),
+  ...Object.values(EXAMPLES).map(attemptOf),
   write(
     COUNTERS.reserve,
     api.ReserveRequest.create({
@@ -103,7 +97,6 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
   ),
   write(BRAFT.exchange, { id: ID, value: 1n }),
   write(BRAFT.compareExchange, { id: ID, expectedValue: VALUE, newValue: 1n }),
-  read(COUNTERS.get, api.GetRequest.create({ name }), ({ value }) => value === VALUE),
   read(COUNTERS.describe, api.DescribeRequest.create({ name }), ({ value }) => value === VALUE),
   read(
     COUNTERS.list,
@@ -190,6 +183,11 @@ export const BATCH_ATTEMPTS: readonly BatchAttempt[] = [
   },
   { class: 'members', title: 'procedures', request: batchOf({ kind: Kind.KIND_EVALUATE }) },
 ];
+
+function attemptOf({ access, grpc: { method, response } }: Example): UnaryAttempt {
+  if (access === 'write') return write(method, KEY);
+  return read(method, KEY, (found) => isDeepStrictEqual({ ...found, ...response }, found));
+}
 
 function write<Request>(
   { path, requestSerialize }: Method<Request, unknown>,

@@ -1,5 +1,11 @@
 // The class of every Redis command. It is written by hand, independently of the server's table.
 import { digestOf } from '../../../server/ports/resp/commands/script-cache.ts';
+import {
+  commandNameOf,
+  commandOf,
+  EXAMPLES,
+  type Example,
+} from '../counters/operation-examples.ts';
 import { HASH_KEY, HELD_KEY, KEY, RESERVATION, SCRIPT, VALUE } from './victim.ts';
 
 /** Each request is valid, and aims at the victim's data if the command can. */
@@ -21,11 +27,9 @@ const LATER_S = 4_000_000_000;
 const WRITES = [
   `incr ${KEY}`,
   `decr ${KEY}`,
-  `incrby ${KEY} 2`,
   `decrby ${KEY} 2`,
   `increx ${KEY}`,
   `incrbyfloat ${KEY} 0.5`,
-  `cl.throttle ${KEY} 1 1 1`,
   `atomic.reserve ${RESERVATION} 1000 KEEP ${KEY} 1 1000000`,
   `atomic.settle ${RESERVATION} 1`,
   `atomic.extend ${RESERVATION} 1`,
@@ -35,11 +39,9 @@ const WRITES = [
   `setex ${KEY} 9 1`,
   `psetex ${KEY} 9000 1`,
   'setnx new 1',
-  `getset ${KEY} 1`,
   `mset ${KEY} 1`,
   'msetnx new 1',
   `getdel ${KEY}`,
-  `del ${KEY}`,
   `unlink ${KEY}`,
   `delifeq ${KEY} ${VALUE}`,
   `delex ${KEY} ifne other`,
@@ -49,7 +51,6 @@ const WRITES = [
   `pexpire ${KEY} 0`,
   `expireat ${KEY} ${LATER_S}`,
   `pexpireat ${KEY} ${LATER_S}000`,
-  `persist ${KEY}`,
   `getex ${KEY} PERSIST`,
   ...['hset', 'hmset', 'hsetnx', 'hincrby', 'hincrbyfloat'].map(
     (name) => `${name} ${HASH_KEY} g 1`,
@@ -105,12 +106,20 @@ const LOGIN = ['auth other other-password', 'quit', 'reset'];
 /** These only have subcommands. */
 export const PARENT_COMMANDS = ['client', 'memory', 'script'];
 
+/** A command can appear more than once, with different options. */
 export const REDIS_COMMANDS: readonly ClassifiedCommand[] = [
+  ...Object.values(EXAMPLES).map(classify),
   ...WRITES.map((text) => ({ ...parse(text), class: 'write' as const })),
   ...READS.map(([text, absent]) => ({ ...parse(text), class: 'read' as const, absent })),
   ...CONNECTION.map((text) => ({ ...parse(text), class: 'connection' as const })),
   ...LOGIN.map((text) => ({ ...parse(text), class: 'login' as const })),
 ];
+
+function classify(example: Example): ClassifiedCommand {
+  const command = { name: commandNameOf(example), request: commandOf(example, KEY) };
+  if (example.access === 'write') return { ...command, class: 'write' };
+  return { ...command, class: 'read', absent: new RegExp(`^(?!${example.redis[1].source})`) };
+}
 
 function parse(text: string | readonly string[]): Pick<ClassifiedCommand, 'name' | 'request'> {
   const [name = '', ...rest] = typeof text === 'string' ? text.split(' ') : text;

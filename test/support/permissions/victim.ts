@@ -1,9 +1,10 @@
 // The data that the callers of the permission test try to read and to change.
+import { INITIAL_VALUE } from '../counters/operation-examples.ts';
 
 export const KEY = 'victim';
 /** braft's service has only numeric keys. */
 export const ID = 7n;
-export const VALUE = 424_242n;
+export const VALUE = INITIAL_VALUE;
 export const RESERVATION = 'held';
 /** The key that the reservation holds. */
 export const HELD_KEY = 'stock';

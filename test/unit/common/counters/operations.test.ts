@@ -26,17 +26,8 @@ import { findCommand } from '../../../../server/ports/resp/commands/table.ts';
 import { requestOf } from '../../../../server/ports/resp/protocol/request-parser.ts';
 import { RowWriter, joinRows } from '../../../../common/counters/row-writer.ts';
 import { decodeRows } from '../../../../common/counters/row-reader.ts';
-
-/** A Redis command that uses each operation. */
-const REDIS_COMMANDS: Readonly<Record<OperationType, string>> = {
-  add: 'incr a',
-  get: 'get a',
-  exchange: 'setnx a 1',
-  compareExchange: 'set a 2 ifeq 1',
-  delete: 'del a',
-  expire: 'persist a',
-  throttle: 'cl.throttle a 4 1 60',
-};
+import { commandOf, EXAMPLES, setupOf } from '../../../support/counters/operation-examples.ts';
+import { MemorySession } from '../../../support/resp/memory-session.ts';
 
 const PROTO = fromBinary(
   FileDescriptorProtoSchema,
@@ -91,6 +82,7 @@ describe('the table of operations', () => {
 
 describe.each(OPERATION_TYPES)('the operation %s', (type) => {
   const method = methodOf(type);
+  const example = EXAMPLES[type];
 
   it('has a method in atomic.proto', () => {
     expect(METHODS.find(({ name }) => name === method)).toMatchObject({
@@ -136,7 +128,7 @@ describe.each(OPERATION_TYPES)('the operation %s', (type) => {
   });
 
   it('has a Redis command', () => {
-    const request = requestOf(REDIS_COMMANDS[type].split(' '));
+    const request = requestOf(commandOf(example, 'a'));
     const client = {
       rows: new RowWriter(),
       protocol: 2,
@@ -144,6 +136,14 @@ describe.each(OPERATION_TYPES)('the operation %s', (type) => {
     } as Client;
     findCommand(request.word(0), request).decode(request, client);
     expect(decodeRows(joinRows([client.rows]))).toContainEqual(expect.objectContaining({ type }));
+  });
+
+  it('has an example with its method, its access and the reply of its command', () => {
+    expect(example.grpc.method.path).toBe(`/atomic.v1.AtomicService/${method}`);
+    expect(layoutOf(type).isRead).toBe(example.access === 'read');
+    const session = new MemorySession();
+    session.call(...setupOf(example, 'a'));
+    expect(session.call(...commandOf(example, 'a'))).toMatch(example.redis[1]);
   });
 });
 

@@ -1,5 +1,6 @@
 // Every command on every kind of value. A new kind does not compile until the table has a column for
-// it, and a new command with a key fails the first test until it has a row.
+// it, and a new command with a key fails the first test until it has a row. The example of an operation
+// needs none, because key-rules.test.ts records what the operation does to each kind.
 import { describe, expect, it } from '@jest/globals';
 import { FENCE_KEY, PERMITS_MAX } from '../../../../../common/counters/locks.ts';
 import { DEFAULT_KEYSPACE } from '../../../../../common/model/keyspace.ts';
@@ -8,6 +9,7 @@ import { raiseCounters } from '../../../../../server/atomic/state/raise.ts';
 import type { Kind } from '../../../../../server/atomic/state/values/kind.ts';
 import { DATA_COMMANDS, fullNameOf } from '../../../../../server/ports/resp/commands/table.ts';
 import { requestOf } from '../../../../../server/ports/resp/protocol/request-parser.ts';
+import { EXAMPLES } from '../../../../support/counters/operation-examples.ts';
 import { MemorySession } from '../../../../support/resp/memory-session.ts';
 
 /** What a bucket holds that is full in a minute, at the group time of 1 ms. */
@@ -190,6 +192,9 @@ const TABLE: Readonly<Record<string, Cells>> = {
   'ATOMIC.HOLDERS k': { ...all('0'), held: ['0 r 2 9000'], heldBucket: ['0 r 2 9000'] },
 };
 
+const EXAMPLE_COMMANDS = Object.values(EXAMPLES).map(({ redis: [command] }) => command);
+const COMMANDS = [...new Set([...Object.keys(TABLE), ...EXAMPLE_COMMANDS])];
+
 const ONLY_ALONE = /^(SCAN|WATCH|ATOMIC\.HOLDERS) /;
 
 /** Each of these takes another path through the server. */
@@ -222,7 +227,7 @@ function kindsIn({ counters }: MemorySession): Kind[] {
 }
 
 it('has every command that uses keys in the table', () => {
-  const requests = Object.keys(TABLE).map((command) => requestOf(command.split(' ')));
+  const requests = COMMANDS.map((command) => requestOf(command.split(' ')));
   const listed = requests.map((request) => fullNameOf(request.word(0), request));
   const withKeys = [...DATA_COMMANDS].filter(([, { access, keys }]) => access ?? keys);
   expect(withKeys.map(([name]) => name).filter((name) => !listed.includes(name))).toEqual([]);
@@ -256,6 +261,20 @@ describe.each(KINDS)('the kind %s', (kind) => {
     expect(call(session, 'MEMORY USAGE k')).toBe(String(session.counters.table.logicalBytes));
   });
 
+  it.each(EXAMPLE_COMMANDS)(
+    '%s has the same effect in each way, and none if it fails',
+    (command) => {
+      const [alone, ...others] = Object.values(WAYS).map((commandsOf) => {
+        const session = sessionWith(kind);
+        const hash = session.state.hash();
+        const reply = call(session, ...commandsOf(withValue(command)));
+        if (/^-[A-Z]/.test(reply)) expect(session.state.hash()).toBe(hash);
+        return { reply, key: session.counters.describe('k', 0) };
+      });
+      expect(others).toEqual([alone, alone]);
+    },
+  );
+
   it('is replaced by a renamed hash, which has no TTL', () => {
     const session = sessionWith(kind);
     call(session, 'HSET j a 1', 'RENAME j k', 'ATOMIC.SETTLE r 0');
@@ -273,7 +292,7 @@ describe.each(KINDS)('the kind %s', (kind) => {
 });
 
 describe('the keys of locks', () => {
-  const commands = [...Object.keys(TABLE), 'RENAME j k'].filter((each) => !ONLY_ALONE.test(each));
+  const commands = [...COMMANDS, 'RENAME j k'].filter((each) => !ONLY_ALONE.test(each));
 
   it.each(commands)('%s neither frees a lock nor keeps it taken', (command) => {
     for (const commandsOf of Object.values(WAYS)) {
