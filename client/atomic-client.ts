@@ -576,8 +576,6 @@ export class AtomicClient implements AsyncDisposable {
   /**
    * Explains a key of any kind, and changes nothing. It is meant for diagnosis: for a key with holders,
    * the leader may search all reservations of the keyspace.
-   *
-   * @throws AtomicError `upgradePending` if the leader or the called member has version 0.4.0.
    */
   async describe(key: Key, options: DescribeOptions = {}): Promise<Description> {
     checkNames('options', options, OPTION_NAMES.describe);

@@ -201,7 +201,7 @@ export type Counter = {
   readonly ttlMs: number | undefined;
   /** Set if the key holds a text or a hash, which `describe` can read. `value` is then 0. */
   readonly isText?: true;
-  /** Undefined if a server of version 0.4.0 has responded. */
+  /** Undefined for a kind that this client does not know. */
   readonly kind?: KeyKind | undefined;
   /** Set by `withUsage`. */
   readonly database?: number | undefined;

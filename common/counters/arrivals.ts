@@ -15,7 +15,7 @@ export function laterEntry(a: EntryId | undefined, b: EntryId): EntryId {
   return a === undefined || compareLogIds(a, b) < 0 ? b : a;
 }
 
-/** Returns the arrival of a row or procedure. Members of version 0.4.0 send none. */
+/** Returns the arrival of a row or procedure. */
 export function arrivalAt(
   arrivals: readonly Arrival[] | undefined,
   position: number,

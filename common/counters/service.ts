@@ -143,7 +143,7 @@ export type CounterPage = {
     /** Set if the key holds a text or a hash. Its value is then 0. */
     readonly isText?: true;
     readonly isHash?: true;
-    /** A member of version 0.4.0 reports none. */
+    /** Undefined for a kind that this version does not know. */
     readonly kind?: KeyKind | undefined;
     /** These two are set for a query `withUsage`. */
     readonly database?: number | undefined;

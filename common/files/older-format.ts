@@ -1,13 +1,10 @@
 import { RaftError } from '../model/error.ts';
 
-/** The last release that reads the formats that this one has dropped. */
-const CONVERTING_RELEASE = '0.5.0';
-
-/** The remedy for data in such a format. */
+/** The remedy for data in a format that this version no longer reads. */
 export const OLDER_FORMAT_STEPS =
-  `convert it with version ${CONVERTING_RELEASE}: run every member with that version, or restore ` +
-  'the backup with it; write to any key; then run `atomic admin snapshot` for every member, and ' +
-  'take a new backup (docs/guides/upgrades.md#data-of-older-formats)';
+  'convert it with version 0.5.0: start every member with that version, or restore the backup ' +
+  'with it; twice, write to any key and run `atomic admin snapshot` for each member; then take a ' +
+  'new backup (docs/guides/upgrades.md#data-of-older-formats)';
 
 /**
  * A snapshot or a log entry has a format that this version no longer reads. The data is intact, so
@@ -18,8 +15,7 @@ export class OlderFormatError extends RaftError {
   constructor(subject: string) {
     super(
       'EINVAL',
-      `${subject} has an older data format, which this version does not read; ` +
-        OLDER_FORMAT_STEPS,
+      `${subject} has an older data format, which this version does not read; ${OLDER_FORMAT_STEPS}`,
     );
   }
 }

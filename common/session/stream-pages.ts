@@ -1,6 +1,5 @@
 // Converts the messages with the pages of lists and with descriptions.
 import { KEY_KINDS, type Description, type KeyKind } from '../counters/descriptions.ts';
-import { notProposed } from '../counters/failure.ts';
 import type { ReservationInfo } from '../counters/reservations.ts';
 import type { CounterPage } from '../counters/service.ts';
 import type {
@@ -9,13 +8,6 @@ import type {
   Reservation,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { millisecondsOf } from '../grpc/duration.ts';
-
-export const SERVER_TOO_OLD = notProposed({
-  code: 'precondition',
-  reason: 'UPGRADE_PENDING',
-  message:
-    'the leader or the called member has version 0.4.0 or older, which cannot describe keys or their memory; upgrade all members',
-});
 
 export function pageOf({
   page,

@@ -29,7 +29,7 @@ import {
 import { failureOfCall, failureOfDetail, type CallEnd } from '../grpc/failure.ts';
 import { parsePosition, type CommitPosition } from '../model/commit-position.ts';
 import { TIMER_MS_MAX } from '../scheduling/timer-limit.ts';
-import { descriptionOf, pageOf, SERVER_TOO_OLD } from './stream-pages.ts';
+import { descriptionOf, pageOf } from './stream-pages.ts';
 import type { SenderClock } from './route.ts';
 
 /** The part of a grpc-js duplex call that a stream uses. */
@@ -232,20 +232,14 @@ export class SenderStream implements LinkService {
     else batch.reservations = { ...list, name: String(reservations.key ?? '') };
     batch.database = database;
     this.#enqueue(call, batch, 1, (result, at) => {
-      if (withUsage === true && result.page?.usage === undefined) call.failed(SERVER_TOO_OLD);
-      else call.succeeded(pageOf(result), at);
+      call.succeeded(pageOf(result), at);
     });
   }
 
   #describe(call: ListCall, request: DescribeRequest): void {
     const batch = batchOf(Kind.KIND_DESCRIBE);
     batch.describe = request;
-    const failed = (failure: Failure): void => {
-      // This is how version 0.4.0 rejects a kind that it does not know.
-      const isUnknown = failure.message.startsWith(`kind: ${Kind.KIND_DESCRIBE} is not supported`);
-      call.failed(isUnknown ? SERVER_TOO_OLD : failure);
-    };
-    this.#enqueue({ ...call, failed }, batch, 1, ({ description }, at) => {
+    this.#enqueue(call, batch, 1, ({ description }, at) => {
       if (description === undefined) call.failed(MALFORMED);
       else call.succeeded({ ...pageOf({}), description: descriptionOf(description) }, at);
     });

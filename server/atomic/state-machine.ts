@@ -1,5 +1,6 @@
 import { CANCELLED } from '../../common/counters/results.ts';
 import type { Raise } from '../../common/backup/raise.ts';
+import { OlderFormatError } from '../../common/files/older-format.ts';
 import {
   RaftError,
   fail,
@@ -23,6 +24,7 @@ import { executeEvaluated } from './state/batch-executor.ts';
 import { usesOf } from './state/sequences/sequence.ts';
 import { CheckpointLog } from './checkpoint-log.ts';
 import { EntryError, decodeCommand, type Command } from './state/command.ts';
+import { isOlderCommand } from './state/older-commands.ts';
 import { logWrites } from './service/operation-log.ts';
 import type { Proposal } from './proposal.ts';
 import {
@@ -314,9 +316,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   /** Decodes the current entry. If it cannot be applied, stops the node and returns undefined. */
   #decode(iterator: ApplyIterator<Proposal>): Command | undefined {
     try {
-      return decodeCommand(iterator.data());
+      const command = decodeCommand(iterator.data());
+      if (!isOlderCommand(command, this.#state.sequences.lineage !== undefined)) return command;
+      throw new OlderFormatError('it');
     } catch (error) {
-      if (!(error instanceof EntryError)) throw error;
+      if (!(error instanceof EntryError || error instanceof OlderFormatError)) throw error;
       const problem = `the entry at index ${iterator.index()} cannot be applied: ${error.message}`;
       iterator.setErrorAndRollback(1, problem);
       return undefined;

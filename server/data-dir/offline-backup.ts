@@ -20,6 +20,7 @@ import { openStoredSnapshot, readStoredEntries } from '../raft/storage/read-data
 import { readDisk } from '../raft/storage/read-disk.ts';
 import { divergenceOnDisk } from './corruption-marker.ts';
 import { checkUnused, dataDirectories } from './inspect-disk.ts';
+import { rejectOlderData } from './older-data.ts';
 
 /** The group of a directory that records none, as in braft's example. */
 const DEFAULT_GROUP = 'Atomic';
@@ -45,7 +46,7 @@ export async function replayDataPath(
  * Entries that are not known to be committed are included, because the leader may have acknowledged
  * them before this member learned of the commit. Needs as much memory as the member did.
  *
- * @throws RaftError if the directory is in use, empty, corrupt or known to be outdated.
+ * @throws RaftError if the directory is in use, empty, corrupt, of another format or known to be outdated.
  */
 export async function replayState(
   dataPath: string,
@@ -53,6 +54,7 @@ export async function replayState(
 ): Promise<Pick<BackupSource, 'description'> & { readonly state: AtomicState }> {
   const directory = await directoryOf(resolve(dataPath), options.group);
   await checkNotChanging(directory);
+  await rejectOlderData(directory);
   const content = await readDisk(nodeFileSystem, directory);
   const group = groupOf(directory, content, options.group);
   const { status, corruption } = await inspectedDisk(content, NEWEST_FORMAT);

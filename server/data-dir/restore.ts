@@ -11,6 +11,7 @@ import {
   restoreRequestSchema,
   type RestoreRequest,
 } from '../../common/backup/manifest.ts';
+import { OlderFormatError } from '../../common/files/older-format.ts';
 import { messageOf, systemErrorCode } from '../../common/model/error.ts';
 import { parsePeers } from '../../common/model/peer-id.ts';
 import { validateSnapshotStreams } from '../atomic/snapshot/files.ts';
@@ -38,7 +39,8 @@ const PREPARE_AGAIN = 'prepare a new directory with: atomic admin restore';
  *
  * The request is renamed last, so the next start repeats the restore after a crash.
  *
- * @throws RaftError EINVAL if the request does not match the flags; EIO if a file is corrupt.
+ * @throws RaftError EINVAL if the request does not match the flags, or the backup has an older
+ * format; EIO if a file is corrupt.
  */
 export async function restoreIfRequested(
   group: ServerGroup,
@@ -179,6 +181,7 @@ async function checkStagedFiles(dataPath: string, { files }: RestoreRequest): Pr
     const names = files.map(({ name }) => name);
     await validateSnapshotStreams(names, (name) => createReadStream(join(folder, name)));
   } catch (cause) {
+    if (cause instanceof OlderFormatError) throw new OlderFormatError(`the backup in ${folder}`);
     const text = `the content of ${folder} is invalid: ${messageOf(cause)}`;
     throw new RaftError('EIO', `${text}; restore another backup`, { cause });
   }

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import assert from 'node:assert/strict';
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
 import type { Operation } from '../../common/counters/operation.ts';
 import { Rate } from '../../common/counters/rate.ts';
 import { OVERFLOW } from '../../common/counters/results.ts';
@@ -114,6 +115,7 @@ function logCommands(): Decoder {
       encodeDeleteKeyspace('shop'),
       encodeSequenceChange({
         type: 'open',
+        format: NEWEST_FORMAT,
         lineage: 'a',
         token: 't',
         rules: [{ keyspace: DEFAULT_KEYSPACE, prefix: '', step: 9 }],

@@ -1,3 +1,4 @@
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
 import { lockOperations } from '../../common/counters/locks.ts';
 import type { Operation } from '../../common/counters/operation.ts';
 import { encodeRows } from '../../common/counters/row-writer.ts';
@@ -93,7 +94,13 @@ export function sampleEntries(): readonly Uint8Array[] {
   return [
     encodeConfigure(SEED, SETTINGS),
     ...SESSIONS.map((session) => encodeRegisterSession(DEFAULT_KEYSPACE, session)),
-    encodeSequenceChange({ type: 'open', lineage: 'sample', token: 'token', rules: [] }),
+    encodeSequenceChange({
+      type: 'open',
+      format: NEWEST_FORMAT,
+      lineage: 'sample',
+      token: 'token',
+      rules: [],
+    }),
     encodeWrites(5, LOGGED),
   ];
 }
@@ -103,7 +110,7 @@ export function sampleState(): AtomicState {
   const state = new AtomicState();
   withoutPauses(state.configure({ low: 1, high: 2 }, SETTINGS));
   for (const session of SESSIONS) state.register(DEFAULT_KEYSPACE, session, session.sessionId);
-  state.sequences.restore({ lineage: 'sample', rules: [], removed: [] });
+  state.sequences.restore({ lineage: 'sample', format: NEWEST_FORMAT, rules: [], removed: [] });
   state.advanceTime(5);
   withoutPauses(state.applyWrites(LOGGED, 5, undefined));
   return state;

@@ -1,4 +1,5 @@
 import { encodeRows } from '../../common/counters/row-writer.ts';
+import { OlderFormatError } from '../../common/files/older-format.ts';
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import {
   BLOCK_HEADER_BYTES,
@@ -41,7 +42,7 @@ async function decodersOf(name: string, state: AtomicState): Promise<readonly De
     {
       name,
       inputs: mutated([Buffer.concat(blocks)]),
-      decode: (bytes) => loadSnapshot(only(bytes), budget()),
+      decode: (bytes) => load(bytes),
       rejection: SnapshotFormatError,
     },
     {
@@ -50,11 +51,18 @@ async function decodersOf(name: string, state: AtomicState): Promise<readonly De
       decode: (bytes) => {
         const block = encodeBlock(bytes[0] ?? 0, bytes.subarray(1));
         const start = bytes[0] === HEADER_BLOCK ? [block] : [header, block];
-        return loadSnapshot(only(Buffer.concat([...start, ...rest])), budget());
+        return load(Buffer.concat([...start, ...rest]));
       },
       rejection: SnapshotFormatError,
     },
   ];
+}
+
+/** A mutated header can also name an older format, whose refusal counts as a rejection. */
+async function load(bytes: Uint8Array): Promise<void> {
+  await loadSnapshot(only(bytes), budget()).catch((error: unknown) => {
+    throw error instanceof OlderFormatError ? new SnapshotFormatError(error.message) : error;
+  });
 }
 
 function usedState(): AtomicState {

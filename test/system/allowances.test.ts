@@ -6,8 +6,6 @@ import { join } from 'node:path';
 import { connect, type ReservationInfo } from '../../client/index.ts';
 import type { Limit, TakerPlan } from '../support/client/allowance-taker.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
-import { oldAndNewBuilds } from '../support/releases/builds.ts';
-import { FIRST_RELEASE } from '../support/releases/releases.ts';
 
 const HOUR_MS = 3_600_000;
 /** The processes would need minutes for it at their first pace. */
@@ -111,19 +109,4 @@ it('never exceeds a bound while processes and leaders are killed, and loses only
   const earliestMs = (call: number) => startMs + Math.floor(call / BRIEF.max) * BRIEF.ttlMs - 1;
   expect(calls.filter((atMs, call) => atMs < earliestMs(call))).toEqual([]);
   expect(calls.length).toBeGreaterThan(BRIEF.max);
-});
-
-it('needs nothing that a server of 0.2.0 lacks', async () => {
-  const { old } = await oldAndNewBuilds(FIRST_RELEASE);
-  await using running = new AsyncDisposableStack();
-  const released = new ClusterProcess({ size: 1, program: old.server });
-  running.defer(() => released.stop());
-  await released.start();
-  const own = running.use(connect({ servers: released.conf, timeoutMs: 120_000 }));
-  const window = own.allowance('window', { max: 10_000, ttlMs: HOUR_MS });
-  let admitted = 0;
-  while (await window.take(3)) admitted += 3;
-  await window.close();
-  await released.until('the rest is returned', async () => (await own.get('window')) === 9_999n);
-  expect(admitted).toBe(9_999);
 });

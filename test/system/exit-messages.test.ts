@@ -33,7 +33,7 @@ const LOG_TAIL_BYTES = 2_048;
 const releases = await Promise.all(
   RELEASES.map(async (release) => ({ ...release, build: await buildCommit(release.commit) })),
 );
-const fixtures = fixturesOf('0.2.0');
+const fixtures = fixturesOf('0.5.0');
 const future = new ClusterProcess({
   size: 1,
   ports,

@@ -301,7 +301,7 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
         await runBucketCases(target);
         await runExampleCases(target);
         for (const version of VERSIONS)
-          await runClientCases(target, builds[version].client, version, has[version]);
+          await runClientCases(target, builds[version].client, version);
       }),
     );
     for (const [member, result] of results.entries()) {

@@ -1,4 +1,5 @@
-// Runs this version on the data of every release. If a test fails, fix the code and not the fixture.
+// Runs this version on the data of every release with a format that it reads.
+// If a test fails, fix the code and not the fixture.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, readFileSync } from 'node:fs';
 import { FENCE_KEY } from '../../common/counters/locks.ts';
@@ -70,8 +71,6 @@ describe.each(releasedVersions())('version %s', (version) => {
         expect(await client.get(`${part}:jobs`)).toBe(1n);
       });
 
-      if (version === '0.2.0') return;
-
       it('has the other databases, the settlements and the debt', async () => {
         const commands = [
           ['SELECT', DATABASE],
@@ -83,8 +82,6 @@ describe.each(releasedVersions())('version %s', (version) => {
         const larger = { count: 1, periodMs: RATE.periodMs, burst: 20 };
         expect(await client.throttle(`${part}:debt`, larger)).toMatchObject({ remaining: 6n });
       });
-
-      if (version === '0.3.0') return;
 
       it("keeps a lock's holder and its fencing number, and continues above all numbers", async () => {
         const lock = (token: string) =>
@@ -102,8 +99,6 @@ describe.each(releasedVersions())('version %s', (version) => {
         expect(result).toMatchObject({ remaining: 3n });
       });
     });
-
-    if (version === '0.2.0') return;
 
     // A single member cannot confirm that its directory is not an older copy.
     it('stops a sequence until its next range', async () => {

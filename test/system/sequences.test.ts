@@ -12,7 +12,7 @@ import { S3Server } from '../support/backup/s3-server.ts';
 import { called } from '../support/counters/atomic-grpc.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { oldAndNewBuilds } from '../support/releases/builds.ts';
-import { FIRST_RELEASE } from '../support/releases/releases.ts';
+import { OLDEST_PEER } from '../support/releases/releases.ts';
 import { requires } from '../support/requires.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 import { loadLua } from '../support/resp/retried-calls.ts';
@@ -21,7 +21,7 @@ const timeoutMs = 60_000;
 const RULES = '--sequences=[{"keyspace":"default","prefix":"orders","step":100}]';
 const EXHAUSTED = /^-ERR not applied: the sequence has no numbers left/;
 
-const builds = await oldAndNewBuilds(FIRST_RELEASE);
+const builds = await oldAndNewBuilds(OLDEST_PEER);
 let starting: Promise<S3Server> | undefined;
 let resources = new AsyncDisposableStack();
 
@@ -98,7 +98,6 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
     outcome: 'notProposed',
   });
   await expect(client.delete('orders')).rejects.toMatchObject({ reason: 'NOT_FOR_SEQUENCE' });
-  // It would otherwise resolve with the last number again.
   const released = resources.use(builds.old.client.connect(options));
   await expect(released.add('orders')).rejects.toMatchObject({ outcome: 'notProposed' });
   const stock = new AtomicServiceClient(

@@ -19,10 +19,7 @@ import {
   urlOf,
 } from '../support/mixed-versions/member-caller.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
-import { programFile } from '../support/processes/programs.ts';
 import { writeUsersFile, type TestUser } from '../support/processes/users.ts';
-import { buildCommit } from '../support/releases/commit-build.ts';
-import { OLDEST_PEER } from '../support/releases/releases.ts';
 
 const MEMBERS = [0, 1, 2];
 const USERS: readonly TestUser[] = [
@@ -34,12 +31,10 @@ const USERS: readonly TestUser[] = [
   { name: 'leaver', keyspace: 'shop' },
 ].map((user) => ({ ...user, password: PASSWORD }));
 
-let program = programFile('server/main.ts');
 const cluster: ClusterProcess = new ClusterProcess({
   size: 3,
   resp: true,
   electionTimeoutMs: 2_000,
-  programOf: () => program,
   // As in a pod, the sockets report callers with IPv4-mapped addresses.
   flagsOf: () => [
     '--listen_address=::',
@@ -287,17 +282,6 @@ it('a member stops although its watcher is frozen, and monitor continues at anot
   const { stdout, code } = await monitor.ended;
   expect(code).toBe(0);
   expect(stdout).toMatch(/^\S+Z +shop@127.0.0.1 +incr +ok +[\d.]+ ms +"m:\\u001b"\n$/);
-});
-
-it('names a member of 0.4.0, and watches through another', async () => {
-  program = (await buildCommit(OLDEST_PEER.commit)).server;
-  cluster.restart(cluster.server(2));
-  await cluster.serving(cluster.server(2));
-  const top = start('top', urlFlag(2, 0), '--json');
-  const alone = await cluster.atomic('top', urlFlag(2), '--timeout-ms=1');
-  expect(alone).toMatchObject({ code: 3, stderr: expect.stringContaining('upgrade it') });
-  const missing = [{ member: address(2), reason: 'its version cannot report calls; upgrade it' }];
-  await top.shows(JSON.stringify({ members: [address(0), address(1)], missing }).slice(1, -1));
 });
 
 it('names a frozen member until it responds again', async () => {

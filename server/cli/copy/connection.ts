@@ -26,10 +26,6 @@ const REMEDIES: readonly (readonly [reply: RegExp, remedy: string])[] = [
   [NO_SUCH_DATABASE, 'name another database in its URL'],
   [/^OOM/, 'raise the memory limit'],
   [/^WRONGTYPE/, 'a key has changed, so stop its writers'],
-  [
-    /unknown command 'atomic\.|leader does not know|are enabled once/i,
-    'upgrade all members beyond version 0.3.0',
-  ],
   [/(unknown|unsupported) command/, 'connect without a proxy, and enable this command'],
 ];
 

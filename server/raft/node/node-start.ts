@@ -72,10 +72,7 @@ export async function recover(start: Start): Promise<Recovered> {
 }
 
 /** Returns the newest configuration that the storage had when it was opened. */
-export function storedConfiguration({
-  log,
-  snapshots,
-}: StartStorage): ConfigurationRecord | undefined {
+function storedConfiguration({ log, snapshots }: StartStorage): ConfigurationRecord | undefined {
   return log.recovered.configurations.at(-1) ?? snapshots?.recovered?.configuration;
 }
 

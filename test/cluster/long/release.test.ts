@@ -1,16 +1,14 @@
-// Builds a release, upgrades each earlier one as docs/guides/upgrades.md says, and installs
-// and counts with the release's files alone. The steps of each upgrade depend on their order.
+// Builds a release, upgrades the previous one as docs/guides/upgrades.md says, and installs
+// and counts with the release's files alone. The steps of the upgrade depend on their order.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
-import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { OLDEST_PEER_RELEASE } from '../../../common/model/oldest-release.ts';
 import { packageVersion } from '../../../common/process/version.ts';
 import { Project } from '../../packages/project.ts';
 import { shell } from '../../support/documents/readme-commands.ts';
 import {
   LATEST_RELEASE,
-  RELEASES,
+  OLDEST_PEER,
   type Release,
   type VersionNumber,
 } from '../../support/releases/releases.ts';
@@ -30,15 +28,12 @@ import { buildAndLoadImage } from '../support/dockerfile-image.ts';
 import { helm } from '../support/helm.ts';
 import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
 import { forwardPort } from '../support/port-forward.ts';
-import { applyMemberCertificate } from '../support/redis-client.ts';
 import { stepsOf } from '../support/steps.ts';
 import { TlsCallers } from '../support/tls-callers.ts';
 
 const VERSION = packageVersion();
 const REPOSITORY = 'registry.local/atomicraft-release';
 const IMAGE = `${REPOSITORY}:${VERSION}`;
-/** A second tag of that image, from which the operator cannot tell the release. */
-const CUSTOM_TAG = 'custom';
 const FOLDER = resolve('dist/release');
 const SYSTEM = 'atomicraft-system';
 const NAMESPACE = 'release-test';
@@ -63,7 +58,6 @@ const APPLICATION = `
 const MEMBERS = '--selector=atomicraft.dev/cluster=counters,!batch.kubernetes.io/job-name';
 const USERS = [{ name: 'shop' }, { name: 'reports', keyspace: 'shop', access: 'ReadOnly' }];
 const STEP = 1_000_000;
-const SEQUENCES = [ruleFor('orders')];
 
 const resources = new AsyncDisposableStack();
 const cluster = new ClusterUnderTest(NAMESPACE);
@@ -105,11 +99,9 @@ class Upgrade {
   readonly #image: string;
   #chart = '';
 
-  constructor(version: VersionNumber) {
-    const release = RELEASES.find((one) => one.version === version);
-    assert(release !== undefined, `${version} is not released`);
+  constructor(release: Release) {
     this.#release = release;
-    this.#image = `${repositoryOf(version)}:${version}`;
+    this.#image = `${repositoryOf(release.version)}:${release.version}`;
   }
 
   async build(): Promise<void> {
@@ -157,25 +149,6 @@ class Upgrade {
     await this.callers.continue();
     expect(await imagesIn(UPGRADE_NAMESPACE, MEMBERS)).toBe(this.#image);
     expect(await this.cluster.podInstances()).toEqual(instances);
-  }
-
-  /** Sets a tag of the new image, and waits until the operator has refused it. */
-  async skipRelease(tag: string, reason: string): Promise<void> {
-    await this.cluster.patch({ version: tag });
-    await this.cluster.conditionIs('Stalled', `True/${reason}`);
-    expect(await this.cluster.message('Stalled')).toContain(
-      `to release ${OLDEST_PEER_RELEASE.version}`,
-    );
-    await this.callers.until('all members participate with their earlier image', async () => {
-      const isUnchanged = (await imagesIn(UPGRADE_NAMESPACE, MEMBERS)) === this.#image;
-      return isUnchanged && (await this.cluster.status()).readyReplicas === 3;
-    });
-  }
-
-  async upgradeToOldestPeer(): Promise<void> {
-    const { version } = OLDEST_PEER_RELEASE;
-    const repository = repositoryOf(version);
-    await this.rollOut({ version, image: { repository } }, `${repository}:${version}`);
   }
 
   async upgradeServers(): Promise<void> {
@@ -248,8 +221,8 @@ function pathWithHelm(): string {
 }
 
 /** Registers hooks that build the earlier release and stop the callers. */
-function setUpUpgrade(version: VersionNumber): Upgrade {
-  const upgrade = new Upgrade(version);
+function setUpUpgrade(release: Release): Upgrade {
+  const upgrade = new Upgrade(release);
   if (externalKubeconfig === undefined) beforeAll(() => upgrade.build(), 20 * MINUTES);
   afterAll(() => upgrade.callers[Symbol.asyncDispose]());
   return upgrade;
@@ -262,7 +235,6 @@ beforeAll(async () => {
   const build = `scripts/build-release.sh v${VERSION} ${REPOSITORY}`;
   await Promise.all([shell(build, { PATH: pathWithHelm() }), startStorage()]);
   await buildAndLoadImage(IMAGE);
-  await buildAndLoadImage(`${REPOSITORY}:${CUSTOM_TAG}`);
   resources.defer(uninstall);
 }, 20 * MINUTES);
 
@@ -280,10 +252,9 @@ it('names no placeholder image in its manifests', () => {
   }
 });
 
-// The later upgrades also use the image that this one loads.
-describe('from 0.4.0', () => {
+describe(`from ${OLDEST_PEER.version}`, () => {
   const step = stepsOf(it);
-  const upgrade = setUpUpgrade('0.4.0');
+  const upgrade = setUpUpgrade(OLDEST_PEER);
   const { cluster: upgraded, backups, callers } = upgrade;
 
   step('installs it from its files, with issued TLS, users, backups and sequences', async () => {
@@ -321,7 +292,9 @@ describe('from 0.4.0', () => {
     upgrade.finishCallers(),
   );
 
-  step('goes back to the backup of 0.4.0 in place', () => upgrade.goBackToOldBackup());
+  step('goes back to the backup of the earlier release in place', () =>
+    upgrade.goBackToOldBackup(),
+  );
 
   step('reopens, and continues above every number that it has issued', () => upgrade.reopen());
 
@@ -339,116 +312,9 @@ describe('from 0.4.0', () => {
   });
 });
 
-describe('from 0.3.0', () => {
+// The operator that the upgrade has installed serves these steps.
+describe('the files of the release', () => {
   const step = stepsOf(it);
-  const upgrade = setUpUpgrade('0.3.0');
-  const { cluster: upgraded, backups } = upgrade;
-
-  step('installs it from its files, with issued TLS, users, backups and sequences', async () => {
-    await upgrade.installOperator();
-    const memory = { requests: { cpu: '100m', memory: '128Mi' }, limits: { memory: '1Gi' } };
-    await upgrade.create({ tls: {}, sequences: SEQUENCES, pod: { resources: memory } });
-    await upgraded.conditionIs('SequencesReady', 'True/Protected');
-    await upgrade.startCallers();
-    await upgraded.operation('counters-0', 'exchange', 'stock', '7');
-    await backups.take('old');
-  });
-
-  step('upgrades the operator under load, which restarts no member and still backs up', () =>
-    upgrade.upgradeOperator(),
-  );
-
-  step("holds back a user's limit that exceeds the budget of the old servers", async () => {
-    await upgraded.patch({ users: [...USERS, { name: 'large', limits: { memory: '300Mi' } }] });
-    await upgraded.conditionIs('UsersReady', 'False/LimitsRejected');
-  });
-
-  step('refuses to skip 0.4.0 without a restart, and still backs up', async () => {
-    const instances = await upgraded.podInstances();
-    await upgrade.skipRelease(VERSION, 'SpecInvalid');
-    await backups.take('refused');
-    expect(await upgraded.podInstances()).toEqual(instances);
-  });
-
-  step('rolls back a custom tag that skips 0.4.0', () =>
-    upgrade.skipRelease(CUSTOM_TAG, 'RolloutFailed'),
-  );
-
-  step('upgrades the servers to 0.4.0 under load', () => upgrade.upgradeToOldestPeer());
-
-  step('upgrades the servers under load, and then backs up by itself', () =>
-    upgrade.upgradeServers(),
-  );
-
-  step('applies that limit', () => upgraded.usersApplied());
-
-  step('has failed no call, and has neither repeated nor skipped a number', () =>
-    upgrade.finishCallers(),
-  );
-
-  step('goes back to the backup of 0.3.0 in place', () => upgrade.goBackToOldBackup());
-
-  step('reopens, and continues above every number that it has issued', () => upgrade.reopen());
-});
-
-describe('from 0.2.0', () => {
-  const step = stepsOf(it);
-  const upgrade = setUpUpgrade('0.2.0');
-  const { cluster: upgraded, backups, callers } = upgrade;
-  /** The last numbers before and after the backup of 0.2.0. */
-  const backedUp = { least: 0, most: 0 };
-
-  step('installs it from its files, with users, TLS and backups', async () => {
-    await upgrade.installOperator();
-    await applyMemberCertificate(upgraded, 'counters-members');
-    await upgrade.create({ tls: { secretName: 'counters-members' } });
-    await upgrade.startCallers();
-    backedUp.least = await ordersIn(upgraded);
-    await backups.take('old');
-    backedUp.most = await ordersIn(upgraded);
-  });
-
-  step('upgrades the operator under load, which restarts no member and still backs up', () =>
-    upgrade.upgradeOperator(),
-  );
-
-  step('advises 0.4.0, and upgrades the servers to it under load', async () => {
-    expect(await upgraded.message('Ready')).toContain('(0.2.0) to 0.4.0');
-    await upgrade.upgradeToOldestPeer();
-  });
-
-  step('upgrades the servers under load, and then backs up by itself', () =>
-    upgrade.upgradeServers(),
-  );
-
-  step('changes to issued certificates under load', async () => {
-    // The new CA signs 3:20 minutes after this restart. The next tests use that time.
-    await upgrade.rollOut({ tls: { secretName: null, caLifetime: '10m' } }, 'counters-issued-tls');
-    await upgraded.kubectl('delete', 'secret', 'counters-members');
-  });
-
-  step('turns the counter into a sequence under load', async () => {
-    await upgrade.rollOut({ sequences: SEQUENCES }, '--sequences=');
-    await upgraded.conditionIs('SequencesReady', 'True/Protected');
-    // Only our client hides the restart of a member.
-    await callers.start('newRedis');
-  });
-
-  step('restores the backup of 0.2.0', async () => {
-    const restored = new ClusterUnderTest(upgraded.namespace, 'restored');
-    await restored.apply({
-      replicas: 1,
-      users: USERS,
-      bootstrap: { restoreFrom: { backupName: 'old' } },
-    });
-    await restored.ready(1);
-    expect(await imagesIn(upgraded.namespace, '--field-selector=metadata.name=restored-0')).toBe(
-      IMAGE,
-    );
-    const orders = await ordersIn(restored);
-    expect(orders).toBeGreaterThanOrEqual(backedUp.least);
-    expect(orders).toBeLessThanOrEqual(backedUp.most);
-  });
 
   step('installs a cluster from its chart without any values, and counts', async () => {
     await apply(restrictedNamespace(NAMESPACE));
@@ -479,14 +345,6 @@ describe('from 0.2.0', () => {
     expect(await runInCluster(application)).toBe('2 function');
     const command = [project.bin('atomic'), 'add', 'orders', `--url=${url}`, '--timeout-ms=60000'];
     expect(await runInCluster(command)).toBe('3');
-  });
-
-  step('reaches the issued CA without a failed call or a repeated number since 0.2.0', async () => {
-    await callers.see('the issued CA', ({ issuer }) => issuer.startsWith('CN=Atomicraft CA'));
-    await upgraded.conditionIs('TLSReady', 'True/CertificateActive');
-    await callers.finish();
-    // No write was lost or applied twice.
-    expect(await ordersIn(upgraded)).toBe(callers.values.length);
   });
 });
 

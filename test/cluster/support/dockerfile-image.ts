@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { getCACertificates } from 'node:tls';
@@ -111,11 +111,7 @@ export async function buildAndLoadImage(
   reference: string,
   context = '.',
 ): Promise<{ addedBytes: number }> {
-  // Up to version 0.4.0, the Dockerfile had a single stage, which copied those files.
-  const hasTargets = readFileSync(join(context, 'deploy/Dockerfile'), 'utf8').includes(
-    'AS prebuilt',
-  );
-  using image = await buildDockerfile({ context, ...(hasTargets && { target: 'prebuilt' }) });
+  using image = await buildDockerfile({ context, target: 'prebuilt' });
   await loadIntoNodes(await image.save(reference));
   return { addedBytes: image.addedBytes };
 }

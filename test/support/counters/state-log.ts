@@ -1,4 +1,4 @@
-import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import type { Operation, RowOperation } from '../../../common/counters/operation.ts';
 import { resultAt, type Result } from '../../../common/counters/results.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
@@ -55,19 +55,19 @@ export class StateLog {
     return this.index;
   }
 
+  /** Applies settings. As a leader does before the first write, it also opens a lineage. */
   configure(settings: Partial<Settings> = {}): this {
     this.apply(encodeConfigure(SEED, { ...SETTINGS, ...settings }));
-    return this;
+    return this.state.sequences.lineage === undefined ? this.#open(OLDEST_FORMAT) : this;
   }
 
   /** Opens a lineage, as the leader does once every member has the newest format. */
   useNewestFormat(): this {
-    this.state.sequences.restore({
-      lineage: 'test',
-      format: NEWEST_FORMAT,
-      rules: [],
-      removed: [],
-    });
+    return this.#open(NEWEST_FORMAT);
+  }
+
+  #open(format: number): this {
+    this.state.sequences.restore({ lineage: 'test', format, rules: [], removed: [] });
     return this;
   }
 

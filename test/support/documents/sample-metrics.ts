@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { rootCertificates } from 'node:tls';
 import { tmpdir } from 'node:os';
+import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import { ClusterMetrics } from '../../../operator/reconciler/cluster-metrics.ts';
 import { ClusterStores } from '../../../operator/reconciler/cluster-stores.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
@@ -25,7 +26,16 @@ withoutPauses(
   ),
 );
 const rules = [{ keyspace: 'shop', prefix: 'orders', step: 100 }];
-withoutPauses(state.sequences.apply({ type: 'open', lineage: 'l', token: 't', rules, ends: [] }));
+withoutPauses(
+  state.sequences.apply({
+    type: 'open',
+    format: NEWEST_FORMAT,
+    lineage: 'l',
+    token: 't',
+    rules,
+    ends: [],
+  }),
+);
 
 /** Returns the metrics text of a leader that has a sample of every metric. */
 export async function serverText(): Promise<string> {

@@ -2,7 +2,6 @@
 import { expect } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import type { Build } from '../releases/commit-build.ts';
-import type { VersionNumber } from '../releases/releases.ts';
 import { addressOf, GROUP, SECRET, TIMEOUT_MS, urlOf } from './member-caller.ts';
 import type { ClientTarget } from './target.ts';
 
@@ -13,7 +12,6 @@ export async function runClientCases(
   { member: { server }, leader, keyspace, reader }: ClientTarget,
   { connect, MembershipClient }: Build['client'],
   prefix: string,
-  clientHas: (since: VersionNumber) => boolean,
 ): Promise<void> {
   const options = { direct: false, timeoutMs: TIMEOUT_MS };
   await using client = connect(urlOf(keyspace, [server]), options);
@@ -59,11 +57,9 @@ export async function runClientCases(
   expect(await client.delete(key)).toMatchObject({ oldValue: 9n });
   const rate = { count: 1, periodMs: ttlMs, burst: 2 };
   expect(await client.throttle(key, rate)).toMatchObject({ applied: true, remaining: 1n });
-  if (clientHas('0.3.0')) {
-    expect(await client.throttle(key, { ...rate, cost: -1 })).toMatchObject({ remaining: 2n });
-    const debt = { ...rate, cost: 3, allowDebt: true };
-    expect(await client.throttle(key, debt)).toMatchObject({ applied: true });
-  }
+  expect(await client.throttle(key, { ...rate, cost: -1 })).toMatchObject({ remaining: 2n });
+  const debt = { ...rate, cost: 3, allowDebt: true };
+  expect(await client.throttle(key, debt)).toMatchObject({ applied: true });
   // oxlint-disable-next-line typescript/no-deprecated -- The released clients have only this name.
   expect(await client.sequence(`${prefix}:numbers`).next()).toBe(1n);
 

@@ -19,8 +19,6 @@ import { OTHER_USER, type Target } from './target.ts';
 
 /** The version that added each method which the oldest peer release lacks, unless it is an operation. */
 export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
-  '/atomic.v1.AtomicService/Describe': '0.5.0',
-  [WatchServiceService.watchCalls.path]: '0.5.0',
   '/atomic.v1.AtomicService/Batch': '0.6.0',
 };
 
@@ -52,7 +50,7 @@ export async function runGrpcCases(target: Target): Promise<void> {
   const cases = [counters, reservations, transactions, sessions, users, braft, discovery, reports];
   for (const run of cases) await run(target);
   await runDescribeCases(target);
-  if (target.memberHas('0.5.0')) await watch(target);
+  await watch(target);
   if (target.memberHas('0.6.0')) await batch(target);
 }
 

@@ -44,7 +44,6 @@ export async function runHashCases(
   expect(errors).not.toContain('none');
   expect(await lastReply(redis, 'HGET hash f')).toBe(`$1 ${CASES.length}`);
   expect(await lastReply(redis, 'SET hash token')).toBe('+OK');
-  // Only a client of 0.4.0 or later tells the two kinds apart.
   const forText = errors.map((error) => error.replace('holds a hash', 'holds a text'));
   expect(await errorsOn('hash')).toEqual(forText);
 }

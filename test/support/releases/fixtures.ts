@@ -1,4 +1,4 @@
-// Each release has a folder with what it wrote and accepted, which every later version must accept.
+// Each release has a folder with what it wrote and accepted, which this version must accept.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -28,6 +28,12 @@ export function fixturesOf(version: string) {
     /** Objects of our kinds. This is the only file that is written by hand. */
     objects: path('objects.yaml'),
   };
+}
+
+/** Returns what 0.2.0 wrote in format 5, or 0.3.0 in format 6. This version refuses both. */
+export function olderFixturesOf(format: 5 | 6) {
+  const path = (name: string): string => join('test/fixtures/older-formats', String(format), name);
+  return { data: path('data'), backup: path('backup'), contents: path('contents.json') };
 }
 
 export function linesOf(file: string): string[] {

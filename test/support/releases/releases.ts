@@ -11,16 +11,12 @@ export type Release = {
   readonly format: number;
 };
 
-/** The releases whose data and clients still work, oldest first. */
+/** The releases whose servers and clients work with this build, oldest first. */
 export const RELEASES: readonly [Release, ...Release[]] = [
-  { version: '0.2.0', commit: 'cc0cb2e2ab9552b52ddc0e527e1fe619cf457fec', format: 5 },
-  { version: '0.3.0', commit: '3d74bb8d6a048e63390f42d8cd2d8e74db860847', format: 6 },
-  { version: '0.4.0', commit: 'ce6477d4668d6e0a6f4890c225e686ae91383cb2', format: 7 },
   { version: '0.5.0', commit: '3075cc104007f2e83753cb8d9294e1a18b2f5f59', format: 7 },
 ];
 
-export const [FIRST_RELEASE] = RELEASES;
-export const LATEST_RELEASE = RELEASES.at(-1) ?? FIRST_RELEASE;
+export const LATEST_RELEASE = RELEASES.at(-1) ?? RELEASES[0];
 /** The oldest release that runs in one group with this build. */
 export const OLDEST_PEER =
   RELEASES.find(({ version }) => version === OLDEST_PEER_RELEASE.version) ??

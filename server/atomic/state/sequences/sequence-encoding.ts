@@ -48,7 +48,13 @@ export const preparationSchema = z.object({
 });
 
 const changeSchema = z.discriminatedUnion('type', [
-  preparationSchema.extend({ type: z.literal('open'), format, token, rules: sequenceRulesSchema }),
+  preparationSchema.extend({
+    type: z.literal('open'),
+    // Format 6 names no version. See `isOlderCommand`.
+    format: format.default(6),
+    token,
+    rules: sequenceRulesSchema,
+  }),
   z.object({ type: z.literal('setRules'), token, rules: sequenceRulesSchema }),
   z.object({ type: z.literal('close'), token }),
   keyPrefixSchema.extend({

@@ -145,7 +145,6 @@ function transientFailure(error: ServiceError): string {
   if (FINAL_CODES.has(code)) {
     throw new ExitError(details, code === status.INVALID_ARGUMENT ? EXIT.badInput : EXIT.failed);
   }
-  if (code === status.UNIMPLEMENTED) return ' runs a version that cannot report calls: upgrade it';
   if (code === status.CANCELLED) return ' does not respond';
   return noConnectionText(error) ?? `: ${details}`;
 }

@@ -98,7 +98,6 @@ export class MemberStreams {
 }
 
 function reasonOf({ code, details }: ServiceError): string {
-  if (code === status.UNIMPLEMENTED) return 'its version cannot report calls; upgrade it';
   if (code === status.UNAVAILABLE) return 'it cannot be reached';
   return code === status.CANCELLED ? SILENT : details;
 }

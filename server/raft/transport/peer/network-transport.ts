@@ -10,7 +10,6 @@ import { AddressBook } from './address-book.ts';
 import { IncomingStream, type IncomingCall } from './incoming-stream.ts';
 import { LeaderProbes } from './leader-probes.ts';
 import { OutgoingLink } from './outgoing-link.ts';
-import { OutgoingStream } from './outgoing-stream.ts';
 import { PairMap, type Pair } from './pair-map.ts';
 import { Registry } from './registry.ts';
 import type { SharedSecret } from '../shared-secret.ts';
@@ -132,26 +131,6 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     });
     this.#copies.add(client);
     return client;
-  }
-
-  /**
-   * Resolves to the newest format version that a running node supports, or to undefined if it does not
-   * complete a handshake within `connectTimeoutMs`. The handshake announces no local node.
-   */
-  fetchFormat(group: string, peer: PeerId): Promise<number | undefined> {
-    const context = { ...this.#context, registry: new Registry(() => undefined) };
-    return new Promise((resolve) => {
-      const stream: OutgoingStream = new OutgoingStream(context, peer, {
-        opened: ({ nodes, formatVersionMax }) => {
-          stream.close();
-          const isRunning = nodes.some((node) => node.group === group && node.peer === peer);
-          resolve(isRunning ? formatVersionMax : undefined);
-        },
-        lost: () => {
-          resolve(undefined);
-        },
-      });
-    });
   }
 
   /** Handles a StreamFrames call from another server. */

@@ -7,6 +7,7 @@ import {
   encodeCloseSession,
   encodeConfigure,
   encodeRegisterSession,
+  encodeSequenceChange,
   encodeTick,
   encodeWrites,
 } from '../../../../../server/atomic/state/command.ts';
@@ -41,6 +42,7 @@ describe('the data format', () => {
     const batch = { rows, transaction: true, requestId: 'r', writeId };
     const entries = [
       encodeConfigure(SEED, SETTINGS),
+      encodeSequenceChange({ type: 'open', format: 7, lineage: 'a', token: 't', rules: [] }),
       encodeRegisterSession(DEFAULT_KEYSPACE, { sessionId: 2, isMember: false, sessionsMax: 4 }),
       encodeRegisterSession(DEFAULT_KEYSPACE, {
         sessionId: 2 ** 53 - 1,
@@ -58,9 +60,20 @@ describe('the data format', () => {
       log.state.hash().toString(16),
       sha256(await log.snapshot()),
     ]).toEqual([
-      '3f8cb888e43cbe9ef65ee0666a330876e593fc05378dfe179668257aa5c222a8',
-      '268b7d884b246f1f',
-      '997e8a3e9c813ed666dd38b0bc2c21fa83e96bd2b33501042cefe64a8c69eed1',
+      '563ccaf12a660cda348581459962570e3276a33973b8a1139170539346b76e7e',
+      '4b59994c41945be3',
+      '107b4b8c264c41e416290a239d6f00595b04050a20209333b3839c06a0e5ba75',
+    ]);
+  });
+
+  it('keeps the hash and the snapshot of 0.5.0 before the first opening', async () => {
+    const log = importedState();
+    log.apply(encodeConfigure(SEED, SETTINGS));
+    log.register();
+    await log.restart();
+    expect([log.state.hash().toString(16), sha256(await log.snapshot())]).toEqual([
+      'b6fb7da7a6b91ec4',
+      '4c6f71ebdb2a091b5549d919b7efb737930497d5d4ebdb36d42d853f1f79a886',
     ]);
   });
 
@@ -114,7 +127,7 @@ describe('the first configure entry', () => {
     for (let id = 1n; id <= 25_000n; id++) openDefault(log.state).counters.set(id, id);
     const entries = [
       encodeConfigure(SEED, SETTINGS),
-      encodeWrites(1, inDefault([{ rows: encodeRows([increment(9n)]) }])),
+      encodeWrites(0, inDefault([{ rows: encodeRows([increment(9n)]) }])),
     ].map((data, at) => ({ type: 'data', id: { index: at + 1, term: 1 }, data }));
     const iterator = new EntryIterator(entries as never, () => undefined);
     const applying = log.machine.onApply(iterator);

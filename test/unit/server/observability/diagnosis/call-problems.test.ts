@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { NEWEST_FORMAT } from '../../../../../common/counters/format.ts';
 import { TOO_MANY_OPERATIONS } from '../../../../../common/counters/failure.ts';
 import {
   MEMORY_FULL,
@@ -137,7 +138,14 @@ it('reports a sequence that rejects adds or has used up its range', () => {
   const rule = { keyspace: 'shop', prefix: 'orders', step: 100 };
   const { sequences, keyspaces } = facts.state;
   withoutPauses(
-    sequences.apply({ type: 'open', lineage: 'l', token: 't', rules: [rule], ends: [] }),
+    sequences.apply({
+      type: 'open',
+      format: NEWEST_FORMAT,
+      lineage: 'l',
+      token: 't',
+      rules: [rule],
+      ends: [],
+    }),
   );
   expect(after(9)).toBe('');
   reject(RANGE_EXHAUSTED);
@@ -159,7 +167,16 @@ it('does not blame a sequence that has numbers for the rejections of another', (
   const { after, reject, facts } = member();
   const rules = ['bills', 'orders'].map((prefix) => ({ keyspace: 'shop', prefix, step: 100 }));
   const { sequences, keyspaces } = facts.state;
-  withoutPauses(sequences.apply({ type: 'open', lineage: 'l', token: 't', rules, ends: [] }));
+  withoutPauses(
+    sequences.apply({
+      type: 'open',
+      format: NEWEST_FORMAT,
+      lineage: 'l',
+      token: 't',
+      rules,
+      ends: [],
+    }),
+  );
   const [bills, orders] = keyspaces.sequencesOf('shop');
   const rejectAdd = () => {
     reject(RANGE_EXHAUSTED);

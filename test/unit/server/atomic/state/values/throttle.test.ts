@@ -265,8 +265,8 @@ describe('a changed rate', () => {
   function withoutRate(rate: Rate, cost: bigint): StateLog {
     const [source, log] = [new StateLog().configure(), new StateLog().configure()];
     take(source, rate, cost);
-    const [{ value = 0n, ttlMs } = {}] = source.write([{ type: 'get', key: 'k' }]);
-    log.write([{ type: 'exchange', key: 'k', value, ttlMs }]);
+    for (const { value, ttlMs } of source.write([{ type: 'get', key: 'k' }]))
+      log.write([{ type: 'exchange', key: 'k', value, ttlMs }]);
     return log;
   }
 
