@@ -79,6 +79,8 @@ function serverFacts(
     wallTimeMs: Date.now,
     quorumSize: () => Math.floor(node.status().configuration.configuration.voters.size / 2) + 1,
     format: () => stateMachine.state.format,
+    prefixes: () =>
+      stateMachine.state.keyspaces.sequencesOf(keyspace).map(({ image }) => image.prefix),
     usage: () => {
       const view = stateMachine.state.keyspaces.view(keyspace);
       const { sizes: keys, expiringSizes: expiringKeys } = view.counters.table.digest;

@@ -1,4 +1,4 @@
-import { REJECTIONS } from '../../common/counters/failure.ts';
+import { REJECTIONS } from '../../common/counters/status-table.ts';
 import type { Operation, RowOperation } from '../../common/counters/operation.ts';
 import { CLIENT_OPERATIONS } from '../../common/counters/operations/table.ts';
 import { mismatchOf, rejectedHoldOf } from '../../common/counters/reservations.ts';

@@ -1,15 +1,4 @@
 import type { RaftErrorCode } from '../model/rejection.ts';
-import {
-  ADD_TOO_LARGE,
-  HOLDS_HASH,
-  HOLDS_TEXT,
-  MEMORY_FULL,
-  NOT_A_COUNTER,
-  NOT_FOR_HASH,
-  NOT_FOR_SEQUENCE,
-  RANGE_EXHAUSTED,
-  USED_BY_LOCKS,
-} from './results.ts';
 
 /** The kind of a failure. Each port translates it to the errors of its protocol. */
 export type FailureCode =
@@ -35,6 +24,7 @@ export const SERVICE_REASONS = [
   'NOT_FOR_SEQUENCE',
   'NOT_A_COUNTER',
   'USED_BY_LOCKS',
+  'HAS_RESERVATIONS',
   'TOO_MANY_WAITERS',
   'HISTORY_LOST',
   'UNAUTHENTICATED',
@@ -101,66 +91,3 @@ export const STOPPING: Failure = notProposed({
 
 /** Ends the message of a member that is cut off from the leader. Clients recognize the text. */
 export const CUT_OFF_REMEDY = '; connect to another member';
-
-/** The cause and the remedy of the status MEMORY_FULL. */
-const MEMORY_FULL_TEXT =
-  "the new key, text or reservation does not fit in the group's memory budget or the keyspace's limit; " +
-  'delete keys, give them a TTL, or raise the memory budget or the limit';
-
-const notForSequence = (message: string): Failure =>
-  notProposed({ code: 'invalid', reason: 'NOT_FOR_SEQUENCE', message });
-
-const notACounter = (kind: 'text' | 'hash'): Failure =>
-  notProposed({
-    code: 'invalid',
-    reason: 'NOT_A_COUNTER',
-    message:
-      `the key holds a ${kind}, which gRPC can only describe, list, expire and delete unconditionally; use ` +
-      'another key, or the Redis protocol port',
-  });
-
-/** The failures of the statuses for which `isRejection` holds, and of those for a text or a hash. */
-export const REJECTIONS: ReadonlyMap<number | undefined, Failure> = new Map([
-  [HOLDS_TEXT, notACounter('text')],
-  [NOT_A_COUNTER, notACounter('text')],
-  [HOLDS_HASH, notACounter('hash')],
-  [NOT_FOR_HASH, notACounter('hash')],
-  [MEMORY_FULL, exhausted('ENOSPC', MEMORY_FULL_TEXT)],
-  [
-    RANGE_EXHAUSTED,
-    notProposed({
-      code: 'exhausted',
-      reason: 'RANGE_EXHAUSTED',
-      message:
-        'the sequence has no numbers left until its next range is recorded in the backup ' +
-        'destination; try again. If this lasts, the administrator must check the condition ' +
-        'SequencesReady, or run `atomic admin take_ranges` without Kubernetes. A restored copy ' +
-        'without a backup destination gets no ranges',
-    }),
-  ],
-  [
-    NOT_FOR_SEQUENCE,
-    notForSequence(
-      'the key is a sequence, which could repeat a number after this write; add a positive ' +
-        'amount without a TTL or saturation, have it raised with `atomic admin set_sequence`, ' +
-        "or use a key outside the rule's prefix for other data, such as a lock, a quota or an allowance",
-    ),
-  ],
-  [
-    ADD_TOO_LARGE,
-    notForSequence(
-      'the key is a sequence, and the amount is larger than half of its step; add less, or have ' +
-        'the step raised',
-    ),
-  ],
-  [
-    USED_BY_LOCKS,
-    notProposed({
-      code: 'invalid',
-      reason: 'USED_BY_LOCKS',
-      message:
-        'the key is a held lock, or the counter fence:atomic.lock, which can only be incremented; ' +
-        'use another key for data, and to break a lock, list its holders and unlock their tokens',
-    }),
-  ],
-]);

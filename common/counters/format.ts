@@ -5,6 +5,8 @@
 export const FORMAT_OF = {
   /** Everything that the releases 0.4.0 and 0.5.0 write. */
   counters: 7,
+  /** Release 0.6.0. A rate stays a rate, and no write detaches open reservations from their counter. */
+  strictKinds: 8,
 } as const;
 
 export type Feature = keyof typeof FORMAT_OF;

@@ -1,6 +1,7 @@
 // The calls on locks, for every API. A grant is a reservation whose ID is the holder's token, so
 // `extend` renews it and `settle` releases it. See docs/design/locks.md.
-import { invalid, notProposed, REJECTIONS, type Failure } from './failure.ts';
+import { invalid, notProposed, type Failure } from './failure.ts';
+import { REJECTIONS } from './status-table.ts';
 import { TTL_MS_MAX, type RowOperation } from './operation.ts';
 import { settleOperations } from './reservations.ts';
 import { MISMATCH, NOT_A_COUNTER, OVERFLOW, RANGE_EXHAUSTED } from './results.ts';

@@ -2,13 +2,13 @@ import {
   DONE,
   HOLDS_HASH,
   holdsBytes,
-  isRejection,
   KEY_ABSENT,
   NOT_FOR_HASH,
   resultAt,
   type Result,
   type ResultColumns,
 } from './results.ts';
+import { isRejection } from './status-table.ts';
 import { RowReader } from './row-reader.ts';
 import { FIELD_BYTES } from './rows.ts';
 import { readInt64, readSigned } from './words.ts';
@@ -38,10 +38,10 @@ export class ResultReader {
     this.#at = this.#readerAt = at;
   }
 
-  /** The first status of the current command for which `isRejection` holds. */
-  get rejection(): number | undefined {
+  /** The index of the current command's first status for which `isRejection` holds. */
+  get rejectedIndex(): number | undefined {
     for (let index = 0; index < this.count; index++) {
-      if (isRejection(this.status(index))) return this.status(index);
+      if (isRejection(this.status(index))) return index;
     }
     return undefined;
   }
@@ -95,10 +95,10 @@ export class ResultReader {
     return resultAt(this.#columns, this.#at + index);
   }
 
-  /** Returns the command's first row, for a reply that depends on its arguments. */
-  row(): RowReader {
+  /** Returns a row of the command, for a reply that depends on its arguments. It cannot go back. */
+  row(index = 0): RowReader {
     this.#reader ??= new RowReader(this.#rows);
-    for (; this.#readerAt <= this.#at; this.#readerAt++) this.#reader.next();
+    for (; this.#readerAt <= this.#at + index; this.#readerAt++) this.#reader.next();
     return this.#reader;
   }
 }

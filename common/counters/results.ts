@@ -1,9 +1,8 @@
-import { supports, type Feature } from './format.ts';
 import { FIELD_BYTES } from './rows.ts';
 import { readInt64, readSigned } from './words.ts';
 
 // The status of an operation, as sent in `BatchResult.statuses` and stored for retries. Only DONE
-// changes anything.
+// changes anything. Each has a row in status-table.ts.
 
 export const DONE = 1;
 /** A bound, a comparison or `ifAbsent` failed. */
@@ -34,25 +33,18 @@ export const STILL_WAITING = 20;
 export const HOLDS_HASH = 21;
 /** Another operation has found a hash, and needs a counter or a text. */
 export const NOT_FOR_HASH = 22;
+/** A get has found a rate. The result has the stored value, which only the Redis protocol port shows. */
+export const HOLDS_RATE = 23;
+/** As HOLDS_RATE, for a held lock. */
+export const HOLDS_LOCK = 24;
+/** The key is a rate, which does not accept this write. */
+export const NOT_FOR_RATE = 25;
+/** The write would separate a counter from the amounts that reservations hold in it. */
+export const HAS_RESERVATIONS = 26;
 
 /** Whether a get has found a value that only `ResultColumns.texts` can contain. */
 export function holdsBytes(status: number): boolean {
   return status === HOLDS_TEXT || status === HOLDS_HASH;
-}
-
-/** The statuses that `OLDEST_FORMAT` lacks, each with its feature and the nearest earlier error. */
-const LATER_STATUSES = new Map<number, { readonly feature: Feature; readonly nearest: number }>();
-
-/** Returns the nearest error that a caller of an older format knows. It would take any other status for a result. */
-export function statusInFormat(status: number, format: number): number {
-  const later = LATER_STATUSES.get(status);
-  return later === undefined || supports(format, later.feature) ? status : later.nearest;
-}
-
-/** Whether a limit or a rule has rejected an operation. That also undoes the operations linked to it. */
-export function isRejection(status: number): boolean {
-  if (status < RANGE_EXHAUSTED) return status === MEMORY_FULL;
-  return status <= ADD_TOO_LARGE || status === USED_BY_LOCKS;
 }
 
 // These statuses apply to all operations of a batch. The service reports them as a failure of the

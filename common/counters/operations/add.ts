@@ -35,6 +35,9 @@ export const add = defineOperation({
   code: 4,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'key',
+  freesMemory: false,
+  isLimited: true,
   fields: {
     /** May be negative. Default: 1. */
     delta: { kind: 'int64', default: 1n },

@@ -16,6 +16,9 @@ export const compareExchange = defineOperation({
   code: 3,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'key',
+  freesMemory: false,
+  isLimited: false,
   fields: {
     /** An absent key equals 0. */
     expectedValue: { kind: 'int64', required: true },

@@ -7,5 +7,8 @@ export const count = defineMemberOperation({
   code: 7,
   access: 'read',
   since: FORMAT_OF.counters,
+  subject: 'database',
+  freesMemory: false,
+  isLimited: false,
   fields: {},
 });

@@ -8,6 +8,9 @@ export const deletion = defineOperation({
   code: 5,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'key',
+  freesMemory: true,
+  isLimited: false,
   fields: {
     /** Deletes the key only if it has this value. An absent key equals 0. */
     expectedValue: { kind: 'int64' },

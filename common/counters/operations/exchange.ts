@@ -20,6 +20,9 @@ export const exchange = defineOperation({
   code: 2,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'key',
+  freesMemory: false,
+  isLimited: false,
   fields: {
     value: { kind: 'int64', required: true },
     /** Time to live in whole milliseconds, from 1 ms to 100 years. Default: the key's TTL stays. */

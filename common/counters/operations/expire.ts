@@ -8,6 +8,9 @@ export const expire = defineOperation({
   code: 6,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'key',
+  freesMemory: false,
+  isLimited: false,
   fields: {
     /** Time to live in whole milliseconds, from 1 ms to 100 years. Undefined removes the TTL. */
     ttlMs: { kind: 'duration', positional: true },

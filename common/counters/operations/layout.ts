@@ -39,6 +39,15 @@ export type LayoutSpec<Type extends string, Fields, Name = keyof Fields & string
   readonly access: 'read' | 'write';
   /** The first format version that has the operation, from `FORMAT_OF`. */
   readonly since: number;
+  /**
+   * What the row works on: the key that it names, a reservation that it makes or that is stored, or
+   * its whole database. The work on a stored reservation grows with that reservation's size.
+   */
+  readonly subject: 'key' | 'newReservation' | 'storedReservation' | 'database';
+  /** It needs no memory, and a caller makes room with it. A full table of request IDs still admits it. */
+  readonly freesMemory: boolean;
+  /** If it is not applied, a limit has denied it, as `atomic top` reports. Otherwise only a condition has failed. */
+  readonly isLimited: boolean;
   /** At most 8. Their order is part of the encoding. */
   readonly fields: Fields;
   /** Two int64 fields. If both are set, the first must not be greater than the second. */
@@ -75,6 +84,9 @@ export class Layout<Type extends string = string, Name extends string = never> {
   readonly code: number;
   readonly isRead: boolean;
   readonly since: number;
+  readonly subject: LayoutSpec<Type, unknown>['subject'];
+  readonly freesMemory: boolean;
+  readonly isLimited: boolean;
   /** The fields in their order, and by name. */
   readonly fields: readonly Field[];
   readonly field: Readonly<Record<Name, Field>>;
@@ -111,6 +123,9 @@ export class Layout<Type extends string = string, Name extends string = never> {
     this.code = spec.code;
     this.isRead = spec.access === 'read';
     this.since = spec.since;
+    this.subject = spec.subject;
+    this.freesMemory = spec.freesMemory;
+    this.isLimited = spec.isLimited;
     this.fields = fields;
     this.field = Object.fromEntries(fields.map((field) => [field.name, field])) as Record<
       Name,

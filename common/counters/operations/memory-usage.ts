@@ -7,5 +7,8 @@ export const memoryUsage = defineMemberOperation({
   code: 15,
   access: 'read',
   since: FORMAT_OF.counters,
+  subject: 'key',
+  freesMemory: false,
+  isLimited: false,
   fields: {},
 });

@@ -12,6 +12,9 @@ export const reserve = defineRow({
   code: 9,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'newReservation',
+  freesMemory: false,
+  isLimited: true,
   fields: {
     parts: { kind: 'int64', required: true, min: 1n },
     ttlMs: { kind: 'duration', required: true },
@@ -30,6 +33,9 @@ export const lock = defineMemberOperation({
   code: 16,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'newReservation',
+  freesMemory: false,
+  isLimited: true,
   fields: {
     parts: { kind: 'int64', required: true, min: 1n },
     ttlMs: { kind: 'duration', required: true },
@@ -43,6 +49,9 @@ export const hold = defineRow({
   code: 10,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'key',
+  freesMemory: false,
+  isLimited: false,
   fields: {
     /** At least 1. */
     amount: { kind: 'int64', required: true, min: 1n },
@@ -63,6 +72,9 @@ export const settle = defineRow({
   code: 11,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'storedReservation',
+  freesMemory: true,
+  isLimited: false,
   fields: { parts: { kind: 'int64', required: true, min: 1n } },
   parts: { type: 'settlement', countMax: HOLDS_MAX },
 });
@@ -73,6 +85,9 @@ export const settlement = defineRow({
   code: 12,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'storedReservation',
+  freesMemory: true,
+  isLimited: false,
   fields: { amount: { kind: 'int64', required: true, min: 0n } },
   isPart: true,
 });
@@ -82,5 +97,8 @@ export const extend = defineRow({
   code: 13,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'storedReservation',
+  freesMemory: false,
+  isLimited: false,
   fields: { ttlMs: { kind: 'duration', required: true } },
 });

@@ -8,6 +8,9 @@ export const setHash = defineMemberOperation({
   code: 17,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'key',
+  freesMemory: false,
+  isLimited: false,
   fields: {
     /** Default: the key's TTL stays. */
     ttlMs: { kind: 'duration' },

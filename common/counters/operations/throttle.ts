@@ -19,12 +19,11 @@ export type ThrottleResult = {
 };
 
 /** The cause and the remedy for the status MISMATCH. */
-export const NOT_A_BUCKET_TEXT =
-  'holds a counter, or a rate whose value or TTL was changed; use another key, or delete this one';
+export const NOT_A_BUCKET_TEXT = 'holds a counter, not a rate; use another key, or delete this one';
 
 /**
  * The result's value is the time until the bucket is full, in nanoseconds. The status is MISMATCH if
- * the key exists and does not expire at the time that it holds, so that no counter is overwritten.
+ * the key is a counter, so that none is overwritten.
  *
  * If the rate differs from that of the bucket's last change, the used tokens stay used. The bucket
  * refills at the earlier rate until a call changes it, so the key's TTL can differ from that value.
@@ -35,6 +34,9 @@ export const throttle = defineOperation({
   code: 8,
   access: 'write',
   since: FORMAT_OF.counters,
+  subject: 'key',
+  freesMemory: false,
+  isLimited: true,
   fields: {
     /** The tokens that the bucket gains in each period. At least 1. */
     count: { kind: 'int64', required: true, min: 1n },

@@ -1,58 +1,13 @@
 import { LAYOUTS, wordsOf } from '../../../common/counters/operations/table.ts';
-import {
-  ADD_TOO_LARGE,
-  CANCELLED,
-  DONE,
-  HOLDS_HASH,
-  HOLDS_TEXT,
-  KEYSPACES_FULL,
-  MEMORY_FULL,
-  MISMATCH,
-  NOT_A_COUNTER,
-  NOT_APPLIED,
-  NOT_FOR_HASH,
-  NOT_FOR_SEQUENCE,
-  OVERFLOW,
-  RANGE_EXHAUSTED,
-  RELEASE_PENDING,
-  REQUEST_ID_REUSED,
-  REQUEST_TABLE_FULL,
-  SEQUENCE_REUSED,
-  SESSION_UNKNOWN,
-  USED_BY_LOCKS,
-  WINDOW_EXCEEDED,
-} from '../../../common/counters/results.ts';
+import { DONE } from '../../../common/counters/results.ts';
+import { STATUS_LABELS } from '../../../common/counters/status-table.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import type { Rows } from '../../../common/counters/rows.ts';
 import type { Failure } from '../../../common/counters/failure.ts';
 import { KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
 
-const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
-  [DONE, 'done'],
-  [NOT_APPLIED, 'not_applied'],
-  [OVERFLOW, 'overflow'],
-  [MEMORY_FULL, 'memory_full'],
-  [CANCELLED, 'cancelled'],
-  [MISMATCH, 'mismatch'],
-  [RANGE_EXHAUSTED, 'range_exhausted'],
-  [NOT_FOR_SEQUENCE, 'not_for_sequence'],
-  [ADD_TOO_LARGE, 'add_too_large'],
-  [HOLDS_TEXT, 'holds_text'],
-  [NOT_A_COUNTER, 'not_a_counter'],
-  [HOLDS_HASH, 'holds_hash'],
-  [NOT_FOR_HASH, 'not_for_hash'],
-  [USED_BY_LOCKS, 'used_by_locks'],
-  [RELEASE_PENDING, 'release_pending'],
-  [SESSION_UNKNOWN, 'session_expired'],
-  [SEQUENCE_REUSED, 'sequence_reused'],
-  [WINDOW_EXCEEDED, 'window_exceeded'],
-  [REQUEST_ID_REUSED, 'request_id_reused'],
-  [REQUEST_TABLE_FULL, 'request_table_full'],
-  [KEYSPACES_FULL, 'keyspaces_full'],
-]);
-
 /** Statuses are below this number. */
-const STATUSES = Math.max(...STATUS_NAMES.keys()) + 1;
+const STATUSES = Math.max(...STATUS_LABELS.keys()) + 1;
 const CODE_MAX = Math.max(...LAYOUTS.map(({ code }) => code));
 
 /** Callers can name keyspaces that do not exist. Beyond this number, their counts are dropped. */
@@ -114,7 +69,7 @@ export class OperationCounts {
     const kinds = LAYOUTS.filter(({ isPart }) => !isPart);
     return [...this.#keyspaces].flatMap(([keyspace, { cells }]) =>
       kinds.flatMap(({ type, code }) =>
-        [...STATUS_NAMES].flatMap(([statusCode, status]): ResultCount[] => {
+        [...STATUS_LABELS].flatMap(([statusCode, status]): ResultCount[] => {
           const count = cells[cellOf(code, statusCode)] ?? 0;
           return count === 0 ? [] : [[keyspace, wordsOf(type, '_'), status, count]];
         }),

@@ -2,9 +2,9 @@ import {
   CANCELLED,
   DONE,
   KEYSPACES_FULL,
-  isRejection,
   RELEASE_PENDING,
 } from '../../../common/counters/results.ts';
+import { isRejection } from '../../../common/counters/status-table.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import type { Rows } from '../../../common/counters/rows.ts';
 import type { EvaluatedWrites } from './command.ts';

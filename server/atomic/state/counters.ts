@@ -1,19 +1,22 @@
 import type { Key } from '../../../common/counters/operation.ts';
-import type { OperationType } from '../../../common/counters/operations/table.ts';
 import type { Ticks } from '../../../common/counters/rate.ts';
 import {
   CANCELLED,
   DONE,
+  HAS_RESERVATIONS,
   HOLDS_HASH,
+  HOLDS_LOCK,
+  HOLDS_RATE,
   HOLDS_TEXT,
   holdsBytes,
-  isRejection,
   NOT_A_COUNTER,
   NOT_FOR_HASH,
+  NOT_FOR_RATE,
   resultAt,
   USED_BY_LOCKS,
   type ResultColumns,
 } from '../../../common/counters/results.ts';
+import { isRejection } from '../../../common/counters/status-table.ts';
 import { costOfText, READ_TEXT_BYTES_MAX } from '../../../common/counters/read-texts.ts';
 import type { ReservationInfo } from '../../../common/counters/reservations.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
@@ -26,26 +29,17 @@ import { CounterCursor, type Tables } from './values/cursor.ts';
 import type { KeyTable, RecordTable } from './table/key-table.ts';
 import type { KeyVersions } from './table/key-versions.ts';
 import { NEVER, isExpired, setRowKey } from './table/record.ts';
-import { harmsLocks } from './reservations/lock-keys.ts';
+import { isFenceKey } from './reservations/lock-keys.ts';
 import { Reservations, reportPlain } from './reservations/reservations.ts';
 import { Results } from './results.ts';
 import { sequenceOf, type Sequence } from './sequences/sequence.ts';
 import { Settlements } from './reservations/settlements.ts';
 import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
-import { isExempt, raiseSequence, writeSequence } from './sequences/sequence-writes.ts';
-import {
-  compareExchange,
-  exchange,
-  expire,
-  remove,
-  reportBytes,
-  setHash,
-} from './values/any-kind.ts';
-import { rateOf, reportDebt, setRate, throttle } from './values/bucket.ts';
-import { add } from './values/counter.ts';
+import { raiseSequence } from './sequences/sequence-writes.ts';
+import { rateOf, reportDebt } from './values/bucket.ts';
+import { KEY_OPERATIONS, type KeyOperation } from './values/key-operations.ts';
 import { HAS_NUMBER, type Kind } from './values/kind.ts';
-import { acceptsHash, acceptsText } from './values/text.ts';
 
 export type ReadResult = {
   readonly results: ResultColumns;
@@ -68,21 +62,8 @@ export type KeyDescription = Readonly<
   readonly ticks: Ticks | undefined;
 };
 
-/** The rows whose key is not that of a counter. */
-export const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
-  'count',
-  'reserve',
-  'lock',
-  'settle',
-  'settlement',
-  'extend',
-]);
-
 /** This many of the costliest rows take about 10 ms. */
 const ROWS_BETWEEN_PAUSES = 128;
-
-/** The rows that are a whole operation on one key. */
-type KeyRowType = OperationType | 'count' | 'setRate' | 'setHash' | 'memoryUsage';
 
 /** When a unit of rows is undone. */
 type Atomicity = 'atAnyFailure' | 'atRejection' | 'atRejectionOrText';
@@ -198,8 +179,8 @@ export class Counters<Table extends RecordTable = KeyTable> {
    */
   touchesHolds({ bytes }: Rows): boolean {
     for (const row = new RowReader(bytes); row.next();) {
-      if (row.layout.type === 'reserve' || row.layout.type === 'lock') return true;
-      if (WITHOUT_COUNTER.has(row.layout.type)) continue;
+      if (row.layout.subject === 'newReservation') return true;
+      if (row.layout.subject !== 'key') continue;
       this.#current.find(row);
       if (this.#current.holds > 0) return true;
     }
@@ -241,7 +222,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
   dependsOnTime({ bytes }: Rows, rowsMax: number): boolean {
     const current = this.#current;
     for (let row = new RowReader(bytes), left = rowsMax; left > 0 && row.next(); left--) {
-      if (WITHOUT_COUNTER.has(row.layout.type)) continue;
+      if (row.layout.subject !== 'key') continue;
       current.find(row);
       if (current.expiresAt !== NEVER || current.holds > 0) return true;
     }
@@ -349,70 +330,31 @@ export class Counters<Table extends RecordTable = KeyTable> {
     }
     if (type === 'hold' || type === 'settlement') fail(`a ${type} row is not part of an operation`);
     this.#current.find(row);
-    const status = this.#runOnKey(type, row);
+    const status = this.#runOnKey(KEY_OPERATIONS[type], row);
     this.#current.report(results, at, status);
     return status;
   }
 
-  #runOnKey(type: KeyRowType, row: RowReader): number {
+  /** Executes a row on the current key, if `KEY_OPERATIONS` accepts it there. */
+  #runOnKey(operation: KeyOperation, row: RowReader): number {
     const current = this.#current;
-    const environment = this.#environment;
-    if (!row.layout.isRead) {
-      if (harmsLocks(current, row)) return USED_BY_LOCKS;
-      const sequence = sequenceOf(environment.sequences, current.record);
-      if (sequence !== undefined && !isExempt(current, sequence, row))
-        return writeSequence(current, sequence, row);
+    const { isRead } = row.layout;
+    if (current.isLock && !operation.onLock(row, current)) {
+      if (!isRead) return USED_BY_LOCKS;
+      if (current.isStrict) return HOLDS_LOCK;
     }
-    if (accepts(current.kind, row)) return this.#apply(type, row);
-    if (current.kind === 'hash') return type === 'get' ? HOLDS_HASH : NOT_FOR_HASH;
-    return type === 'get' ? HOLDS_TEXT : NOT_A_COUNTER;
-  }
-
-  #apply(type: KeyRowType, row: RowReader): number {
-    const current = this.#current;
-    switch (type) {
-      case 'get':
-        return DONE;
-      case 'add':
-        return add(current, row);
-      case 'exchange':
-        return exchange(current, row);
-      case 'compareExchange':
-        return compareExchange(current, row);
-      case 'delete':
-        return remove(current, row);
-      case 'expire':
-        return expire(current, row);
-      case 'throttle':
-        return throttle(current, row);
-      case 'setRate':
-        return setRate(current, row);
-      case 'setHash':
-        return setHash(current, row);
-      case 'memoryUsage':
-        return reportBytes(current);
-      case 'count':
-        return this.#count(row);
-    }
-  }
-
-  /** Reports the number of keys in place of the current key's value. */
-  #count({ database }: RowReader): number {
-    const current = this.#current;
-    current.exists = true;
-    current.low = this.table.sizeOf(database) | 0;
-    current.high = 0;
-    current.expiresAt = NEVER;
-    current.holds = 0;
-    return DONE;
+    if (isFenceKey(current) && !operation.onFenceKey(row, current)) return USED_BY_LOCKS;
+    const sequence = sequenceOf(this.#environment.sequences, current.record);
+    const status = sequence && operation.onSequence(row, current, sequence);
+    return status ?? refusalOf(operation, row, current) ?? operation.apply(current, row);
   }
 
   /** Reports the current state of the keys of all rows except those of the operation that failed. */
   #cancel(rows: Rows, results: Results, at: number, failed: { from: number; to: number }): void {
     for (let row = new RowReader(rows.bytes), index = 0; row.next(); index++) {
-      const { type } = row.layout;
+      const { type, subject } = row.layout;
       if (index >= failed.from && index < failed.to) continue;
-      if (WITHOUT_COUNTER.has(type)) {
+      if (subject !== 'key') {
         reportPlain(results, at + index, CANCELLED);
         continue;
       }
@@ -430,18 +372,32 @@ function rowWithKey(key: Key, database: number): RowReader {
   return row;
 }
 
-/** Whether a row may be executed on a key of this kind. */
-function accepts(kind: Kind, row: RowReader): boolean {
-  switch (kind) {
+/** Returns the status if the kind of the current key does not accept a row. */
+function refusalOf(
+  operation: KeyOperation,
+  row: RowReader,
+  current: CounterCursor,
+): number | undefined {
+  const { isRead } = row.layout;
+  switch (current.kind) {
     case 'counter':
+      return undefined;
     case 'held':
-    case 'bucket':
     case 'heldBucket':
-      return true;
+      if (operation.onHolds(row, current)) return undefined;
+      if (current.isStrict) return HAS_RESERVATIONS;
+      // Format 7 executes the row, and the reservations lose their claim on the new value.
+      current.holds = 0;
+      return undefined;
+    case 'bucket':
+      if (!current.isStrict || operation.onRate(row, current)) return undefined;
+      return isRead ? HOLDS_RATE : NOT_FOR_RATE;
     case 'text':
-      return acceptsText(row);
+      if (operation.onText(row, current)) return undefined;
+      return isRead ? HOLDS_TEXT : NOT_A_COUNTER;
     case 'hash':
-      return acceptsHash(row);
+      if (operation.onHash(row, current)) return undefined;
+      return isRead ? HOLDS_HASH : NOT_FOR_HASH;
   }
 }
 

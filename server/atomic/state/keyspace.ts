@@ -18,8 +18,6 @@ import { perTable, type PerTable } from './table/tables.ts';
 
 /** Working on this many words of a reservation takes about as long as a plain operation. */
 const WORDS_PER_OPERATION = 16;
-/** The rows whose work grows with the stored reservation, which their own size does not show. */
-const ON_STORED_RESERVATION: ReadonlySet<string> = new Set(['extend', 'settle', 'settlement']);
 
 /** The size of a state. Keys, settlements and request IDs include expired ones that have not been swept. */
 export type Usage = {
@@ -164,7 +162,7 @@ export class Keyspace {
     const extra = Math.floor(this.counters.reservationTable.recordWordsMax / WORDS_PER_OPERATION);
     let cost = count;
     for (const row = new RowReader(bytes); extra > 0 && row.next();) {
-      if (ON_STORED_RESERVATION.has(row.layout.type)) cost += extra;
+      if (row.layout.subject === 'storedReservation') cost += extra;
     }
     return cost;
   }

@@ -21,7 +21,7 @@ import { describeReservation, GENERATION_AT, holdsOf } from './reservations/rese
 import type { Sequence } from './sequences/sequence.ts';
 import type { Settings } from './settings.ts';
 import { PrefixTest } from './values/key-scan.ts';
-import { HAS_NUMBER, isLock, kindOf, publicKindOf } from './values/kind.ts';
+import { HAS_NUMBER, isHash, isLock, kindOf, publicKindOf } from './values/kind.ts';
 
 /**
  * A page ends after this much work, which takes a few milliseconds, even if it has found nothing.
@@ -37,7 +37,11 @@ const NAMES_LENGTH_MAX = 65_536;
 
 const ANY_NAME: NameFilter = { matches: () => true, infix: '', workPerByte: 0 };
 
-type View = { readonly settings: Settings | undefined; readonly timeMs: number };
+type View = {
+  readonly settings: Settings | undefined;
+  readonly timeMs: number;
+  readonly format: number;
+};
 
 /** Returns the live counters with the prefix. */
 export function listCounters(
@@ -50,7 +54,7 @@ export function listCounters(
   const nextPosition = visitPage(table, query, view, (name, words, at) => {
     const expiresAt = expiryOf(words, at);
     const ttlMs = expiresAt === NEVER ? undefined : expiresAt - view.timeMs;
-    const stored = kindOf(words, at);
+    const stored = kindOf(words, at, view.format);
     const value = HAS_NUMBER[stored] ? int64At(words, valueAt(words, at)) : 0n;
     const hasRule = sequences.some((rule) => rule.matches(words, at) && !rule.excludes(value));
     counters.push({
@@ -170,14 +174,14 @@ class Selection {
   readonly #timeMs: number;
 
   constructor(
-    { prefix, database = 0, withUsage, isHash, nameFilter = ANY_NAME }: ListQuery,
+    { prefix, database = 0, withUsage, isHash: wantsHash, nameFilter = ANY_NAME }: ListQuery,
     timeMs: number,
   ) {
     this.#workPerRecord = TEST_WORK + Buffer.byteLength(prefix);
     this.#prefix = new PrefixTest(prefix);
     this.#infix = nameFilter.infix === '' ? undefined : new InfixTest(nameFilter.infix);
     this.#database = withUsage === true ? undefined : database;
-    this.#isHash = isHash;
+    this.#isHash = wantsHash;
     this.#timeMs = timeMs;
   }
 
@@ -200,6 +204,6 @@ class Selection {
     if (!this.#prefix.matches(words, at)) return false;
     if (this.#infix?.mayMatch(words, at) === false) return false;
     if (isExpired(expiryOf(words, at), this.#timeMs)) return false;
-    return this.#isHash === undefined || this.#isHash === (kindOf(words, at) === 'hash');
+    return this.#isHash === undefined || this.#isHash === isHash(words, at);
   }
 }

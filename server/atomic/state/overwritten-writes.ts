@@ -18,6 +18,7 @@ import {
   valueAt,
 } from './table/record.ts';
 import type { Change, TableOverlay } from './table/table-overlay.ts';
+import { isKeyRowType, KEY_OPERATIONS } from './values/key-operations.ts';
 import { kindOf, storedRateOf } from './values/kind.ts';
 
 /** The rows of one command, and what they have done to the table of counters. */
@@ -28,17 +29,6 @@ type Run = { readonly first: Change; smallest: Change; last: Change };
 
 /** A write, with the run of each change. It has no runs if it is kept. */
 type PlannedWrite = ExecutedWrite & { readonly runs?: readonly Run[] };
-
-/** The operations that affect only the record of their key. */
-const REPLACEABLE: ReadonlySet<RowOperation['type']> = new Set([
-  'get',
-  'add',
-  'exchange',
-  'compareExchange',
-  'delete',
-  'expire',
-  'setHash',
-]);
 
 /** Replaces the repeated writes to a key by rows that store their result. */
 export class OverwrittenWrites {
@@ -105,13 +95,16 @@ export class OverwrittenWrites {
     if (isRemoval) return true;
     const ttlMs = this.#ttlMsAt(at);
     if (ttlMs !== undefined && (ttlMs < 1 || ttlMs > TTL_MS_MAX)) return false;
-    return hasOnlyValue(record);
+    return hasOnlyValue(record, environment.format);
   };
 
   /** With more free memory than in the draft, a throttle would add its rate to such a bucket. */
   readonly #lacksRate = ({ at }: Change): boolean => {
     const words = this.#table.changedRecords;
-    return kindOf(words, at) === 'bucket' && storedRateOf(words, at) === undefined;
+    return (
+      kindOf(words, at, this.#environment.format) === 'bucket' &&
+      storedRateOf(words, at) === undefined
+    );
   };
 
   /** Returns operations that leave a key as the change did, whatever it holds. */
@@ -122,13 +115,12 @@ export class OverwrittenWrites {
     const modifiers = database | REPLACE_TTL;
     if (isRemoval) {
       // Deleting an absent key is not a write for WATCH, and leaves an expired record in the table.
-      return [
-        { type: 'exchange', key, modifiers, value: 0n },
-        { type: 'delete', key, modifiers: database },
-      ];
+      // The first delete is for a rate or a counter with holds, which would reject the exchange.
+      const deletion = { type: 'delete', key, modifiers: database } as const;
+      return [deletion, { type: 'exchange', key, modifiers, value: 0n }, deletion];
     }
     const ttlMs = this.#ttlMsAt(at);
-    switch (kindOf(words, at)) {
+    switch (kindOf(words, at, this.#environment.format)) {
       case 'text':
         return [{ type: 'exchange', key, modifiers, ttlMs, value: 0n, text: textOf(words, at) }];
       case 'hash':
@@ -155,14 +147,15 @@ export class OverwrittenWrites {
 
 function isReplaceable({ bytes }: Rows): boolean {
   for (const row = new RowReader(bytes); row.next();) {
-    if (!REPLACEABLE.has(row.layout.type)) return false;
+    const { type } = row.layout;
+    if (!isKeyRowType(type) || !KEY_OPERATIONS[type].isReplaceable) return false;
   }
   return true;
 }
 
 /** Whether a record has neither holds nor a rate. */
-function hasOnlyValue(record: Int32Array): boolean {
-  switch (kindOf(record, 0)) {
+function hasOnlyValue(record: Int32Array, format: number): boolean {
+  switch (kindOf(record, 0, format)) {
     case 'text':
     case 'hash':
       return true;

@@ -1,6 +1,6 @@
 import { isFailure, type Failure } from '../../../common/counters/failure.ts';
 import { WAIT_CANCELLED, type LockResult } from '../../../common/counters/locks.ts';
-import type { RowType } from '../../../common/counters/operations/table.ts';
+import { layoutOf, type RowType } from '../../../common/counters/operations/table.ts';
 import {
   DONE,
   MEMORY_FULL,
@@ -25,11 +25,9 @@ export type ErrorKind = (typeof ERROR_KINDS)[number];
  */
 export type CallOutcome = 'ok' | 'denied' | ErrorKind;
 
-const LIMITED: ReadonlySet<RowType> = new Set(['add', 'throttle', 'reserve', 'lock']);
-
 export function outcomeOfStatus(status: number | undefined, type: RowType): CallOutcome {
   if (status === DONE) return 'ok';
-  if (status === NOT_APPLIED) return LIMITED.has(type) ? 'denied' : 'ok';
+  if (status === NOT_APPLIED) return layoutOf(type).isLimited ? 'denied' : 'ok';
   if (status === MEMORY_FULL) return 'memory_full';
   return status === RANGE_EXHAUSTED ? 'sequence_stopped' : 'invalid';
 }

@@ -1,11 +1,12 @@
 import { ResultReader } from '../../../common/counters/result-reader.ts';
-import { holdsBytes, isRejection, type ResultColumns } from '../../../common/counters/results.ts';
+import { holdsBytes, type ResultColumns } from '../../../common/counters/results.ts';
+import { isRejection } from '../../../common/counters/status-table.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import { sizeOf, type RowWriter } from '../../../common/counters/row-writer.ts';
 import type { Failure } from '../../../common/counters/failure.ts';
 import { NONE, appended } from '../resources/short-list.ts';
 import {
-  rejectionMessage,
+  rejectionOf,
   type Client,
   type Command,
   type LoginChange,
@@ -69,8 +70,8 @@ export class CommandRows implements PendingRows {
   }
 
   reply(results: ResultReader): Reply {
-    const { rejection } = results.next(this.rowCount);
-    if (rejection !== undefined) return error(rejectionMessage(rejection));
+    const rejection = rejectionOf(results.next(this.rowCount), this.#client.server);
+    if (rejection !== undefined) return error(rejection);
     return encoded(this.#reply(results, this.#protocol));
   }
 }

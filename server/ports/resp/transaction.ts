@@ -3,7 +3,7 @@ import { NAME_BYTES_MAX } from '../../../common/counters/operation.ts';
 import { NONE } from '../resources/short-list.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import { compactKey } from './commands/arguments.ts';
-import { rejectionMessage, keyPositions, type Client, type Command } from './commands/command.ts';
+import { rejectionOf, keyPositions, type Client, type Command } from './commands/command.ts';
 import { labelOf } from './commands/table.ts';
 import { abortMessage } from './commands/unsupported.ts';
 import { CommandStep, type PendingStep } from './procedures/pending-step.ts';
@@ -129,8 +129,8 @@ function rowsOf(decoded: Decoded<CommandRows>, rowCount: number, bytes: number):
   const { client, parts, settings } = decoded;
   let partReplies: Reply[] = NONE;
   const reply = (results: ResultReader): Reply => {
-    const { rejection } = results.next(rowCount);
-    if (rejection !== undefined) return discarded(rejectionMessage(rejection));
+    const rejection = rejectionOf(results.next(rowCount), client.server);
+    if (rejection !== undefined) return discarded(rejection);
     apply(client, settings);
     // The parts advance over the same rows.
     results.count = 0;

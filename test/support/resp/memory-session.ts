@@ -51,6 +51,7 @@ export class MemorySession {
   readonly #server = serverFacts({
     wallTimeMs: () => this.wallTimeMs,
     format: () => this.state.format,
+    prefixes: () => this.#keyspace.sequences.map(({ image }) => image.prefix),
     scripts: this.#scripts.of(DEFAULT_KEYSPACE),
   });
   readonly #evaluator: StepEvaluator;

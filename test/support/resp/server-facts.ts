@@ -8,6 +8,7 @@ export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
   return {
     version: '0',
     format: () => NEWEST_FORMAT,
+    prefixes: () => [],
     wallTimeMs: () => 0,
     quorumSize: () => 2,
     usage: () => ({

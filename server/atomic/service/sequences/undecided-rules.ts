@@ -2,7 +2,6 @@ import { FENCE_KEY } from '../../../../common/counters/locks.ts';
 import { NAME_BYTES_MAX } from '../../../../common/counters/operation.ts';
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import { RowReader } from '../../../../common/counters/row-reader.ts';
-import { WITHOUT_COUNTER } from '../../state/counters.ts';
 import { KEY_AT, keyWords, setRowKey } from '../../state/table/record.ts';
 import { PrefixTest } from '../../state/values/key-scan.ts';
 
@@ -26,12 +25,12 @@ export class UndecidedRules {
   /** Whether encoded rows could write to a sequence, in any state of the keys. */
   areUsedBy(rows: Uint8Array): boolean {
     for (const row = new RowReader(rows); row.next();) {
-      const { type, isRead } = row.layout;
+      const { type, isRead, subject } = row.layout;
       if (type === 'lock') {
         row.next();
         // With a maximum of 0, the request can only renew a grant.
         if (this.coversFence && row.int64(HOLD.max) !== 0n) return true;
-      } else if (!isRead && !WITHOUT_COUNTER.has(type)) {
+      } else if (!isRead && subject === 'key') {
         setRowKey(RECORD, row, 0);
         if (this.#tests.some((test) => test.matches(RECORD, 0))) return true;
       }

@@ -22,13 +22,9 @@ import {
   setHeader,
   setKey,
 } from '../table/record.ts';
-import { matches } from '../values/any-kind.ts';
 import type { CounterCursor } from '../values/cursor.ts';
 
 const ADD = OPERATIONS.add.layout.field;
-const EXCHANGE = OPERATIONS.exchange.layout.field;
-const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
-const DELETE = OPERATIONS.delete.layout.field;
 
 const FENCE_RECORD = new Int32Array(KEY_AT + keyWords(FENCE_KEY.length));
 setHeader(FENCE_RECORD, FENCE_KEY.length, INT64_WORDS);
@@ -37,12 +33,6 @@ setKey(FENCE_RECORD, new TextEncoder().encode(FENCE_KEY), 0, FENCE_KEY.length);
 /** Whether the current key is the counter of fencing numbers. */
 export function isFenceKey({ record }: { readonly record: Int32Array }): boolean {
   return compareKeys(record, 0, FENCE_RECORD, 0) === 0;
-}
-
-/** Whether a write to the current key could free a lock, keep it taken, or repeat a fencing number. */
-export function harmsLocks(current: CounterCursor, row: RowReader): boolean {
-  if (current.isLock) return !failsItsCondition(current, row);
-  return isFenceKey(current) && !raises(current, row);
 }
 
 /** Returns DONE if the current key is free or a lock. A key that will end by itself counts as taken. */
@@ -57,6 +47,7 @@ export function drawFence(current: CounterCursor, { sequences }: Environment): n
   current.findRecordKey();
   // An application may have stored anything here before the servers had locks.
   const last = largest(current.value, 0n);
+  current.kind = 'counter';
   current.holds = 0;
   const sequence = sequenceOf(sequences, current.record);
   const status = last === INT64_MAX ? OVERFLOW : (sequence?.checkAdd(last, 1n) ?? DONE);
@@ -67,18 +58,9 @@ export function drawFence(current: CounterCursor, { sequences }: Environment): n
   return DONE;
 }
 
-/** A library that uses `SET NX` on the same name must find the lock taken, without an error. */
-function failsItsCondition(current: CounterCursor, row: RowReader): boolean {
-  const { type } = row.layout;
-  if (type === 'exchange') return row.hasField(EXCHANGE.ifAbsent);
-  if (type === 'compareExchange') return !matches(current, row, COMPARE_EXCHANGE);
-  return type === 'delete' && row.fieldBits !== 0 && !matches(current, row, DELETE);
-}
-
-/** An application that had fencing numbers of its own must be able to continue above them. */
-function raises({ value }: CounterCursor, row: RowReader): boolean {
-  if (row.layout.type !== 'add' || row.ttlMs !== undefined || row.hasField(ADD.saturate))
-    return false;
+/** Whether an add only raises the counter, so that an application can continue above its own fencing numbers. */
+export function raisesFence(row: RowReader, { value }: CounterCursor): boolean {
+  if (row.ttlMs !== undefined || row.hasField(ADD.saturate)) return false;
   const delta = row.int64(ADD.delta) ?? 0n;
   return delta > 0n && value + delta <= FENCE_RAISED_MAX;
 }

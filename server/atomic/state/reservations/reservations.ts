@@ -11,6 +11,7 @@ import {
   NOT_A_COUNTER,
   NOT_APPLIED,
   NOT_FOR_HASH,
+  NOT_FOR_RATE,
   NOT_FOR_SEQUENCE,
   USED_BY_LOCKS,
 } from '../../../../common/counters/results.ts';
@@ -318,6 +319,8 @@ export class Reservations {
       return NOT_FOR_SEQUENCE;
     if (isFenceKey(counter)) return USED_BY_LOCKS;
     if (isLock) return checkLockKey(counter);
+    if (counter.isStrict && counter.isLock) return USED_BY_LOCKS;
+    if (counter.isStrict && counter.kind === 'bucket') return NOT_FOR_RATE;
     if (counter.kind === 'hash') return NOT_FOR_HASH;
     return HAS_NUMBER[counter.kind] ? DONE : NOT_A_COUNTER;
   }

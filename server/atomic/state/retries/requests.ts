@@ -32,9 +32,6 @@ const RESULT_WORDS = 5;
 const SLICE_RECORDS_BITS = 8;
 const SLICES_MAX = 16;
 
-/** The rows that need no memory, and by which a caller makes room. */
-const FREEING: ReadonlySet<string> = new Set(['delete', 'settle', 'settlement']);
-
 /** The rows of the current batch, packed like a key. All keyspaces share it. */
 let packedRows = new Int32Array(0);
 
@@ -180,7 +177,7 @@ function onlyFrees({ bytes }: Rows): boolean {
   let frees = false;
   for (const row = new RowReader(bytes); row.next();) {
     if (row.layout.isRead) continue;
-    if (!FREEING.has(row.layout.type)) return false;
+    if (!row.layout.freesMemory) return false;
     frees = true;
   }
   return frees;

@@ -16,34 +16,55 @@ const EXCHANGE = OPERATIONS.exchange.layout.field;
 const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
 
 /**
- * Whether a write is executed as if there were no rule, because it changes no sequence's number: it
- * initializes a counter as libraries do, or ends a key that was never a sequence, such as a held lock.
+ * Decides a row whose key is under a rule. Returns its status, or undefined to execute it as if there
+ * were no rule. That is safe if it changes no sequence's number: it initializes a counter as libraries
+ * do, or ends a key that was never a sequence, such as a lock.
  */
-export function isExempt(current: CounterCursor, sequence: Sequence, row: RowReader): boolean {
-  const { type } = row.layout;
-  if (type === 'add') return false;
-  if (type === 'exchange' && row.hasField(EXCHANGE.ifAbsent) && current.exists) {
-    // The caller of a lock gets an error, because it would wait forever for a sequence to disappear.
-    return (
-      !row.hasField(EXCHANGE.text) && (row.ttlMs === undefined || row.int64(EXCHANGE.value) === 0n)
-    );
-  }
-  if (isSequence(current, sequence)) return keepsNumber(current, row);
-  return type === 'delete' || (type === 'expire' && !HAS_NUMBER[current.kind]);
-}
+export type UnderRule = (
+  row: RowReader,
+  current: CounterCursor,
+  sequence: Sequence,
+) => number | undefined;
 
-function keepsNumber(current: CounterCursor, row: RowReader): boolean {
-  const { type } = row.layout;
-  if (type === 'compareExchange' && !matches(current, row, COMPARE_EXCHANGE)) return true;
-  if (row.ttlMs !== undefined) return false;
-  return type === 'expire' || (current.value === 0n && storesZero(row));
-}
+const exemptIf = (isSafe: boolean): number | undefined => (isSafe ? undefined : NOT_FOR_SEQUENCE);
 
-function storesZero(row: RowReader): boolean {
-  const { type } = row.layout;
-  if (type === 'exchange') return !row.hasField(EXCHANGE.text) && row.int64(EXCHANGE.value) === 0n;
-  if (type !== 'compareExchange') return false;
-  return !row.hasField(COMPARE_EXCHANGE.newText) && row.int64(COMPARE_EXCHANGE.newValue) === 0n;
+export const ignoreRule: UnderRule = () => undefined;
+export const rejectUnderRule: UnderRule = () => NOT_FOR_SEQUENCE;
+
+export const addToSequence: UnderRule = (row, current, sequence) => {
+  // A key with a TTL is a bucket from before the rule, which will expire.
+  if (row.ttlMs !== undefined || current.expiresAt !== NEVER) return NOT_FOR_SEQUENCE;
+  if (!HAS_NUMBER[current.kind] || row.hasField(ADD.saturate)) return NOT_FOR_SEQUENCE;
+  // A key that was too large for the rule has kept its holds, whose settlements can lower it.
+  return current.holds > 0 ? NOT_FOR_SEQUENCE : issue(current, sequence, row);
+};
+
+export const exchangeSequence: UnderRule = (row, current, sequence) => {
+  const isNumber = !row.hasField(EXCHANGE.text);
+  const storesZero = isNumber && row.int64(EXCHANGE.value) === 0n;
+  // The caller of a lock gets an error, because it would wait forever for a sequence to disappear.
+  if (row.hasField(EXCHANGE.ifAbsent) && current.exists)
+    return exemptIf(storesZero || (isNumber && row.ttlMs === undefined));
+  return exemptIf(isSequence(current, sequence) && storesZero && staysZero(row, current));
+};
+
+export const compareExchangeSequence: UnderRule = (row, current, sequence) => {
+  const { newText, newValue } = COMPARE_EXCHANGE;
+  const storesZero = !row.hasField(newText) && row.int64(newValue) === 0n;
+  const keepsNumber =
+    !matches(current, row, COMPARE_EXCHANGE) || (storesZero && staysZero(row, current));
+  return exemptIf(isSequence(current, sequence) && keepsNumber);
+};
+
+export const deleteUnderRule: UnderRule = (_row, current, sequence) =>
+  exemptIf(!isSequence(current, sequence));
+
+export const expireUnderRule: UnderRule = (row, current, sequence) =>
+  exemptIf(isSequence(current, sequence) ? row.ttlMs === undefined : !HAS_NUMBER[current.kind]);
+
+/** Whether a row that stores 0 finds 0, and sets no TTL. */
+function staysZero(row: RowReader, current: CounterCursor): boolean {
+  return row.ttlMs === undefined && current.value === 0n;
 }
 
 /** False for a key from before the rule that the rule has not taken over. Only such a key has a TTL or holds. */
@@ -73,17 +94,6 @@ export function raiseSequence(
   }
   sequence.reach(next);
   return { outcome: isRaised ? 'raised' : 'unchanged', value: current.value };
-}
-
-/** Executes a write to a sequence, which accepts only those that cannot make it repeat a number. */
-export function writeSequence(current: CounterCursor, sequence: Sequence, row: RowReader): number {
-  const { type } = row.layout;
-  // A key with a TTL is a bucket from before the rule, which will expire.
-  if (row.ttlMs !== undefined || current.expiresAt !== NEVER) return NOT_FOR_SEQUENCE;
-  if (!HAS_NUMBER[current.kind]) return NOT_FOR_SEQUENCE;
-  if (type !== 'add' || row.hasField(ADD.saturate)) return NOT_FOR_SEQUENCE;
-  // A key that was too large for the rule has kept its holds, whose settlements can lower it.
-  return current.holds > 0 ? NOT_FOR_SEQUENCE : issue(current, sequence, row);
 }
 
 function issue(current: CounterCursor, sequence: Sequence, row: RowReader): number {

@@ -41,8 +41,6 @@ function replace(current: CounterCursor, row: RowReader, value: Field, text: Fie
   const at = row.offsetOf(value);
   const low = readWord(row.bytes, at);
   const high = readWord(row.bytes, at + 4);
-  // The new value does not contain the held amounts, so they must not be returned from it.
-  current.holds = 0;
   return current.store(low, high, expiresAt) ? DONE : MEMORY_FULL;
 }
 
@@ -65,9 +63,7 @@ export function remove(current: CounterCursor, row: RowReader): number {
 
 export function expire(current: CounterCursor, row: RowReader): number {
   if (!current.exists) return DONE;
-  const { timeMs } = current;
-  const remainingMs = current.expiresAt === NEVER ? Infinity : current.expiresAt - timeMs;
-  if (!allowsExpiry(row, remainingMs)) return NOT_APPLIED;
+  if (!allowsExpiry(current, row)) return NOT_APPLIED;
   const expiresAt = current.expiryFrom(row);
   // PERSIST of a key without a TTL is not a write for WATCH.
   if (expiresAt === NEVER && current.expiresAt === NEVER) return DONE;
@@ -83,6 +79,16 @@ export function reportBytes(current: CounterCursor): number {
   return DONE;
 }
 
+/** Reports the number of keys in place of the current key's value. */
+export function reportCount(current: CounterCursor, { database }: RowReader): number {
+  current.exists = true;
+  current.low = current.keysIn(database) | 0;
+  current.high = 0;
+  current.expiresAt = NEVER;
+  current.holds = 0;
+  return DONE;
+}
+
 /** Whether the current key has the value that a row expects. */
 export function matches(
   current: CounterCursor,
@@ -93,8 +99,9 @@ export function matches(
   return compareToField(current.low, current.high, row, expectedValue) === 0;
 }
 
-/** Whether the conditions of an expire hold. `remainingMs` is Infinity for a key without a TTL. */
-function allowsExpiry(row: RowReader, remainingMs: number): boolean {
+/** Whether the conditions of an expire hold for the current key. */
+export function allowsExpiry({ expiresAt, timeMs }: CounterCursor, row: RowReader): boolean {
+  const remainingMs = expiresAt === NEVER ? Infinity : expiresAt - timeMs;
   if (row.has(remainingMs === Infinity ? IF_TTL : IF_NO_TTL)) return false;
   const { ttlMs = Infinity } = row;
   const marginMs = row.duration(EXPIRE.marginMs) ?? 0;

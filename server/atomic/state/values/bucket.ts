@@ -12,27 +12,17 @@ import {
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
 import { readInt64 } from '../../../../common/counters/words.ts';
 import { PAST, type CounterCursor } from './cursor.ts';
-import type { Kind } from './kind.ts';
+import { NEVER } from '../table/record.ts';
 
 const THROTTLE = OPERATIONS.throttle.layout.field;
 const SET_RATE = OPERATIONS.setRate.layout.field;
-
-/** A record has room for holds or for a rate, but not for both. */
-const ACCEPTS_RATE: Readonly<Record<Kind, boolean>> = {
-  counter: false,
-  held: false,
-  bucket: true,
-  heldBucket: false,
-  text: false,
-  hash: false,
-};
 
 /** Executes a throttle on the current key, and returns its status. */
 export function throttle(current: CounterCursor, row: RowReader): number {
   const cost = readInt64(row.bytes, row.offsetOf(THROTTLE.cost));
   const rate = rateOf(row);
   const debtNs = reportDebt(current, rate);
-  if (current.exists && !ACCEPTS_RATE[current.kind]) return MISMATCH;
+  if (current.exists && current.kind !== 'bucket') return MISMATCH;
   if (!rate.fillsInTime) return OVERFLOW;
   if (cost === 0n) return DONE;
   if (row.hasField(THROTTLE.allowDebt) || rate.covers(debtNs, cost)) {
@@ -45,10 +35,11 @@ export function throttle(current: CounterCursor, row: RowReader): number {
 
 /** Executes a `setRate` on the current key, and returns its status. */
 export function setRate(current: CounterCursor, row: RowReader): number {
-  if (!ACCEPTS_RATE[current.kind]) return MISMATCH;
+  const { value, expiresAt, holds } = current;
+  if (expiresAt === NEVER || expiresAt !== Rate.millisecondsOf(value) || holds > 0) return MISMATCH;
   const perMs = readInt64(row.bytes, row.offsetOf(SET_RATE.ticksPerMs));
   const perToken = readInt64(row.bytes, row.offsetOf(SET_RATE.ticksPerToken));
-  return current.storeWithRate([perMs, perToken], current.expiresAt) ? DONE : MEMORY_FULL;
+  return current.storeWithRate([perMs, perToken], expiresAt) ? DONE : MEMORY_FULL;
 }
 
 /** Replaces the debt that the current key reports, and stores it with its rate. */

@@ -1,3 +1,4 @@
+import { supports } from '../../../../common/counters/format.ts';
 import { NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../../../../common/counters/operation.ts';
 import type { Ticks } from '../../../../common/counters/rate.ts';
 import { holdsBytes, KEY_ABSENT, NO_TTL } from '../../../../common/counters/results.ts';
@@ -26,6 +27,7 @@ import {
   valueAt,
   WORD_BYTES,
 } from '../table/record.ts';
+import { fail } from '../../../raft/index.ts';
 import type { Environment } from '../environment.ts';
 import type { Results } from '../results.ts';
 import type { UndoLog } from '../table/undo-log.ts';
@@ -119,6 +121,16 @@ export class CounterCursor {
     return this.#environment.timeMs;
   }
 
+  /** Whether the group's format has the feature `strictKinds`. */
+  get isStrict(): boolean {
+    return supports(this.#environment.format, 'strictKinds');
+  }
+
+  /** Returns the number of keys in a database, including expired ones that have not been swept. */
+  keysIn(database: number): number {
+    return this.#table.sizeOf(database);
+  }
+
   /** The part of the quota that is not used. It is negative after the quota was lowered. */
   get freeBytes(): number {
     const { counters, reservations } = this.#tables;
@@ -138,7 +150,7 @@ export class CounterCursor {
     this.#storedAt = at;
     const expiresAt = at === NO_RECORD ? PAST : expiryOf(words, at);
     this.exists = !isExpired(expiresAt, this.#environment.timeMs);
-    this.kind = this.exists ? kindOf(words, at) : 'counter';
+    this.kind = this.exists ? kindOf(words, at, this.#environment.format) : 'counter';
     this.expiresAt = this.exists ? expiresAt : NEVER;
     this.low = 0;
     this.high = 0;
@@ -156,7 +168,9 @@ export class CounterCursor {
     const value = valueAt(record, 0);
     record[value] = low;
     record[value + 1] = high;
+    if (this.kind === 'bucket' && this.isStrict) fail('a write would turn a rate into a counter');
     if (this.holds > 0) {
+      if (this.isLock && expiresAt !== NEVER) fail(`a held lock would expire at ${expiresAt}`);
       setHeader(record, keyBitsOf(record, 0), HELD_VALUE_WORDS);
       setNumber(record, value + INT64_WORDS, this.generation);
       record[value + 2 * INT64_WORDS] =
@@ -169,19 +183,20 @@ export class CounterCursor {
   /** As `store`. It also returns false if the text is longer than the value and exceeds the quota. */
   storeText(text: Uint8Array, expiresAt: number): boolean {
     setText(this.record, text);
-    return this.#put(expiresAt, this.#addedBytes());
+    return this.#putWithoutHolds(expiresAt);
   }
 
   /** As `storeText`, for a packed hash that has a field. */
   storeHash(packed: Uint8Array, expiresAt: number): boolean {
     setText(this.record, packed, HASH_MARK);
-    return this.#put(expiresAt, this.#addedBytes());
+    return this.#putWithoutHolds(expiresAt);
   }
 
-  /** As `store` for the current value, with its rate. A stored bucket without a rate gets it only if it fits. */
+  /** As `store` for the current value, with its rate. In format 7, a stored key gets that only if it fits. */
   storeBucket(ticks: Ticks, expiresAt: number): boolean {
     const { record, low, high } = this;
     if (this.storeWithRate(ticks, expiresAt)) return true;
+    if (this.isStrict) return false;
     setHeader(record, keyBitsOf(record, 0), INT64_WORDS);
     return this.#storedAt !== NO_RECORD && this.store(low, high, expiresAt);
   }
@@ -195,7 +210,7 @@ export class CounterCursor {
     setInt64(record, value + INT64_WORDS, perMs);
     setInt64(record, value + 2 * INT64_WORDS, perToken);
     setHeader(record, keyBitsOf(record, 0), RATED_VALUE_WORDS);
-    return this.#put(expiresAt, this.#addedBytes());
+    return this.#putWithoutHolds(expiresAt);
   }
 
   /** Whether the current key holds this text. It overwrites the value in `record`. */
@@ -211,6 +226,11 @@ export class CounterCursor {
 
   /** As `store` for an existing key, whose value stays. */
   storeExpiry(expiresAt: number): void {
+    if (this.kind === 'counter' && this.isStrict) {
+      // This drops a rate that format 7 has left, which could otherwise make the key a bucket again.
+      this.store(this.low, this.high, expiresAt);
+      return;
+    }
     const words = this.#table.found;
     const at = this.#storedAt;
     for (let n = recordEnd(words, at) - at - 1; n >= 0; n--) this.record[n] = words[at + n] ?? 0;
@@ -260,10 +280,11 @@ export class CounterCursor {
     this.high = words[value + 1] ?? 0;
   }
 
-  /** Returns how much more memory `record` takes than the stored one. */
-  #addedBytes(): number {
+  /** Stores a `record` that has no room for holds, and may be larger than the stored one. */
+  #putWithoutHolds(expiresAt: number): boolean {
+    if (this.holds > 0) fail(`a write would drop ${this.holds} holds of a counter`);
     const storedBytes = this.#storedAt === NO_RECORD ? 0 : this.bytes;
-    return logicalBytes(1, recordEnd(this.record, 0)) - storedBytes;
+    return this.#put(expiresAt, logicalBytes(1, recordEnd(this.record, 0)) - storedBytes);
   }
 
   #put(expiresAt: number, addedBytes: number): boolean {

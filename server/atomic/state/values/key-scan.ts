@@ -31,6 +31,7 @@ const IS_UPDATED: Readonly<Record<Kind, boolean>> = {
 type Scanned = {
   readonly counters: { readonly table: KeyTable; readonly versions: KeyVersions };
   readonly timeMs: number;
+  readonly format: number;
 };
 
 /** Tests the keys of records. For a name, it allocates nothing. */
@@ -63,7 +64,7 @@ export class PrefixTest {
  * returns, in all databases. It skips locks, which would never become free after a change.
  */
 export function* updateCounters(
-  { counters: { table, versions }, timeMs }: Scanned,
+  { counters: { table, versions }, timeMs, format }: Scanned,
   tests: readonly Pick<PrefixTest, 'matches'>[],
   update: (record: Int32Array) => Int32Array | undefined,
 ): Pausable {
@@ -73,7 +74,7 @@ export function* updateCounters(
     for (let slot = 0; slot < chunk.slotCount; slot++) {
       const at = chunk.recordAt(slot);
       if (at === NO_RECORD || isExpired(expiryOf(words, at), timeMs)) continue;
-      if (!tests.some((test) => test.matches(words, at)) || !IS_UPDATED[kindOf(words, at)])
+      if (!tests.some((test) => test.matches(words, at)) || !IS_UPDATED[kindOf(words, at, format)])
         continue;
       if (!isLock(words, at)) records.push(words.slice(at, recordEnd(words, at)));
     }

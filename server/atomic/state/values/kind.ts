@@ -5,6 +5,7 @@
 //          `LOCK_BIT` (1)
 //   rate   the `Ticks` with which `throttle` has last changed it (4), since the feature `storedRates`
 import type { KeyKind } from '../../../../common/counters/descriptions.ts';
+import { supports } from '../../../../common/counters/format.ts';
 import { NANOS_PER_MS, Rate, type Ticks } from '../../../../common/counters/rate.ts';
 import {
   expiryOf,
@@ -26,9 +27,9 @@ export type Kind =
   | 'counter'
   /** A counter in which reservations hold amounts. */
   | 'held'
-  /** The key of a rate. Any write that separates its value from its expiry makes it a counter. */
+  /** The key of a rate. */
   | 'bucket'
-  /** A bucket in which reservations hold amounts. `throttle` rejects it until they end. */
+  /** A bucket in which reservations hold amounts. Since the feature `strictKinds`, it counts as `held`. */
   | 'heldBucket'
   | 'text'
   /** Fields with their values, packed into the space of a text. */
@@ -51,13 +52,21 @@ export const HAS_NUMBER: Readonly<Record<Kind, boolean>> = {
 
 const NANOS_PER_MS_NUMBER = Number(NANOS_PER_MS);
 
-/** Returns the kind of the record at `at`, which must be in a table of counters. */
-export function kindOf(words: Int32Array, at: number): Kind {
-  const mark = markOf(words, at);
-  if (mark !== 0) return mark < HASH_MARK ? 'text' : 'hash';
-  const isHeld = valueWordsOf(words, at) === HELD_VALUE_WORDS;
-  if (expiresAtItsValue(words, at)) return isHeld ? 'heldBucket' : 'bucket';
+/**
+ * Returns the kind of the record at `at`, which must be in a table of counters. In format 7, every
+ * number that equals its key's expiry time is a bucket. Since `strictKinds`, only one with a rate is.
+ */
+export function kindOf(words: Int32Array, at: number, format: number): Kind {
+  if (markOf(words, at) !== 0) return isHash(words, at) ? 'hash' : 'text';
+  const valueWords = valueWordsOf(words, at);
+  const isHeld = valueWords === HELD_VALUE_WORDS;
+  const mayBeBucket = valueWords === RATED_VALUE_WORDS || !supports(format, 'strictKinds');
+  if (mayBeBucket && expiresAtItsValue(words, at)) return isHeld ? 'heldBucket' : 'bucket';
   return isHeld ? 'held' : 'counter';
+}
+
+export function isHash(words: Int32Array, at: number): boolean {
+  return markOf(words, at) >= HASH_MARK;
 }
 
 /** Returns the kind that users see. */
@@ -78,13 +87,13 @@ export function publicKindOf(kind: Kind, isLocked: boolean, hasRule: boolean): K
 
 /** Whether the record is the key of a lock that is held. */
 export function isLock(words: Int32Array, at: number): boolean {
-  const holdsWord = words[valueAt(words, at) + 2 * INT64_WORDS] ?? 0;
-  return kindOf(words, at) === 'held' && (holdsWord & LOCK_BIT) !== 0;
+  if (markOf(words, at) !== 0 || valueWordsOf(words, at) !== HELD_VALUE_WORDS) return false;
+  return ((words[valueAt(words, at) + 2 * INT64_WORDS] ?? 0) & LOCK_BIT) !== 0;
 }
 
 /**
- * Returns the rate in a record. A bucket from before `storedRates` has none, and a counter still has
- * one if it was a bucket until its TTL was changed.
+ * Returns the rate in a record. Format 7 can leave a bucket without one, and one in a counter that was
+ * a bucket until its TTL was changed.
  */
 export function storedRateOf(words: Int32Array, at: number): Ticks | undefined {
   if (markOf(words, at) !== 0 || valueWordsOf(words, at) !== RATED_VALUE_WORDS) return undefined;

@@ -1,12 +1,8 @@
 // Operation statuses that unary calls report as gRPC errors.
 import { NOT_A_BUCKET_TEXT } from '../../../../common/counters/operations/throttle.ts';
 import { MISMATCH, OVERFLOW, type Result } from '../../../../common/counters/results.ts';
-import {
-  REJECTIONS,
-  invalid,
-  notProposed,
-  type Failure,
-} from '../../../../common/counters/failure.ts';
+import { invalid, notProposed, type Failure } from '../../../../common/counters/failure.ts';
+import { REJECTIONS } from '../../../../common/counters/status-table.ts';
 
 /**
  * Returns the failure for a result that is an error. Such an operation has changed nothing.

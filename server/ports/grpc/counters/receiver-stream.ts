@@ -15,7 +15,8 @@ import { lockRequestOf, type LockResult } from '../../../../common/counters/lock
 import { packParts } from '../../../../common/counters/procedures.ts';
 import { packTexts } from '../../../../common/counters/read-texts.ts';
 import { RowError } from '../../../../common/counters/row-reader.ts';
-import { statusInFormat, type ResultColumns } from '../../../../common/counters/results.ts';
+import { type ResultColumns } from '../../../../common/counters/results.ts';
+import { statusInFormat } from '../../../../common/counters/status-table.ts';
 import {
   laterPosition,
   parsePosition,

@@ -1,5 +1,5 @@
 import type { ResultReader } from '../../../../common/counters/result-reader.ts';
-import { REJECTIONS } from '../../../../common/counters/failure.ts';
+import { REJECTIONS } from '../../../../common/counters/status-table.ts';
 import { NEWEST_FORMAT } from '../../../../common/counters/format.ts';
 import type { LockRequest, LockResult } from '../../../../common/counters/locks.ts';
 import type { RowWriter } from '../../../../common/counters/row-writer.ts';
@@ -7,10 +7,21 @@ import type { CounterPage, ListQuery } from '../../../../common/counters/service
 import type { KeyDescription, KeyspaceDescription } from '../../../atomic/service/draft.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import type { Identity } from '../../access/identity.ts';
-import { error, nil, type Protocol, type Reply, type Returned } from '../protocol/reply.ts';
+import {
+  error,
+  nil,
+  utf8Bytes,
+  type Protocol,
+  type Reply,
+  type Returned,
+} from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import type { ScriptCache } from './script-cache.ts';
-import { MEMORY_FULL, RANGE_EXHAUSTED } from '../../../../common/counters/results.ts';
+import {
+  MEMORY_FULL,
+  NOT_FOR_SEQUENCE,
+  RANGE_EXHAUSTED,
+} from '../../../../common/counters/results.ts';
 import { formatOfRows } from '../../../../common/counters/row-reader.ts';
 
 /** Returns the error for a status for which `isRejection` holds. */
@@ -18,6 +29,21 @@ export function rejectionMessage(status: number): string {
   const { message = '' } = REJECTIONS.get(status) ?? {};
   if (status === MEMORY_FULL) return `OOM ${message}`;
   return status === RANGE_EXHAUSTED ? `ERR not applied: ${message}` : `ERR ${message}`;
+}
+
+/** Returns the error if a row of the current command was rejected. It names the rule of a sequence. */
+export function rejectionOf(
+  results: ResultReader,
+  server: Pick<ServerFacts, 'prefixes'>,
+): string | undefined {
+  const index = results.rejectedIndex;
+  if (index === undefined) return undefined;
+  const status = results.status(index);
+  if (status !== NOT_FOR_SEQUENCE) return rejectionMessage(status);
+  const key = String(results.row(index).key());
+  const prefix = server.prefixes().find((each) => key.startsWith(each));
+  const rule = prefix === undefined ? '' : `. Its rule has the prefix ${JSON.stringify(prefix)}`;
+  return rejectionMessage(status) + utf8Bytes(rule);
 }
 
 /** The measurements that INFO reports. They describe one keyspace at this member, which may lag. */
@@ -40,6 +66,8 @@ export type ServerFacts = {
   readonly quorumSize: () => number;
   /** Returns the group's format version. A member that is not the leader may learn it late. */
   readonly format: () => number;
+  /** Returns the prefixes of the keyspace's sequence rules. */
+  readonly prefixes: () => readonly string[];
   readonly usage: () => ServerUsage;
   /** For INFO. The connections keep these up to date, and the totals are since the server started. */
   readonly counts: {
@@ -56,7 +84,7 @@ export type CommandContext = {
   /** The forming batch, which receives the command's rows. It also has the selected database. */
   readonly rows: RowWriter;
   readonly protocol: Protocol;
-  readonly server: Pick<ServerFacts, 'wallTimeMs' | 'scripts' | 'format'>;
+  readonly server: Pick<ServerFacts, 'wallTimeMs' | 'scripts' | 'format' | 'prefixes'>;
 };
 
 /** Who a connection is. Only a `LoginChange` changes it. */

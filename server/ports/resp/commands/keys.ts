@@ -5,6 +5,7 @@ import { deletion } from '../../../../common/counters/operations/delete.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
 import type { Layout } from '../../../../common/counters/operations/layout.ts';
 import { memoryUsage } from '../../../../common/counters/operations/memory-usage.ts';
+import { holdsBytes } from '../../../../common/counters/results.ts';
 import { CommandError, arityError, syntaxError } from '../protocol/errors.ts';
 import { bulk, encoded, error, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
@@ -30,7 +31,7 @@ export const KEY_COMMANDS: DataCommands = {
   type: readsKey(typeReply),
   strlen: readsKey(lengthReply),
   getrange: { ...READS_KEY, arity: 4, decode: decodeGetRange },
-  getdel: { ...WRITES_KEY, arity: 2, decode: decodeGetAndDelete },
+  getdel: { ...WRITES_KEY, arity: 2, decode: () => GET_AND_DELETE },
   mget: { ...ALL_KEYS, access: 'read', decode: onEachKey(get.layout, valuesReply) },
   exists: { ...ALL_KEYS, access: 'read', decode: onEachKey(get.layout, countExisting) },
   del: { ...ALL_KEYS, access: 'write', decode: onEachKey(deletion.layout, countExisting) },
@@ -99,11 +100,27 @@ function decodeGetRange(request: Request, { rows }: CommandContext): RowsReply {
   };
 }
 
-function decodeGetAndDelete(request: Request, { rows }: CommandContext): RowsReply {
-  beginRow(rows, get.layout, request);
-  beginRow(rows, deletion.layout, request);
-  return valueReply;
+/**
+ * Adds the row that deletes the first argument, whose value a get has just found. It names a number,
+ * so that a counter with open reservations rejects it.
+ */
+export function writeTaking({ rows }: CommandContext, request: Request, found: ResultReader): void {
+  const value = holdsBytes(found.status()) ? undefined : found.value();
+  beginRow(rows, deletion.layout, request).set(deletion.layout.field.expectedValue, value);
 }
+
+const GET_AND_DELETE: LeaderPart = {
+  type: 'leader',
+  run: (request, leader) => {
+    beginRow(leader.rows, get.layout, request);
+    const before = leader.execute();
+    const reply = valueReply(before, leader.protocol);
+    if (before.foundHash()) return reply;
+    writeTaking(leader, request, before);
+    leader.execute();
+    return reply;
+  },
+};
 
 /** The expected value is the last argument. */
 function decodeDeleteIfEqual(
@@ -134,7 +151,7 @@ const DELETE_IF_DIFFERENT: LeaderPart = {
     if (request.word(2) !== 'ifne')
       throw new CommandError('ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE');
     if (before.text() === request.text(3)) return 0;
-    beginRow(leader.rows, deletion.layout, request);
+    writeTaking(leader, request, before);
     return changedReply(leader.execute());
   },
 };

@@ -7,7 +7,8 @@ import {
   unlockOperations,
   type LockResult,
 } from '../../../../common/counters/locks.ts';
-import { DONE, isRejection } from '../../../../common/counters/results.ts';
+import { DONE } from '../../../../common/counters/results.ts';
+import { isRejection } from '../../../../common/counters/status-table.ts';
 import { CommandError } from '../protocol/errors.ts';
 import { error, integer, nil, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';

@@ -1,14 +1,15 @@
-import { deletion } from '../../../../common/counters/operations/delete.ts';
 import { exchange } from '../../../../common/counters/operations/exchange.ts';
 import { get } from '../../../../common/counters/operations/get.ts';
 import { setHash } from '../../../../common/counters/operations/set-hash.ts';
 import { setRate } from '../../../../common/counters/operations/set-rate.ts';
 import type { Ticks } from '../../../../common/counters/rate.ts';
+import { HOLDS_TEXT } from '../../../../common/counters/results.ts';
 import { REPLACE_TTL } from '../../../../common/counters/rows.ts';
 import { OK, error, integer } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { beginRow, keyOf } from './arguments.ts';
 import type { DataCommand, DataCommands, Leader, LeaderPart } from './command.ts';
+import { writeTaking } from './keys.ts';
 
 export const RENAME_COMMANDS: DataCommands = {
   rename: renameCommand(false),
@@ -33,13 +34,13 @@ function exists(request: Request, leader: Leader, at: number): boolean {
   return leader.execute().exists();
 }
 
-/** Moves the value, the TTL and a bucket's rate. Reservations end their claim, as after a DEL. */
+/** Moves the value, the TTL and a bucket's rate. Either key can reject that. */
 function move(request: Request, leader: Leader): void {
   const { field } = exchange.layout;
   const rate = movedRate(leader, request.text(1));
   beginRow(leader.rows, get.layout, request, 1);
-  beginRow(leader.rows, deletion.layout, request, 1);
   const results = leader.execute();
+  writeTaking(leader, request, results);
   const { value, ttlMs } = results.result();
   if (results.foundHash()) {
     beginRow(leader.rows, setHash.layout, request, 2)
@@ -49,7 +50,7 @@ function move(request: Request, leader: Leader): void {
   } else {
     const row = beginRow(leader.rows, exchange.layout, request, 2).modify(REPLACE_TTL);
     row.set(field.value, value).set(field.ttlMs, ttlMs);
-    row.set(field.text, results.isDone() ? undefined : results.text());
+    row.set(field.text, results.status() === HOLDS_TEXT ? results.text() : undefined);
   }
   if (rate !== undefined) {
     const [perMs, perToken] = rate;

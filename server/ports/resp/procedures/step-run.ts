@@ -7,7 +7,7 @@ import { keyOf } from '../commands/arguments.ts';
 import {
   hasArity,
   needsUpgrade,
-  rejectionMessage,
+  rejectionOf,
   WRONG_TYPE,
   type DataCommand,
   type Leader,
@@ -73,6 +73,7 @@ export class StepRun implements Leader {
     this.server = {
       scripts,
       wallTimeMs: () => draft.wallTimeMs,
+      prefixes: () => draft.sequences.map(({ image }) => image.prefix),
       format: () => draft.format,
     };
   }
@@ -115,8 +116,8 @@ export class StepRun implements Leader {
     this.#operations += count;
     const results = new ResultReader(buffer, this.#deps.draft.execute(rows), 0).next(count);
     rows.truncate(0);
-    const { rejection } = results;
-    if (rejection !== undefined) throw new AbortError(rejectionMessage(rejection));
+    const rejection = rejectionOf(results, this.server);
+    if (rejection !== undefined) throw new AbortError(rejection);
     return results;
   }
 

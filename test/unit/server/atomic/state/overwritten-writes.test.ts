@@ -7,7 +7,7 @@ import {
 } from '../../../../../common/counters/locks.ts';
 import type { RowOperation } from '../../../../../common/counters/operation.ts';
 import { reserveOperations } from '../../../../../common/counters/reservations.ts';
-import { isRejection } from '../../../../../common/counters/results.ts';
+import { isRejection } from '../../../../../common/counters/status-table.ts';
 import { formatOfRows, parseRows } from '../../../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../../../common/counters/row-writer.ts';
 import {
