@@ -278,7 +278,11 @@ export class AtomicClient implements AsyncDisposable {
     return this.#run({ type: 'add', key, delta }, options, CLIENT_OPERATIONS.add.api.result);
   }
 
-  /** Returns the value of a counter, or 0 if it does not exist. Linearizable by default. */
+  /**
+   * Returns the value of a counter, or 0 if it does not exist. Linearizable by default.
+   *
+   * @throws AtomicError `invalidArgument` for a rate, a held lock, a text or a hash; use `describe`.
+   */
   get(key: Key, options: GetOptions = NO_OPTIONS): Promise<bigint> {
     return this.#run({ type: 'get', key }, options, valueOf);
   }
@@ -311,6 +315,9 @@ export class AtomicClient implements AsyncDisposable {
   /**
    * Stores `value` and returns the previous value. `ttlMs` replaces the key's TTL; without it, the
    * key keeps its TTL. To learn whether `ifAbsent` prevented the write, use `create`.
+   *
+   * @throws AtomicError `invalidArgument` for a rate, and for a counter with open reservations. Add the
+   *   difference to that counter instead.
    */
   exchange(key: Key, value: Int64, options: ExchangeOptions = NO_OPTIONS): Promise<bigint> {
     return this.#run({ type: 'exchange', key, value }, options, valueOf);
@@ -342,7 +349,11 @@ export class AtomicClient implements AsyncDisposable {
     return this.#run(unchecked, options, CLIENT_OPERATIONS.compareExchange.api.result);
   }
 
-  /** Deletes a counter and returns its value. Succeeds even if the memory budget is used up. */
+  /**
+   * Deletes a counter and returns its value. Succeeds even if the memory budget is used up. It discards
+   * the amounts that reservations hold, so their settlements are not charged. With `expectedValue`, it
+   * rejects such a counter instead.
+   */
   delete(key: Key, options: DeleteOptions = NO_OPTIONS): Promise<ChangeResult> {
     return this.#run({ type: 'delete', key }, options, CLIENT_OPERATIONS.delete.api.result);
   }
@@ -363,7 +374,7 @@ export class AtomicClient implements AsyncDisposable {
    * Takes `cost` tokens from a bucket that holds up to `burst` and gains `count` in each `periodMs`.
    * Too few tokens are not an error: nothing changes, and the result has `applied: false` and
    * `retryAfterMs`. A negative cost refunds tokens, and `allowDebt` takes a cost that does not fit.
-   * The used tokens stay used if the rate changes. Use the key for nothing else.
+   * The used tokens stay used if the rate changes. The key accepts no other write than `delete`.
    *
    * With `waitMs`, this client's calls on the key wait for their tokens in order. The result has
    * `applied: false` if they do not arrive in time. If a call gives up in flight, it is refunded.

@@ -5,13 +5,14 @@ import { commandOf } from '../../server/config/command-line.ts';
 import { SERVER_PROGRAM } from '../../server/config/server-options.ts';
 import { commandReference } from './command-reference.ts';
 import { grpcReference } from './grpc-reference.ts';
+import { keyRulesReference } from './key-rules-reference.ts';
 
 const FOLDER = 'docs/reference/generated';
 
 /** Stands in for terminals and connections, which only a running command uses. */
 const UNUSED = {} as never;
 
-/** Returns the path and the text of each reference of a command line or of gRPC services. */
+/** Returns the path and the text of each page in `FOLDER`. */
 export function generatedReferences(): [string, string][] {
   const pages = {
     atomic: commandReference(
@@ -30,6 +31,7 @@ export function generatedReferences(): [string, string][] {
       createProgram(UNUSED),
       'See also [The kubectl plugin](../kubectl-atomic.md), for its installation and permissions.',
     ),
+    'key-rules': keyRulesReference(),
     grpc: grpcReference('gRPC API', 'atomic/v1/'),
     'grpc-admin': grpcReference('gRPC API for administration', 'raft/v1/cli'),
   };

@@ -41,7 +41,10 @@ describe(`on Node ${VERSION}`, () => {
     mkdirSync(join(copy, 'node_modules/.bin'));
     symlinkSync(pinned, join(copy, 'node_modules/.bin/node'));
     writeFileSync(join(copy, 'scripts/start.ts'), 'console.log(process.version as string);');
-    const { stdout } = await run('npm', ['--silent', '--ignore-scripts', 'start'], { cwd: copy, env });
+    const { stdout } = await run('npm', ['--silent', '--ignore-scripts', 'start'], {
+      cwd: copy,
+      env,
+    });
     expect(stdout).toBe(`v${VERSION}\n`);
   });
 

@@ -19,7 +19,8 @@ export const deletion = defineOperation({
   result: (result, operation): ChangeResult => exchange.api.result(result, operation),
   change: (_, oldValue) => [oldValue, 0n],
   command: {
-    summary: 'Delete a counter and print its value; 0 if it was absent.',
+    summary:
+      'Delete a counter, with the amounts that reservations hold, and print its value; 0 if it was absent.',
     help: { expectedValue: 'change nothing if the value differs (exit code 5)' },
     explain: ({ expectedValue }, value) => `holds ${value}, not ${String(expectedValue)}`,
   },

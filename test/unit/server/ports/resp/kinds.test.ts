@@ -6,11 +6,14 @@ import { FENCE_KEY, PERMITS_MAX } from '../../../../../common/counters/locks.ts'
 import { DEFAULT_KEYSPACE } from '../../../../../common/model/keyspace.ts';
 import { DEFAULT_SETTINGS } from '../../../../../server/atomic/service/desired-settings.ts';
 import { raiseCounters } from '../../../../../server/atomic/state/raise.ts';
-import type { Kind } from '../../../../../server/atomic/state/values/kind.ts';
+import type { Kind as StoredKind } from '../../../../../server/atomic/state/values/kind.ts';
 import { DATA_COMMANDS, fullNameOf } from '../../../../../server/ports/resp/commands/table.ts';
 import { requestOf } from '../../../../../server/ports/resp/protocol/request-parser.ts';
 import { EXAMPLES } from '../../../../support/counters/operation-examples.ts';
 import { MemorySession } from '../../../../support/resp/memory-session.ts';
+
+/** Only format 7 has `heldBucket`; see key-rules.test.ts. */
+type Kind = Exclude<StoredKind, 'heldBucket'>;
 
 /** What a bucket holds that is full in a minute, at the group time of 1 ms. */
 const FULL_AT = 60_001_000_000;
@@ -24,7 +27,6 @@ const SAMPLES: Record<Kind, { readonly commands: string[]; readonly value: numbe
   counter: { commands: ['SET k 65 EX 60'], value: 65 },
   held: { commands: ['SET k 63 EX 60', HOLD], value: 65 },
   bucket: { commands: [THROTTLE], value: FULL_AT },
-  heldBucket: { commands: [THROTTLE, 'DECRBY k 2', HOLD], value: FULL_AT },
   text: { commands: ['SET k 6a EX 60'], value: '6a' },
   hash: { commands: ['HSET k f 65', 'EXPIRE k 60'], value: 65 },
 };
@@ -41,7 +43,6 @@ const all = (...cell: Cell): Cells => ({
   counter: cell,
   held: cell,
   bucket: cell,
-  heldBucket: cell,
   text: cell,
   hash: cell,
 });
@@ -50,31 +51,32 @@ const WRONG_TYPE: Cell = ['-WRONGTYPE'];
 const strings = (...cell: Cell): Cells => ({ ...all(...cell), hash: WRONG_TYPE });
 const hashes = (...cell: Cell): Cells => ({ ...all(...WRONG_TYPE), hash: cell });
 
-/** A bucket ends when its TTL no longer matches its value. */
+const REJECTED: Cell = ['-ERR'];
+/** Neither a counter with holds nor a rate can be overwritten. */
+const overwrites = (cells: Cells): Cells => ({ ...cells, held: REJECTED, bucket: REJECTED });
+/** A counter with holds cannot be deleted for its value. */
+const takes = (cells: Cells): Cells => ({ ...cells, held: REJECTED });
+
 const changesTtl = (reply: string): Cells => ({
   counter: [reply, 'counter'],
   held: [reply, 'held'],
-  bucket: [reply, 'counter'],
-  heldBucket: [reply, 'held'],
+  bucket: REJECTED,
   text: [reply, 'text'],
   hash: [reply, 'hash'],
 });
 
-/** A bucket's value is rounded up to milliseconds, so the samples only survive a small decrement. */
 const adds = (delta: number, rest = ''): Cells => ({
   counter: [`${65 + delta}${rest}`, 'counter'],
   held: [`${65 + delta}${rest}`, 'held'],
-  bucket: [`${FULL_AT + delta}${rest}`, delta > 0 ? 'counter' : 'bucket'],
-  heldBucket: [`${FULL_AT + delta}${rest}`, delta > 0 ? 'held' : 'heldBucket'],
+  bucket: REJECTED,
   text: ['-ERR'],
   hash: WRONG_TYPE,
 });
 
 const moves = (reply: string): Cells => ({
   counter: [reply, 'counter'],
-  held: [reply, 'counter'],
+  held: REJECTED,
   bucket: [reply, 'bucket'],
-  heldBucket: [reply, 'bucket'],
   text: [reply, 'text'],
   hash: [reply, 'hash'],
 });
@@ -84,13 +86,12 @@ const TABLE: Readonly<Record<string, Cells>> = {
   'MGET k j': { ...all('V nil'), hash: ['nil nil'] },
   'EXISTS k': all('1'),
   'TYPE k': { ...all('string'), hash: ['hash'] },
-  'STRLEN k': { ...strings('2'), bucket: ['11'], heldBucket: ['11'] },
+  'STRLEN k': { ...strings('2'), bucket: ['11'] },
   'GETRANGE k 0 0': strings('6'),
   'MEMORY USAGE k': {
     counter: ['68'],
     held: ['86'],
     bucket: ['92'],
-    heldBucket: ['86'],
     text: ['68'],
     hash: ['68'],
   },
@@ -98,7 +99,6 @@ const TABLE: Readonly<Record<string, Cells>> = {
     counter: ['counter 60000 1 V'],
     held: ['held 60000 1 V'],
     bucket: ['bucket 60000 1 V'],
-    heldBucket: ['heldBucket 60000 1 V'],
     text: ['text 60000 1 V'],
     hash: ['hash 60000 1 f V'],
   },
@@ -117,40 +117,40 @@ const TABLE: Readonly<Record<string, Cells>> = {
   'DECR k': adds(-1),
   'DECRBY k 3': adds(-3),
   'INCREX k BYINT 3': adds(3, ' 3'),
-  'INCREX k UBOUND 1': { ...strings('V 0'), text: ['-ERR'] },
+  'INCREX k UBOUND 1': { ...strings('V 0'), text: REJECTED, bucket: REJECTED },
   'INCRBYFLOAT k 3': adds(3),
-  'INCRBYFLOAT k 0.5': { ...strings('-ERR'), counter: ['V.5', 'text'], bucket: ['V.5', 'text'] },
+  'INCRBYFLOAT k 0.5': { ...strings('-ERR'), counter: ['V.5', 'text'] },
 
-  'SET k 1': all('OK', 'counter'),
-  'SET k a': all('OK', 'text'),
+  'SET k 1': overwrites(all('OK', 'counter')),
+  'SET k a': overwrites(all('OK', 'text')),
   'SET k 1 NX': all('nil'),
-  'SET k 1 XX KEEPTTL GET': strings('V', 'counter'),
-  'SET k 1 KEEPTTL': all('OK', 'counter'),
-  'SET k a IFEQ V': strings('OK', 'text'),
+  'SET k 1 XX KEEPTTL GET': overwrites(strings('V', 'counter')),
+  'SET k 1 KEEPTTL': overwrites(all('OK', 'counter')),
+  'SET k a IFEQ V': overwrites(strings('OK', 'text')),
   'SET k 1 IFEQ 0': strings('nil'),
-  'SET k a IFNE 0': strings('OK', 'text'),
+  'SET k a IFNE 0': overwrites(strings('OK', 'text')),
   'SET k 1 IFNE V': strings('nil'),
-  'SETEX k 9 1': all('OK', 'counter'),
-  'PSETEX k 9 a': all('OK', 'text'),
+  'SETEX k 9 1': overwrites(all('OK', 'counter')),
+  'PSETEX k 9 a': overwrites(all('OK', 'text')),
   'SETNX k 1': all('0'),
-  'MSET k 1': all('OK', 'counter'),
+  'MSET k 1': overwrites(all('OK', 'counter')),
   'MSETNX j 1 k 1': all('0'),
-  'GETSET k 1': strings('V', 'counter'),
+  'GETSET k 1': overwrites(strings('V', 'counter')),
   'RENAME k j': moves('OK'),
   'RENAME k k': all('OK'),
   'RENAMENX k j': moves('1'),
 
   'DEL k': all('1', 'absent'),
   'UNLINK k': all('1', 'absent'),
-  'GETDEL k': strings('V', 'absent'),
-  'DELIFEQ k V': strings('1', 'absent'),
+  'GETDEL k': takes(strings('V', 'absent')),
+  'DELIFEQ k V': takes(strings('1', 'absent')),
   'DELIFEQ k 0': strings('0'),
   'DELIFEQ k other': strings('0'),
   'DELEX k': all('1', 'absent'),
-  'DELEX k IFEQ V': { ...all('1', 'absent'), hash: ['-ERR'] },
+  'DELEX k IFEQ V': takes({ ...all('1', 'absent'), hash: ['-ERR'] }),
   'DELEX k IFEQ 0': { ...all('0'), hash: ['-ERR'] },
   'DELEX k IFNE V': { ...all('0'), hash: ['-ERR'] },
-  'DELEX k IFNE 0': { ...all('1', 'absent'), hash: ['-ERR'] },
+  'DELEX k IFNE 0': takes({ ...all('1', 'absent'), hash: ['-ERR'] }),
 
   'EXPIRE k 9': changesTtl('1'),
   'EXPIRE k 9 NX': all('0'),
@@ -180,16 +180,15 @@ const TABLE: Readonly<Record<string, Cells>> = {
   [THROTTLE]: { ...all('-WRONGTYPE'), bucket: ['0 10 8 -1 120', 'bucket'] },
   [`ATOMIC.RESERVE s 9000 KEEP k 1 ${2 * FULL_AT}`]: {
     ...all('1 66', 'held'),
-    bucket: [`1 ${FULL_AT + 1}`, 'held'],
-    heldBucket: [`1 ${FULL_AT + 1}`, 'held'],
+    bucket: REJECTED,
     text: ['-ERR'],
     hash: WRONG_TYPE,
   },
-  'ATOMIC.SETTLE r 2': { ...all('0'), held: ['1', 'counter'], heldBucket: ['1', 'bucket'] },
-  'ATOMIC.EXTEND r 99': { ...all('0'), held: ['1', 'held'], heldBucket: ['1', 'heldBucket'] },
+  'ATOMIC.SETTLE r 2': { ...all('0'), held: ['1', 'counter'] },
+  'ATOMIC.EXTEND r 99': { ...all('0'), held: ['1', 'held'] },
   'ATOMIC.LOCK k t 9000': all('nil'),
-  'ATOMIC.UNLOCK r': { ...all('0'), held: ['1', 'counter'], heldBucket: ['1', 'bucket'] },
-  'ATOMIC.HOLDERS k': { ...all('0'), held: ['0 r 2 9000'], heldBucket: ['0 r 2 9000'] },
+  'ATOMIC.UNLOCK r': { ...all('0'), held: ['1', 'counter'] },
+  'ATOMIC.HOLDERS k': { ...all('0'), held: ['0 r 2 9000'] },
 };
 
 const EXAMPLE_COMMANDS = Object.values(EXAMPLES).map(({ redis: [command] }) => command);
@@ -211,7 +210,7 @@ function call(session: MemorySession, ...commands: readonly string[]): string {
     .replaceAll('$-1', 'nil')
     .split('\r\n')
     .filter((line) => /^[^*$]/.test(line))
-    .map((line) => line.replace(/^[:+]| .*/, ''))
+    .map((line) => line.replace(/^[:+]| .*/, '').replace('-EXECABORT', '-ERR'))
     .join(' ');
 }
 
@@ -222,7 +221,7 @@ function sessionWith(kind: Kind): MemorySession {
   return session;
 }
 
-function kindsIn({ counters }: MemorySession): Kind[] {
+function kindsIn({ counters }: MemorySession): StoredKind[] {
   return ['k', 'j'].flatMap((key) => counters.describe(key, 0)?.kind ?? []);
 }
 
@@ -275,9 +274,15 @@ describe.each(KINDS)('the kind %s', (kind) => {
     },
   );
 
-  it('is replaced by a renamed hash, which has no TTL', () => {
+  it('is replaced by a renamed hash, unless it must be deleted first', () => {
     const session = sessionWith(kind);
-    call(session, 'HSET j a 1', 'RENAME j k', 'ATOMIC.SETTLE r 0');
+    call(session, 'HSET j a 1');
+    if (kind === 'held' || kind === 'bucket') {
+      const hash = session.state.hash();
+      expect([call(session, 'RENAME j k'), session.state.hash()]).toEqual(['-ERR', hash]);
+      call(session, 'DEL k');
+    }
+    call(session, 'RENAME j k', 'ATOMIC.SETTLE r 0');
     expect([call(session, 'HGETALL k'), call(session, 'TTL k')]).toEqual(['a 1', '-1']);
   });
 
@@ -315,14 +320,6 @@ describe('the keys of locks', () => {
     }
   });
 
-  it('keeps what a plain reservation has spent, until the key is deleted', () => {
-    const session = new MemorySession();
-    call(session, 'ATOMIC.LOCK k ada 9000 PERMITS 2', 'ATOMIC.RESERVE r 9000 RELEASE k 1 2');
-    expect(call(session, 'ATOMIC.SETTLE r 1', 'ATOMIC.LOCK k bob 9000 PERMITS 2')).toBe('nil');
-    expect(call(session, 'ATOMIC.UNLOCK ada', 'ATOMIC.LOCK k bob 9000 PERMITS 2')).toBe('-ERR');
-    expect(call(session, 'DEL k', 'ATOMIC.LOCK k bob 9000 PERMITS 2')).toBe('2');
-  });
-
   it('raises the fencing numbers at a restore, but not a held lock', () => {
     const session = new MemorySession();
     call(session, 'ATOMIC.LOCK f ada 9000');
@@ -332,6 +329,7 @@ describe('the keys of locks', () => {
 
   it.each([
     ['SET k 0', 'ATOMIC.LOCK k t 9'],
+    ['ATOMIC.LOCK k t 9 PERMITS 2', 'ATOMIC.RESERVE r 9 RELEASE k 1 2'],
     ['SET k a', 'ATOMIC.LOCK k t 9'],
     ['ATOMIC.LOCK j t 9', 'ATOMIC.LOCK k t 9'],
     ['ATOMIC.LOCK k t 9 SHARED', 'ATOMIC.LOCK k t 9'],
@@ -359,11 +357,14 @@ describe('a renamed bucket', () => {
     }
   });
 
-  it.each(KINDS)('keeps its rate when it replaces the kind %s', (kind) => {
-    const session = sessionWith(kind);
-    call(session, TAKE_FIVE, 'RENAME j k', 'ATOMIC.SETTLE r 0');
-    expect(remainingAtHigherRate(session)).toBe('94');
-  });
+  it.each(['counter', 'text', 'hash'] as const)(
+    'keeps its rate when it replaces the kind %s',
+    (kind) => {
+      const session = sessionWith(kind);
+      call(session, TAKE_FIVE, 'RENAME j k', 'ATOMIC.SETTLE r 0');
+      expect(remainingAtHigherRate(session)).toBe('94');
+    },
+  );
 
   it('stays where it is if its rate does not fit beside a longer name', () => {
     const session = new MemorySession();

@@ -112,3 +112,12 @@ describe.each<[string, (command: string) => string]>([
     expect(session.state.hash()).toBe(hash);
   });
 });
+
+it.each([
+  'DEL k',
+  'MULTI\nINCR other\nDELIFEQ k 77\nEXEC',
+  `EVAL "if redis.call('GET', 'k') == '77' then return redis.call('DEL', 'k') end" 0`,
+])('names the rule and the remedy if it has taken over a lock: %s', (release) => {
+  const reply = sessionAfter('SET k 77 NX PX 600000').send(`${release}\n`).at(-1);
+  expect(reply).toMatch(/atomic admin delete_sequence.*Its rule has the prefix "k"/);
+});
