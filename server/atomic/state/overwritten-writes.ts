@@ -115,9 +115,11 @@ export class OverwrittenWrites {
     const modifiers = database | REPLACE_TTL;
     if (isRemoval) {
       // Deleting an absent key is not a write for WATCH, and leaves an expired record in the table.
-      // The first delete is for a rate or a counter with holds, which would reject the exchange.
-      const deletion = { type: 'delete', key, modifiers: database } as const;
-      return [deletion, { type: 'exchange', key, modifiers, value: 0n }, deletion];
+      // Without `ifAbsent`, a rate or a counter with holds would reject the exchange.
+      return [
+        { type: 'exchange', key, modifiers, value: 0n, ifAbsent: true },
+        { type: 'delete', key, modifiers: database },
+      ];
     }
     const ttlMs = this.#ttlMsAt(at);
     switch (kindOf(words, at, this.#environment.format)) {

@@ -35,10 +35,10 @@ it('sets a window in the same transaction', () => {
   expect(run('INCRBY k 5', 'ATOMIC.SETTLE a 0', 'GET k')).toBe('5');
 });
 
-it('does not follow a renamed key', () => {
+it('keeps its key from being renamed', () => {
   expect(
-    run('ATOMIC.RESERVE a 100 RELEASE k 3 5', 'RENAME k j', 'ATOMIC.SETTLE a 0', 'GET j'),
-  ).toBe('3');
+    run('ATOMIC.RESERVE a 100 RELEASE k 3 5', 'RENAME k j', 'ATOMIC.SETTLE a 2', 'GET k'),
+  ).toBe('2');
 });
 
 it('works in a script, which keeps the claim and sees an expiry at once', () => {

@@ -88,8 +88,8 @@ describe('a text', () => {
     );
   });
 
-  it('ends the claims of reservations on the counter that it replaces', () => {
-    run('ATOMIC.RESERVE r 1000 RELEASE k 3 9', 'SET k token');
+  it('is not changed by a reservation on a deleted counter with its key', () => {
+    run('ATOMIC.RESERVE r 1000 RELEASE k 3 9', 'DEL k', 'SET k token');
     expect(run('ATOMIC.SETTLE r 1', 'GET k')).toBe(bulk('token'));
   });
 
