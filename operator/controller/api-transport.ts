@@ -8,7 +8,15 @@ import {
   type KubeConfig,
   type RequestContext,
 } from '@kubernetes/client-node';
-import { fetch, type Dispatcher, type Response } from 'undici';
+import type { IncomingHttpHeaders } from 'node:http';
+import {
+  errors,
+  fetch,
+  getGlobalDispatcher,
+  interceptors,
+  type Dispatcher,
+  type Response,
+} from 'undici';
 import { ApiError } from './api-error.ts';
 
 const MILLISECONDS = 1_000;
@@ -51,6 +59,20 @@ export class ApiTransport {
       baseServer: this.#server(),
       httpApi: wrapHttpLibrary({ send: (context) => this.#send(context, timeoutMs) }),
     });
+  }
+
+  /**
+   * Returns the settings for the library's `Watch`, which discards the body and the headers of a refusal.
+   * With these settings, undici throws them first, and `watchErrorOf` reads them.
+   */
+  watchConfig(): KubeConfig {
+    const config = Object.create(this.#config) as KubeConfig;
+    config.applySecurityAuthentication = async (context) => {
+      await this.#authenticate(context);
+      const pool = context.getDispatcher() ?? getGlobalDispatcher();
+      context.setDispatcher(pool.compose(interceptors.responseError()));
+    };
+    return config;
   }
 
   /** Sends a request to any path, and returns its response. @throws ApiError on any failure. */
@@ -111,7 +133,8 @@ export class ApiTransport {
     }
     // The pool's client certificate may have expired.
     if (response.status === 401) this.#pool = undefined;
-    if (!response.ok) throw errorOf(response, where, bytes.toString('utf8'));
+    const retryAfter = response.headers.get('retry-after');
+    if (!response.ok) throw errorOf(where, response.status, retryAfter, bytes.toString('utf8'));
     return new ResponseContext(response.status, Object.fromEntries(response.headers), {
       text: () => Promise.resolve(bytes.toString('utf8')),
       binary: () => Promise.resolve(bytes),
@@ -138,6 +161,18 @@ export function causeText(error: unknown): string {
   return detail === '' ? message : detail;
 }
 
+/** Converts the error with which a watch of `path` has ended. */
+export function watchErrorOf(error: unknown, path: string): ApiError {
+  const where = `cannot watch ${path}`;
+  const { cause } = error as Partial<Error>;
+  if (!(cause instanceof errors.ResponseError)) {
+    return new ApiError(`${where}: ${causeText(error)}`, { code: 0, cause: error });
+  }
+  const { statusCode, headers, body } = cause;
+  const text = typeof body === 'string' ? body : JSON.stringify(body);
+  return errorOf(where, statusCode, (headers as IncomingHttpHeaders)['retry-after'], text);
+}
+
 async function bodyOf({ body }: Response, bytesMax: number): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
@@ -149,10 +184,10 @@ async function bodyOf({ body }: Response, bytesMax: number): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-function errorOf({ status, headers }: Response, where: string, text: string): ApiError {
+function errorOf(where: string, status: number, retryAfter: unknown, text: string): ApiError {
   const { message, reason } = statusOf(text);
-  const seconds = Number(headers.get('retry-after') ?? Number.NaN);
-  return new ApiError(`${where}: ${message}`, {
+  const seconds = Number(retryAfter ?? Number.NaN);
+  return new ApiError(`${where}: ${message || `HTTP status ${status}`}`, {
     code: status,
     reason,
     retryAfterMs: Number.isFinite(seconds) ? seconds * MILLISECONDS : undefined,

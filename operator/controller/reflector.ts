@@ -5,14 +5,12 @@ import { delay, type Clock, unlessAborted } from './clock.ts';
 import { keyText, type KubernetesObject, type ResourceType } from './kubernetes-object.ts';
 import type { Change, KeyedChange, ObjectStore } from './object-store.ts';
 
-const WATCH_SECONDS_MIN = 290;
-const WATCH_SECONDS_MAX = 590;
 const BACKOFF_MIN_MS = 800;
 const BACKOFF_MAX_MS = 30_000;
 /** A watch that ends sooner than this without an event counts as a failure, whatever its status. */
 const SHORT_WATCH_MS = 1_000;
-const STALL_FACTOR = 1.5;
-const SILENCE_FACTOR = 3;
+/** The liveness probe fails after this long without contact. A short outage must not restart the operator. */
+const SILENCE_MAX_MS = 900_000;
 
 export type ReflectorMetrics = {
   listed(): void;
@@ -50,7 +48,6 @@ export class Reflector<T extends KubernetesObject> {
   #failures = 0;
   #isRunning = false;
   #contactAt: number;
-  #watchTimeoutMs = WATCH_SECONDS_MAX * 1000;
 
   constructor(options: ReflectorOptions<T>) {
     this.name = options.type.plural;
@@ -72,7 +69,7 @@ export class Reflector<T extends KubernetesObject> {
   /** Returns why this reflector may be missing changes, or undefined if it is healthy. */
   problem(): string | undefined {
     const silentMs = this.lastContactMs();
-    if (silentMs <= SILENCE_FACTOR * this.#watchTimeoutMs) return undefined;
+    if (silentMs <= SILENCE_MAX_MS) return undefined;
     return `no contact with the API server about ${this.name} for ${Math.round(silentMs / 1000)} s`;
   }
 
@@ -112,36 +109,16 @@ export class Reflector<T extends KubernetesObject> {
     return list.resourceVersion;
   }
 
-  async #watch(resourceVersion: string, outer: AbortSignal): Promise<void> {
-    const { api, type, namespace, labelSelector, random } = this.#options;
-    const range = WATCH_SECONDS_MAX - WATCH_SECONDS_MIN + 1;
-    const timeoutSeconds = WATCH_SECONDS_MIN + Math.floor(random() * range);
-    this.#watchTimeoutMs = timeoutSeconds * 1000;
+  async #watch(resourceVersion: string, signal: AbortSignal): Promise<void> {
+    const { api, type, namespace, labelSelector } = this.#options;
     const startedAt = this.#clock.now();
-    const stall = new AbortController();
-    const startStallTimer = (): (() => void) =>
-      this.#clock.after(STALL_FACTOR * this.#watchTimeoutMs, () => {
-        stall.abort();
-      });
-    let stopStallTimer = startStallTimer();
-    const signal = AbortSignal.any([outer, stall.signal]);
+    const watch = { namespace, labelSelector, resourceVersion, signal };
     let events = 0;
-    try {
-      const watch = { namespace, labelSelector, resourceVersion, timeoutSeconds, signal };
-      for await (const event of api.watch(type, watch)) {
-        events++;
-        stopStallTimer();
-        stopStallTimer = startStallTimer();
-        this.#handleEvent(event);
-      }
-    } catch (error) {
-      if (stall.signal.aborted) throw new Error('the watch stalled', { cause: error });
-      throw error;
-    } finally {
-      stopStallTimer();
+    for await (const event of api.watch(type, watch)) {
+      events++;
+      this.#handleEvent(event);
     }
-    if (outer.aborted) return;
-    if (stall.signal.aborted) throw new Error('the watch stalled');
+    if (signal.aborted) return;
     this.#contactAt = this.#clock.now();
     if (events > 0) return;
     if (this.#clock.now() - startedAt < SHORT_WATCH_MS)

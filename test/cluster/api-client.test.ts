@@ -1,4 +1,4 @@
-// Tests, on a real API server, each behavior of client-node that ADR 16 works around.
+// Tests, on a real API server, the behaviors of client-node that ADR 16 works around.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { KubeConfig } from '@kubernetes/client-node';
 import { once } from 'node:events';
@@ -65,7 +65,7 @@ async function proxiedClient() {
 
 function watchOf(api: ApiClient, resourceVersion: string, type = CONFIG_MAPS) {
   const { signal } = new AbortController();
-  return api.watch(type, { namespace, resourceVersion, timeoutSeconds: 300, signal });
+  return api.watch(type, { namespace, resourceVersion, signal });
 }
 
 async function firstOf(events: AsyncIterable<WatchEvent>): Promise<WatchEvent | undefined> {
@@ -157,10 +157,11 @@ describe('requests', () => {
 });
 
 describe('a watch', () => {
-  it('has the status of a refusal', async () => {
+  it('has the status and the cause of a refusal', async () => {
     await expect(firstOf(watchOf(server.connect('nobody'), '0'))).rejects.toMatchObject({
       code: 403,
-      message: `cannot watch ${pathOf(CONFIG_MAPS, namespace)}: Forbidden`,
+      reason: 'Forbidden',
+      message: expect.stringContaining('User "nobody" cannot watch resource "configmaps"'),
     });
   });
 

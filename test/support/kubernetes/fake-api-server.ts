@@ -24,7 +24,8 @@ import { mustBeNewest, mustHold, mustNotExpect, rejection } from './precondition
 import { isSelected } from './selection.ts';
 import { effective } from './subresource.ts';
 
-const MILLISECONDS = 1_000;
+/** Much longer than a real watch, so that renewals do not slow down the simulated hours. */
+const WATCH_MS = 300_000;
 const PODS: ResourceType = { group: '', version: 'v1', plural: 'pods', kind: 'Pod' };
 
 /** A kind that the fake serves. */
@@ -224,19 +225,17 @@ export class FakeApiServer implements KubernetesApi {
     type: ResourceType,
     options: ListOptions & {
       readonly resourceVersion: string;
-      readonly timeoutSeconds: number;
       readonly signal: AbortSignal;
     },
   ): AsyncIterable<WatchEvent> {
-    const { resourceVersion, timeoutSeconds, signal } = options;
+    const { resourceVersion, signal } = options;
     const watch = await this.#serve({ verb: 'watch', type }, () => {
       if (Number(resourceVersion) < this.#compactedAt) {
         throw rejection(410, 'Expired', `too old resource version: ${resourceVersion}`);
       }
       return this.#open(this.#kindOf(type), options);
     });
-    const timeoutMs = timeoutSeconds * MILLISECONDS;
-    const cancel = this.#options.clock.after(timeoutMs, () => {
+    const cancel = this.#options.clock.after(WATCH_MS, () => {
       watch.end();
     });
     const abort = (): void => {

@@ -212,7 +212,7 @@ describe('server-side apply of the fake', () => {
 describe('watches of the fake', () => {
   async function follow(server: FakeApiServer, resourceVersion: string): Promise<string[]> {
     const signal = new AbortController().signal;
-    const options = { resourceVersion, timeoutSeconds: 300, signal, labelSelector: 'app=x' };
+    const options = { resourceVersion, signal, labelSelector: 'app=x' };
     const seen: string[] = [];
     const record = ({ type, object }: WatchEvent): void => {
       seen.push(`${type} ${object.metadata.name} ${object.metadata.resourceVersion ?? ''}`);

@@ -69,26 +69,12 @@ describe('Reflector', () => {
 
   it('resumes from its last version when a watch times out', async () => {
     const { clock, server, changes, requests } = await setUp();
-    await clock.advance(290_000);
+    await clock.advance(300_000);
     server.put(WIDGETS, widget('b'));
     await settled();
-    expect(requests).toEqual(['0 list', '0 watch', '290000 watch']);
+    expect(requests).toEqual(['0 list', '0 watch', '300000 watch']);
     expect(changes).toEqual(['demo/a - 2', 'demo/b - 3']);
   });
-
-  it.each([
-    { random: 0, seconds: 290 },
-    { random: 0.999999, seconds: 590 },
-  ])(
-    'keeps a watch open for $seconds s when the random value is $random',
-    async ({ random, seconds }) => {
-      const { clock, requests } = await setUp({ random });
-      await clock.advance(seconds * 1000 - 1);
-      expect(requests).toHaveLength(2);
-      await clock.advance(1);
-      expect(requests).toHaveLength(3);
-    },
-  );
 
   it('does not relist when a bookmark moved it past the compacted versions', async () => {
     const { clock, server, requests } = await setUp();
@@ -96,8 +82,8 @@ describe('Reflector', () => {
     server.bookmark(WIDGETS);
     await settled();
     server.compact();
-    await clock.advance(290_000);
-    expect(requests).toEqual(['0 list', '0 watch', '290000 watch']);
+    await clock.advance(300_000);
+    expect(requests).toEqual(['0 list', '0 watch', '300000 watch']);
   });
 
   it('stores only objects that match its namespace and label selector', async () => {
@@ -223,20 +209,6 @@ describe('Reflector, on failures,', () => {
     expect(requests.at(-1)).toBe('800 watch');
   });
 
-  it('aborts a watch that neither delivers nor ends', async () => {
-    const silent = new FakeApiServer({ clock: new FakeClock(), kinds: RUNTIME_KINDS });
-    const { clock, logger, stop, running } = await setUp({ options: { api: silent } });
-    await clock.advance(434_999);
-    expect(silent.openWatches).toBe(1);
-    await clock.advance(1);
-    expect(silent.openWatches).toBe(0);
-    expect(logger.lines.at(-1)?.fields['error']).toContain('stalled');
-    await clock.advance(800);
-    expect(silent.openWatches).toBe(1);
-    stop.abort();
-    await running;
-  });
-
   it('keeps a watch that delivers, however long the server leaves it open', async () => {
     const frozen = new FakeApiServer({ clock: new FakeClock(), kinds: RUNTIME_KINDS });
     const { clock, reflector } = await setUp({ options: { api: frozen } });
@@ -286,10 +258,10 @@ describe('the health of a Reflector', () => {
     expect(reflector.lastContactMs()).toBe(0);
     isDown = true;
     server.endWatches(WIDGETS, BROKEN);
-    await clock.advance(3 * 290_000);
+    await clock.advance(900_000);
     expect(reflector.problem()).toBeUndefined();
     await clock.advance(1);
-    expect(reflector.problem()).toBe('no contact with the API server about widgets for 870 s');
+    expect(reflector.problem()).toBe('no contact with the API server about widgets for 900 s');
     isDown = false;
     await clock.advance(30_000);
     server.bookmark(WIDGETS);
