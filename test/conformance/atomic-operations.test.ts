@@ -1,11 +1,14 @@
 import { Client, credentials, status, type ServiceError } from '@grpc/grpc-js';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import { INT64_MAX, type Operation } from '../../common/counters/operation.ts';
 import { DONE, MEMORY_FULL, NOT_APPLIED, resultAt } from '../../common/counters/results.ts';
 import { encodeRows } from '../../common/counters/row-writer.ts';
+import type { WriteCall } from '../../common/counters/service.ts';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
+import { collectGarbage } from '../support/collect-garbage.ts';
 import { AtomicGrpc, called, failureOf } from '../support/counters/atomic-grpc.ts';
 
 const { OUTCOME_NOT_PROPOSED } = api.OutcomeDetail_Outcome;
@@ -249,3 +252,23 @@ describe('a full memory budget', () => {
     expect(metadata.get('grpc-retry-pushback-ms')).toEqual(['-1']);
   });
 });
+
+it.each(['transaction', 'batch'] as const)(
+  'a %s does not keep its decoded messages until the commit',
+  async (method) => {
+    const decode = jest.spyOn(api.Operation, 'decode');
+    const held = Promise.withResolvers<[string, WriteCall]>();
+    jest.spyOn(rig.core, 'write').mockImplementationOnce((...args) => held.resolve(args));
+    const request = { operations: [adding({ name: 'a' })], requestId: '' };
+    const response = called<unknown>((done) => rig.atomic[method](request, done));
+    const write = await held.promise;
+    const decoded = decode.mock.results.map(({ value }) => new WeakRef(value as api.Operation));
+    decode.mockRestore();
+    await setImmediate();
+    collectGarbage();
+    const kept = decoded.map((operation) => operation.deref());
+    rig.core.write(...write);
+    expect(await response).toMatchObject({ results: [{ response: { add: { value: 1n } } }] });
+    expect(kept).toEqual([undefined]);
+  },
+);
