@@ -2,7 +2,9 @@
 import { expect, it } from '@jest/globals';
 import { cpSync, rmSync } from 'node:fs';
 import { MembershipClient, connect } from '../../client/index.ts';
+import { AtomicServiceService, BatchRequest } from '../../proto/gen/atomic/v1/atomic.ts';
 import { budget } from '../support/budget.ts';
+import { MemberCaller } from '../support/mixed-versions/member-caller.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
@@ -33,6 +35,21 @@ async function startGroup(resources: AsyncDisposableStack, size: number, rules =
   };
   await grantRange();
   return { cluster, members, client, grantRange };
+}
+
+/** Sends a Batch call, and resolves to the value or the reason of failure of each operation. */
+async function batch(member: MemberCaller, ...steps: (readonly ['add' | 'get', string])[]) {
+  const request = BatchRequest.create({
+    operations: steps.map(([type, name]) => ({
+      request: type === 'add' ? { $case: type, add: { name } } : { $case: type, get: { name } },
+    })),
+  });
+  const { results } = await member.call(AtomicServiceService.batch, request);
+  return results.map(({ response }) => {
+    if (response?.$case === 'add') return response.add.value;
+    if (response?.$case === 'get') return response.get.value;
+    return response?.$case === 'failure' ? response.failure.reason : response;
+  });
 }
 
 function copyVolumes(cluster: ClusterProcess): void {
@@ -126,6 +143,8 @@ it('serves all but the sequences while one member is down and another has restar
   const redis = await connectRedis();
   const callers = await Promise.all(draws.map(connectRedis));
   const replies = Promise.all(callers.map((caller, at) => caller.call(...(draws[at] ?? []))));
+  const member = resources.use(new MemberCaller(survivor));
+  const batched = batch(member, ['add', 'visits'], ['add', 'orders'], ['add', 'visits']);
   // The client merges these calls into one batch. The first one ends with the verdict.
   let hasVerdict = false;
   const drawn = Promise.allSettled([client.add('orders')]).finally(() => (hasVerdict = true));
@@ -142,10 +161,13 @@ it('serves all but the sequences while one member is down and another has restar
     expect((await redis.call(...command)).trimEnd()).toBe(reply);
   }
   expect((await client.add('views')).value).toBe(4n);
+  // A Batch that draws waits as a whole. One that only reads the sequence passes it.
+  expect(await batch(member, ['add', 'visits'], ['get', 'orders'])).toEqual([1n, 0n]);
   expect(hasVerdict).toBe(false);
 
   for (const reply of await replies) expect(reply).toMatch(/^-ERR not applied/);
   expect(await drawn).toMatchObject([{ reason: { code: 'rangeExhausted' } }]);
+  expect(await batched).toEqual([2n, 'RANGE_EXHAUSTED', 3n]);
   await grantRange();
   expect((await granted).fence).toBe(BigInt(RULE.step + 1));
 });

@@ -8,12 +8,14 @@ import { MEMBER_METADATA } from '../../common/grpc/call-metadata.ts';
 import { RELAY_METADATA } from '../../common/grpc/unary-call.ts';
 import { KEYSPACE_METADATA, KEYSPACES_MAX } from '../../common/model/keyspace.ts';
 import { SECRET_METADATA } from '../../common/security/secret-file.ts';
+import { AtomicServiceService, BatchRequest } from '../../proto/gen/atomic/v1/atomic.ts';
 import { WatchServiceService, type WatchCallsResponse } from '../../proto/gen/atomic/v1/watch.ts';
 import {
   addressOf,
   GROUP,
   lastReply,
   logIn,
+  MemberCaller,
   PASSWORD,
   SECRET,
   urlOf,
@@ -154,6 +156,33 @@ it('reports the keys of transactions and scripts, and no values or tokens', asyn
   await lock[Symbol.asyncDispose]();
   const keys = (await watcher.calls()).map(({ key }) => key).filter((key) => key !== '');
   expect([...new Set(keys)].sort()).toEqual(['t:1', 't:2', 't:3', 't:4', 't:5']);
+});
+
+it('reports each operation of a Batch once, with its own key and outcome', async () => {
+  await redis(0, 'shop', 'SET batch:text words');
+  using watcher = await watch(as('reader'), 'batch:');
+  const request = BatchRequest.create({
+    operations: [
+      { request: { $case: 'add', add: { name: 'batch:bounded', max: 0n } } },
+      { request: { $case: 'add', add: { name: 'batch:text' } } },
+      { request: { $case: 'add', add: { name: 'unwatched' } } },
+      { request: { $case: 'add', add: { name: 'batch:counter' } } },
+      { request: { $case: 'get', get: { name: 'batch:counter' } } },
+    ],
+  });
+  for (const member of MEMBERS) {
+    using caller = new MemberCaller(cluster.server(member));
+    await caller.call(AtomicServiceService.batch, request, { user: 'shop' });
+  }
+  const calls = await watcher.calls();
+  for (const at of MEMBERS) {
+    expect(calls.filter(({ member }) => member === address(at))).toMatchObject([
+      { user: 'shop', operation: 'add', key: 'batch:bounded', outcome: 'denied' },
+      { user: 'shop', operation: 'add', key: 'batch:text', outcome: 'invalid' },
+      { user: 'shop', operation: 'add', key: 'batch:counter', outcome: 'ok' },
+      { user: 'shop', operation: 'get', key: 'batch:counter', outcome: 'ok' },
+    ]);
+  }
 });
 
 it.each([
