@@ -12,6 +12,7 @@ import {
   type ServerDuplexStream,
   type StatusObject,
 } from '@grpc/grpc-js';
+import { AtomicServiceService } from '../../../../../../proto/gen/atomic/v1/atomic.ts';
 import { GrpcPort } from '../../../../../../server/ports/grpc/listener/grpc-port.ts';
 import { CallerMemory } from '../../../../../../server/ports/resources/caller-memory.ts';
 import { systemClock } from '../../../../../../server/raft/clock/clock.ts';
@@ -168,6 +169,25 @@ describe('a stream', () => {
     await until(() => cancelledStreams > cancelledBefore, 'the handler is notified');
     session.destroy();
   });
+});
+
+it.each([
+  { path: STREAM.path, kib: 10 },
+  { path: AtomicServiceService.session.path, kib: 4 },
+])('counts an open stream of $path as $kib KiB', async ({ path, kib }) => {
+  const memory = new CallerMemory();
+  const counting = new GrpcPort({ clock: systemClock, memory });
+  const opened = Promise.withResolvers();
+  counting.addService({ stream: { ...STREAM, path } }, { stream: opened.resolve });
+  const session = openHttp2({ port: await counting.listen('127.0.0.1', 0) });
+  const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
+  session.request(headers).on('error', () => undefined);
+  await opened.promise;
+  memory.check();
+  const { usedBytes } = memory;
+  session.destroy();
+  await counting.close(0);
+  expect(Math.floor(usedBytes / 1_024)).toBe(kib);
 });
 
 it('counts cancelled calls until their handlers have completed', async () => {
