@@ -65,11 +65,11 @@ const KEYS: Record<string, { steps: Sample[]; name?: string; hasRule?: true }> =
   'rate with a reservation': { steps: [THROTTLE, { type: 'add', delta: -2n }, HOLD] },
 };
 
-/** The titles are those of the reference. A new operation does not compile until it has a sample. */
+/** The titles are those of the reference, which omits the internal ones. A new operation does not compile until it has a sample. */
 const OPERATIONS: Record<Exclude<RowType, 'hold' | 'settlement'>, Record<string, Sample>> = {
   get: { '`get`, `GET`': { type: 'get' } },
   memoryUsage: { '`MEMORY USAGE`': { type: 'memoryUsage' } },
-  count: { '`DBSIZE`': { type: 'count' } },
+  count: { 'internal: `DBSIZE`': { type: 'count' } },
   add: {
     '`add`, `INCR`': { type: 'add', delta: 1n },
     '`add` of a negative amount, `DECR`': { type: 'add', delta: -1n },
@@ -79,9 +79,15 @@ const OPERATIONS: Record<Exclude<RowType, 'hold' | 'settlement'>, Record<string,
   },
   exchange: {
     '`exchange`': set(7n),
-    '`exchange` for 0': set(0n),
-    '`exchange` with `ifAbsent`, `SETNX`': { type: 'exchange', value: 7n, ifAbsent: true },
-    '`SET NX PX`': { type: 'exchange', value: 7n, ifAbsent: true, ttlMs: 9_000 },
+    'internal: `exchange` for 0': set(0n),
+    '`create`, `exchange` with `ifAbsent`': { type: 'exchange', value: 7n, ifAbsent: true },
+    '`SET NX PX`': {
+      type: 'exchange',
+      value: 7n,
+      ifAbsent: true,
+      ttlMs: 9_000,
+      modifiers: REPLACE_TTL,
+    },
     '`SET` of a number': { type: 'exchange', value: 7n, modifiers: REPLACE_TTL },
     '`SET` of a text': TEXT,
     '`SET XX KEEPTTL`': { type: 'exchange', value: 7n, modifiers: IF_EXISTS },
