@@ -71,10 +71,7 @@ export interface ActivitySample {
     | undefined;
   /** The longest event loop delay in the interval, in milliseconds. */
   loopDelayMaxMs: number;
-  /**
-   * A summary of the calls that this server received, in all keyspaces. Servers up to 0.4.0 omit
-   * it.
-   */
+  /** A summary of the calls that this server received, in all keyspaces. */
   calls?:
     | CallSummary
     | undefined;
