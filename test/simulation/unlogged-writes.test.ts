@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { RowOperation } from '../../common/counters/operation.ts';
+import { IF_LATER } from '../../common/counters/rows.ts';
 import { isUnloggedWrite, SEARCHED_MS } from './checkers/unlogged-writes.ts';
 import { KeysModel } from './model/keys-model.ts';
 
@@ -20,7 +21,6 @@ function isExplained(
   valueError = 0n,
 ): boolean {
   const keys = new KeysModel();
-  keys.isUpgraded = true;
   keys.execute({ operations: [THROTTLE, THROTTLE], transaction: false });
   const committed = keys.copy();
   keys.stamp(aheadMs);
@@ -41,6 +41,11 @@ it('rejects a transaction that has taken from the refilled bucket', () => {
 
 it('accepts a failed transaction that reports a bucket which it has created', () => {
   expect(isExplained([{ ...THROTTLE, key: REJECTED.key }, REJECTED], 600)).toBe(true);
+});
+
+it('accepts that a rate rejects a TTL which has become the later one since the last stamp', () => {
+  const expire = { type: 'expire', key: THROTTLE.key, ttlMs: 700, modifiers: IF_LATER } as const;
+  expect(isExplained([expire], 600)).toBe(true);
 });
 
 const SLOWER = { ...THROTTLE, periodMs: 3_000, burst: 3n };

@@ -1,10 +1,9 @@
 import { expiresAtOf, valueOf } from '../../support/linearizability/counter-model.ts';
-import { DONE, HOLDS_HASH, HOLDS_TEXT, type Result } from '../../../common/counters/results.ts';
+import type { Result } from '../../../common/counters/results.ts';
 import type { CounterPage } from '../../../common/counters/service.ts';
 import { describe, identityOf, isUnique, type Write } from '../clients/write-identity.ts';
-import type { KeysModel } from '../model/keys-model.ts';
+import { ABSENT_KEY, type KeysModel, type SeenKey } from '../model/keys-model.ts';
 import { databaseAt, keyAt, placeIn, USED_DATABASES, type Place } from '../model/place.ts';
-import type { Stored } from '../model/row-transition.ts';
 import type { Execution } from '../model/service-model.ts';
 import { ProcedureHistory } from '../procedures/history.ts';
 import type { Content } from '../procedures/procedure.ts';
@@ -19,13 +18,9 @@ import { UnlockedTokens } from '../locks/unlocked-tokens.ts';
 type CompletedWrite = Write & { readonly requestId?: string | undefined };
 
 /** The state of a key from the log index `from` on, at which the group time was `timeMs`. */
-type Version = {
-  readonly from: number;
-  readonly timeMs: number;
-  readonly state: Stored | undefined;
-};
+type Version = SeenKey & { readonly from: number; readonly timeMs: number };
 
-const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
+const NEVER_WRITTEN: Version = { ...ABSENT_KEY, from: 0, timeMs: 0 };
 
 /**
  * The states that the model of one keyspace has had. Checks that each response matches the model
@@ -56,8 +51,8 @@ export class KeyspaceHistory {
       const size = keys.sizeOf(database);
       if (size !== sizes.at(-1)?.size) sizes.push({ from: index, size });
     }
-    for (const [key, state] of keys.takeChanges()) {
-      append(this.#versions, key, { from: index, timeMs, state });
+    for (const [key, seen] of keys.takeChanges()) {
+      append(this.#versions, key, { ...seen, from: index, timeMs });
     }
   }
 
@@ -131,11 +126,18 @@ export class KeyspaceHistory {
     counters: CounterPage['counters'],
     span: Span,
   ): void {
-    for (const { name, value, ttlMs, isText, isHash } of counters) {
+    for (const listed of counters) {
+      const { name, kind } = listed;
       check(name.startsWith(prefix), 'list', () => `a scan of "${prefix}" returned ${name}`);
       if (name === `${CANARY.key}`) continue;
-      const status = isText ? statusOfBytes(isHash) : DONE;
-      this.readCompleted(placeIn(database, name), { status, exists: true, value, ttlMs }, span);
+      const versions = this.#versionsIn(placeIn(database, name), span);
+      check(
+        versions.some((one) => one.kind === kind && hasState(one, { ...listed, exists: true })),
+        'read safety',
+        () =>
+          `a scan between ${span.calledAfter} and ${span.returnedAt} returned ` +
+          `${describe(listed)}; the model has ${describe(versions)}`,
+      );
     }
     for (const key of this.#versions.keys()) {
       const mustAppear =
@@ -195,13 +197,15 @@ function append<Name, Value>(lists: Map<Name, Value[]>, name: Name, value: Value
   else list.push(value);
 }
 
-function statusOfBytes(isHash = false): number {
-  return isHash ? HOLDS_HASH : HOLDS_TEXT;
+function isVersion(version: Version, result: Result): boolean {
+  return version.status === result.status && hasState(version, result);
 }
 
 /** The remaining TTL depends on when the key was read, so only its limits are known. */
-function isVersion({ state, timeMs }: Version, { status, value, exists, ttlMs }: Result): boolean {
-  if (status !== (state?.text === undefined ? DONE : statusOfBytes(state.isHash))) return false;
+function hasState(
+  { state, timeMs }: Version,
+  { value, exists, ttlMs }: Omit<Result, 'status'>,
+): boolean {
   if (value !== valueOf(state) || exists !== (state !== undefined)) return false;
   const remainingMaxMs = expiresAtOf(state) - timeMs;
   if (ttlMs === undefined) return remainingMaxMs === Infinity;

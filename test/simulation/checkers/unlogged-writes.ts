@@ -1,9 +1,11 @@
-import { NOT_APPLIED, type Result } from '../../../common/counters/results.ts';
+import { NOT_APPLIED, NOT_FOR_RATE, type Result } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
+import { IF_LATER } from '../../../common/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
 import type { KeysModel } from '../model/keys-model.ts';
 import { behindWaiters } from '../model/lock-rules.ts';
+import { hasModifier } from '../model/row-transition.ts';
 
 /** How far ahead of the last stamp the leader's time is searched, if the results do not show it. */
 export const SEARCHED_MS = 10_000;
@@ -36,9 +38,14 @@ function isExplained(
   searchedMs: number,
 ): boolean {
   const possible: KeysModel[] = [];
+  // A rate rejects such a row only once its condition holds, which depends on the remaining TTL.
+  const dependsOnTtl = write.operations.some(
+    (row, at) => hasModifier(row, IF_LATER) && results[at]?.status === NOT_FOR_RATE,
+  );
   for (const keys of states) {
     const atStamp = keys.copy().execute(write);
-    if (atStamp.hasChanged || !hasSameOutcome(write, atStamp.results, results)) continue;
+    const isSame = !atStamp.hasChanged && hasSameOutcome(write, atStamp.results, results);
+    if (!isSame && !dependsOnTtl) continue;
     const estimates = estimatesOfAheadMs(atStamp.results, results);
     if (estimates.some((aheadMs) => hasResults(keys, aheadMs, write, results))) return true;
     possible.push(keys);

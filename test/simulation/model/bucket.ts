@@ -22,7 +22,7 @@ const NANOS_PER_MS = 1_000_000n;
 const DEBT_MS_MAX = 36_525n * 86_400_000n;
 
 /** A bucket's key expires in the millisecond in which the bucket becomes full. */
-export function isBucket({ value, expiresAt }: Bucket): boolean {
+export function expiresAtItsValue({ value, expiresAt }: Bucket): boolean {
   if (expiresAt === Infinity) return false;
   const earlyNs = BigInt(expiresAt) * NANOS_PER_MS - value;
   return earlyNs >= 0n && earlyNs < NANOS_PER_MS;

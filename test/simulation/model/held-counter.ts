@@ -20,7 +20,7 @@ export type HeldCounter = {
   readonly isLock?: boolean | undefined;
   /** Only if the last write was a throttle whose rate must not drift. */
   readonly fullAt?: FullAt | undefined;
-  /** The rate of a bucket, which lasts until a write changes more than the key's TTL. */
+  /** The rate of a bucket. In format 7, it stays in a key whose TTL is changed. */
   readonly rate?: Rate | undefined;
   readonly text?: string | undefined;
   readonly isHash?: boolean | undefined;

@@ -5,10 +5,12 @@ import {
   type KeyState,
 } from '../../support/linearizability/counter-model.ts';
 import type { PlainOperation } from '../../../server/cli/load/history.ts';
+import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
+  HAS_RESERVATIONS,
   HOLDS_HASH,
   HOLDS_TEXT,
   MEMORY_FULL,
@@ -16,14 +18,22 @@ import {
   NOT_A_COUNTER,
   NOT_APPLIED,
   NOT_FOR_HASH,
+  NOT_FOR_RATE,
   OVERFLOW,
   USED_BY_LOCKS,
   type Result,
 } from '../../../common/counters/results.ts';
 import { LINKED } from '../../../common/counters/rows.ts';
 import { describe, type Write } from '../clients/write-identity.ts';
-import { atFasterRate, debtOf, isBucket, taken, type Bucket } from './bucket.ts';
+import { atFasterRate, debtOf, taken, type Bucket } from './bucket.ts';
 import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';
+import {
+  kindOf,
+  statusOfGet,
+  STRICT_FORMAT,
+  strictRejection,
+  type ModelKind,
+} from './kind-rules.ts';
 import {
   GENERATION_BYTES,
   keyBytes,
@@ -66,19 +76,29 @@ type Outcome = { readonly status: number; readonly position?: number };
 /** A list of all writes, newest first, which the copies of a model share. */
 type Writes = { readonly place: Place; readonly earlier: Writes } | undefined;
 
-const UNDO_LINKED: ReadonlySet<number | undefined> = new Set([
+/** A key as reads see it. The format version decides its kind and the status of a get. */
+export type SeenKey = {
+  readonly state: Stored | undefined;
+  readonly kind: ModelKind;
+  readonly status: number;
+};
+
+export const ABSENT_KEY: SeenKey = { state: undefined, kind: 'counter', status: DONE };
+
+/** The statuses with which a limit or a rule rejects a write. */
+export const REJECTED: ReadonlySet<number> = new Set([
   MEMORY_FULL,
-  HOLDS_HASH,
-  HOLDS_TEXT,
   USED_BY_LOCKS,
+  NOT_FOR_RATE,
+  HAS_RESERVATIONS,
 ]);
+
+const UNDO_LINKED: ReadonlySet<number | undefined> = new Set([...REJECTED, HOLDS_HASH, HOLDS_TEXT]);
 
 const STATUSES = {
   notApplied: NOT_APPLIED,
   overflow: OVERFLOW,
-  holdsText: HOLDS_TEXT,
   notACounter: NOT_A_COUNTER,
-  holdsHash: HOLDS_HASH,
   notForHash: NOT_FOR_HASH,
 };
 
@@ -87,8 +107,8 @@ const STATUSES = {
  */
 export class KeysModel {
   budgetBytes = Infinity;
-  /** Without it, neither settlements nor the rates of buckets are stored, and the fence is an ordinary key. */
-  isUpgraded = false;
+  /** The format version by which writes are executed. */
+  format: number = NEWEST_FORMAT;
   requestWindowMs = 0;
   #settlements = new SettlementsModel();
   #timeMs = 0;
@@ -97,7 +117,7 @@ export class KeysModel {
   #reservations: ReadonlyMap<Place, Reservation> = new Map();
   #writes: Writes;
   /** The states that `takeChanges` has reported. */
-  readonly #reported = new Map<Place, Stored | undefined>();
+  readonly #reported = new Map<Place, SeenKey>();
 
   get timeMs(): number {
     return this.#timeMs;
@@ -135,7 +155,7 @@ export class KeysModel {
     copy.#writes = this.#writes;
     copy.#reservations = this.#reservations;
     copy.#settlements = this.#settlements;
-    copy.isUpgraded = this.isUpgraded;
+    copy.format = this.format;
     copy.requestWindowMs = this.requestWindowMs;
     return copy;
   }
@@ -212,14 +232,27 @@ export class KeysModel {
     }
   }
 
-  /** Returns the keys that were written or have expired since the previous call. */
-  takeChanges(): (readonly [Place, Stored | undefined])[] {
+  /** Returns the keys that were written, have expired or read differently since the previous call. */
+  takeChanges(): (readonly [Place, SeenKey])[] {
     const keys = new Set([...this.#reported.keys(), ...this.#stored.keys()]);
     const changes = [...keys]
-      .map((key) => [key, this.#live(key)] as const)
-      .filter(([key, state]) => state !== this.#reported.get(key));
-    for (const [key, state] of changes) this.#reported.set(key, state);
+      .map((key) => [key, this.#seen(key)] as const)
+      .filter(([key, { state, kind, status }]) => {
+        const reported = this.#reported.get(key) ?? ABSENT_KEY;
+        return state !== reported.state || kind !== reported.kind || status !== reported.status;
+      });
+    for (const [key, seen] of changes) this.#reported.set(key, seen);
     return changes;
+  }
+
+  get #isStrict(): boolean {
+    return this.format >= STRICT_FORMAT;
+  }
+
+  #seen(place: Place): SeenKey {
+    const state = this.#live(place);
+    const kind = kindOf(state, this.format);
+    return { state, kind, status: statusOfGet(kind, this.format) };
   }
 
   /** Returns a function that restores the present state. */
@@ -260,22 +293,22 @@ export class KeysModel {
   #applyOnKey(row: Row<PlainOperation['type'] | 'throttle'>): Result {
     const place = placeOf(row);
     const before = this.#live(place);
+    if (row.type === 'get') return this.#resultOf(this.#seen(place).status, before);
     const isAccepted =
       before?.isLock === true
         ? lockAccepts(before, row, this.#timeMs)
-        : !this.#isFence(place) || fenceAccepts(valueOf(before), row);
-    if (row.type !== 'get' && !isAccepted) return this.#resultOf(USED_BY_LOCKS, before);
+        : place !== FENCE_PLACE || fenceAccepts(valueOf(before), row);
+    if (!isAccepted) return this.#resultOf(USED_BY_LOCKS, before);
     return row.type === 'throttle' ? this.#report(this.#throttle(row), row) : this.#applyPlain(row);
-  }
-
-  #isFence(place: Place): boolean {
-    return this.isUpgraded && place === FENCE_PLACE;
   }
 
   #applyPlain(operation: Row<PlainOperation['type']>): Result {
     const { type } = operation;
     const place = placeOf(operation);
     const before = this.#live(place);
+    const rejection =
+      this.#isStrict && before ? strictRejection(before, operation, this.#timeMs) : undefined;
+    if (rejection !== undefined) return this.#resultOf(rejection, before);
     const next = rowTransition(before, operation, this.#timeMs);
     if (next.type !== 'applied') return this.#resultOf(STATUSES[next.type], before);
     const { after } = next;
@@ -285,7 +318,8 @@ export class KeysModel {
     } else if (after !== before) {
       if (!this.#fits(place, { text: after.text })) return this.#resultOf(MEMORY_FULL, before);
       const counter = written(after, changesInPlace ? before : undefined);
-      this.#stored.set(place, { ...counter, rate: rateAfter(type, before) });
+      const rate = type === 'expire' && !this.#isStrict ? before?.rate : undefined;
+      this.#stored.set(place, { ...counter, rate });
     }
     const result = this.#resultOf(DONE, changesInPlace ? after : before);
     return isSaturating(operation) ? { ...result, value: valueOf(before) } : result;
@@ -295,7 +329,8 @@ export class KeysModel {
     const place = placeOf(row);
     const before = this.#live(place);
     if (before?.text !== undefined) return notACounter(before);
-    if (before !== undefined && (before.holds.length > 0 || !isBucket(before))) return MISMATCH;
+    if (before !== undefined && (before.holds.length > 0 || kindOf(before, this.format) !== 'rate'))
+      return MISMATCH;
     if (row.cost === 0n) return DONE;
     const after = taken(before, row, this.#timeMs);
     if (after === undefined) {
@@ -309,11 +344,10 @@ export class KeysModel {
   }
 
   #storeBucket(place: Place, after: Bucket): number {
-    const desired = this.isUpgraded ? after.rate : undefined;
-    const fits = this.#fits(place, { rate: desired });
-    // A key that already has a record does without its rate.
-    if (!fits && !this.#stored.has(place)) return MEMORY_FULL;
-    const rate = fits ? desired : undefined;
+    const fits = this.#fits(place, { rate: after.rate });
+    // In the earlier format, a key that already has a record does without its rate.
+    if (!fits && (this.#isStrict || !this.#stored.has(place))) return MEMORY_FULL;
+    const rate = fits ? after.rate : undefined;
     this.#stored.set(place, { ...written(after, undefined), fullAt: after.fullAt, rate });
     return DONE;
   }
@@ -374,8 +408,11 @@ export class KeysModel {
 
   #statusForHold(place: Place, isGrant: boolean): number {
     const before = this.#live(place);
-    if (this.#isFence(place)) return USED_BY_LOCKS;
+    if (place === FENCE_PLACE) return USED_BY_LOCKS;
     if (isGrant) return statusForLock(before);
+    const kind = kindOf(before, this.format);
+    if (this.#isStrict && kind === 'lock') return USED_BY_LOCKS;
+    if (this.#isStrict && kind === 'rate') return NOT_FOR_RATE;
     return before?.text === undefined ? DONE : notACounter(before);
   }
 
@@ -421,7 +458,7 @@ export class KeysModel {
 
   #remember(id: Place, amounts: readonly bigint[]): void {
     const expiresAt = this.#timeMs + this.requestWindowMs;
-    if (this.isUpgraded) this.#settlements = this.#settlements.with(id, amounts, expiresAt);
+    this.#settlements = this.#settlements.with(id, amounts, expiresAt);
   }
 
   #extend(id: Place, ttlMs: number): number {
@@ -496,10 +533,6 @@ function bytesOf(
   const key = keyAt(place);
   if (text !== undefined) return textBytes(key, text);
   return keyBytes(key, holds.length > 0) + (rate === undefined ? 0 : RATE_BYTES);
-}
-
-function rateAfter(type: PlainOperation['type'], before: HeldCounter | undefined) {
-  return type === 'expire' ? before?.rate : undefined;
 }
 
 function isSaturating(operation: RowOperation): boolean {

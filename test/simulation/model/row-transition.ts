@@ -23,15 +23,7 @@ export type Stored = NonNullable<KeyState> & {
 
 type Transition =
   | { readonly type: 'applied'; readonly after: Stored | undefined }
-  | {
-      readonly type:
-        | 'notApplied'
-        | 'overflow'
-        | 'holdsText'
-        | 'notACounter'
-        | 'holdsHash'
-        | 'notForHash';
-    };
+  | { readonly type: 'notApplied' | 'overflow' | 'notACounter' | 'notForHash' };
 
 type Texts = {
   /** Whether `text` is stored as a hash. */
@@ -41,7 +33,7 @@ type Texts = {
   readonly expectedText?: string | undefined;
 };
 
-type KeyOperation = RowOperation &
+export type KeyOperation = RowOperation &
   PlainOperation &
   Texts & { readonly ttlMs?: number | undefined; readonly marginMs?: number | undefined };
 
@@ -49,7 +41,7 @@ export function hasModifier({ modifiers = 0 }: RowOperation, modifier: number): 
   return (modifiers & modifier) !== 0;
 }
 
-/** Returns the effect of a row on a live key. A TTL of 0 yields a key that expires at `timeMs`. */
+/** Returns the effect of a write on a live key. A TTL of 0 yields a key that expires at `timeMs`. */
 export function rowTransition(
   before: Stored | undefined,
   row: KeyOperation,
@@ -67,11 +59,9 @@ export function rowTransition(
 /** A hash accepts the same rows as a text, except comparisons. */
 function wrongKind(before: Stored | undefined, row: KeyOperation): Transition | undefined {
   if (before?.text === undefined) return undefined;
-  const isGet = row.type === 'get';
-  if (before.isHash !== true)
-    return appliesToText(row) ? undefined : { type: isGet ? 'holdsText' : 'notACounter' };
+  if (before.isHash !== true) return appliesToText(row) ? undefined : { type: 'notACounter' };
   if (appliesToText(row) && row.expectedText === undefined) return undefined;
-  return { type: isGet ? 'holdsHash' : 'notForHash' };
+  return { type: 'notForHash' };
 }
 
 function withText(after: Stored, before: Stored | undefined, row: KeyOperation): Stored {

@@ -1,5 +1,6 @@
+import { OLDEST_FORMAT } from '../../../common/counters/format.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
-import { MEMORY_FULL, USED_BY_LOCKS, type Result } from '../../../common/counters/results.ts';
+import { MEMORY_FULL, type Result } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import {
   decodeCommand,
@@ -13,7 +14,7 @@ import { check } from '../checkers/violation.ts';
 import { identityOf, type Write } from '../clients/write-identity.ts';
 import { decodeOutputs } from '../procedures/encoding.ts';
 import type { Output } from '../procedures/procedure.ts';
-import type { KeysModel, ModelWrite } from './keys-model.ts';
+import { REJECTED, type KeysModel, type ModelWrite } from './keys-model.ts';
 import { KeyspaceModel } from './keyspace-model.ts';
 import { requestBytes } from './logical-size.ts';
 import {
@@ -65,7 +66,7 @@ export class ServiceModel {
   readonly keyspaces = new Map<string, KeyspaceModel>();
   #timeMs = 0;
   #settings: Settings | undefined;
-  #isUpgraded = false;
+  #format = OLDEST_FORMAT;
 
   get timeMs(): number {
     return this.#timeMs;
@@ -107,7 +108,7 @@ export class ServiceModel {
         break;
       // The simulator has no rules, so the opening of a lineage changes no key.
       case 'sequences':
-        this.#upgrade();
+        if (command.change.type === 'open') this.#upgrade(command.change.format);
         break;
       case 'checkpoint':
       case 'verdict':
@@ -116,9 +117,9 @@ export class ServiceModel {
     return [];
   }
 
-  #upgrade(): void {
-    this.#isUpgraded = true;
-    for (const { keys } of this.keyspaces.values()) keys.isUpgraded = true;
+  #upgrade(format: number): void {
+    this.#format = Math.max(this.#format, format);
+    for (const { keys } of this.keyspaces.values()) keys.format = this.#format;
   }
 
   #configure({ settings }: Extract<Command, { type: 'configure' }>): void {
@@ -129,7 +130,7 @@ export class ServiceModel {
   #open(name: string): KeyspaceModel {
     const keyspace = this.keyspaces.get(name) ?? new KeyspaceModel(name);
     if (!this.keyspaces.has(name)) keyspace.keys.stamp(this.#timeMs);
-    keyspace.keys.isUpgraded = this.#isUpgraded;
+    keyspace.keys.format = this.#format;
     this.keyspaces.set(name, keyspace);
     return keyspace;
   }
@@ -200,9 +201,7 @@ export class ServiceModel {
     const { results, hasChanged } = keyspace.keys.execute(write);
     keyspace.keys.limitSettlements(settlementBytesMax(keyspace.name, settings));
     if (requestId === undefined) return { results, repeatableAtMs: Infinity };
-    const isRejected = results.some(
-      ({ status }) => status === MEMORY_FULL || status === USED_BY_LOCKS,
-    );
+    const isRejected = results.some(({ status }) => REJECTED.has(status));
     if (isRejected && !hasChanged) return { results, repeatableAtMs: this.#timeMs };
     const expiresAt = this.#timeMs + settings.requestWindowMs;
     keyspace.remember(requestId, expiresAt, requestBytes(requestId, results.length));

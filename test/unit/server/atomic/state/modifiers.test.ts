@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../../common/counters/format.ts';
 import {
   INT64_MAX,
   INT64_MIN,
@@ -28,7 +29,7 @@ import {
 import { AtomicStateMachine } from '../../../../../server/atomic/state-machine.ts';
 import { KeysModel } from '../../../../simulation/model/keys-model.ts';
 import { budget } from '../../../../support/budget.ts';
-import { StateLog, increment } from '../../../../support/counters/state-log.ts';
+import { SETTINGS, StateLog, increment } from '../../../../support/counters/state-log.ts';
 import { defaultOf } from '../../../../support/counters/default-keyspace.ts';
 
 const COUNT = { type: 'count', key: 0n } as const;
@@ -148,21 +149,28 @@ function countOf({ state, nowMs }: StateLog): bigint {
 }
 
 describe('the rows that only members may send', () => {
-  it('match the model, and give equal states whatever the snapshots and the table layout', async () => {
+  it('match the model in each format, and give equal states whatever the snapshots and the table layout', async () => {
     const steps = fc.array(step, { minLength: 10, maxLength: 30 });
     const budgets = fc.constantFrom(150, 300, 600, 5_000);
     const property = fc.asyncProperty(
       steps,
       budgets,
       fc.nat(30),
-      async (plan, memoryBudgetBytes, snapshotAt) => {
+      fc.oneof(fc.constant(0), fc.nat(30)),
+      async (plan, memoryBudgetBytes, snapshotAt, upgradeAt) => {
         const model = new KeysModel();
+        model.format = OLDEST_FORMAT;
+        model.requestWindowMs = SETTINGS.requestWindowMs;
         model.budgetBytes = memoryBudgetBytes;
         const restarted = new StateLog().configure({ memoryBudgetBytes });
         const steady = new StateLog(new AtomicStateMachine({ mapCapacity: 6_000 }));
         steady.configure({ memoryBudgetBytes });
         for (const [at, each] of plan.entries()) {
           if (at === snapshotAt) await restarted.restart();
+          if (at === upgradeAt) {
+            model.format = NEWEST_FORMAT;
+            for (const log of [restarted, steady]) log.useNewestFormat();
+          }
           model.stamp(model.timeMs + each.elapsedMs);
           const { results } = model.execute(each);
           if (each.sweep) model.sweep();
