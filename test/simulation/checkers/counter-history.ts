@@ -1,3 +1,5 @@
+import { decodeRows } from '../../../common/counters/row-reader.ts';
+import { decodeCommand } from '../../../server/atomic/state/command.ts';
 import {
   SEPARATOR,
   describe,
@@ -59,6 +61,7 @@ export class CounterHistory {
 
   /** Applies the data of the next committed entry. */
   committed(index: number, data: Uint8Array): void {
+    this.#recordWrites(index, data);
     const { stampMs, isTick, executions, round } = this.#model.apply(index, data);
     if (isTick) this.#ticks.add(index);
     if (stampMs !== undefined) this.#time.stamped(index, stampMs);
@@ -104,6 +107,15 @@ export class CounterHistory {
   procedureDeferred(procedure: Procedure): void {
     this.writeRejected(markerOf(procedure));
     this.procedureEvents.push('a procedure is deferred');
+  }
+
+  /** Includes the batches that the model does not execute, because the checker of settlements does not rely on it. */
+  #recordWrites(index: number, data: Uint8Array): void {
+    const command = decodeCommand(data);
+    if (command.type === 'deleteKeyspace') this.of(command.keyspace).settlements.deleted(index);
+    if (command.type !== 'writes' && command.type !== 'evaluated') return;
+    for (const { keyspace, rows } of command.batches)
+      this.of(keyspace).settlements.written(index, decodeRows(rows));
   }
 
   #evaluated(index: number, batch: EvaluatedBatch): void {

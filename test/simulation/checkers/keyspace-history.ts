@@ -8,6 +8,7 @@ import type { Execution } from '../model/service-model.ts';
 import { ProcedureHistory } from '../procedures/history.ts';
 import type { Content } from '../procedures/procedure.ts';
 import { CANARY } from './canary.ts';
+import { ChargedSettlements } from './charged-settlements.ts';
 import { LiveReservations, type Listed } from './live-reservations.ts';
 import { RecentStates, type Span } from './recent-states.ts';
 import { isSameResult, isUnloggedWrite, SEARCHED_MS } from './unlogged-writes.ts';
@@ -31,6 +32,7 @@ export class KeyspaceHistory {
   readonly #reservations = new LiveReservations();
   readonly #states = new RecentStates();
   readonly procedures = new ProcedureHistory(this.#states);
+  readonly settlements = new ChargedSettlements();
   readonly locks = new LockHolders(this.#states);
   readonly unlocks = new UnlockedTokens(this.#states);
   /** For each database, the number of keys from each log index on at which it changed. */
@@ -164,6 +166,11 @@ export class KeyspaceHistory {
     this.#reservations.stateReached(index, listed);
     const keys = [...this.#versions.keys()];
     const results = keys.length === 0 ? [] : read(keys);
+    this.settlements.stateReached(
+      index,
+      listed,
+      new Map(keys.map((key, at) => [key, results[at]])),
+    );
     for (const [at, key] of keys.entries()) {
       const [version = NEVER_WRITTEN] = this.#versionsIn(key, {
         calledAfter: index,

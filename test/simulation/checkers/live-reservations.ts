@@ -1,12 +1,19 @@
 import type { ReservationInfo } from '../../../common/counters/reservations.ts';
 import { describe } from '../clients/write-identity.ts';
 import type { Reservation } from '../model/keys-model.ts';
+import type { Place } from '../model/place.ts';
 import { check } from './violation.ts';
 
 type Live = ReadonlyMap<string, Reservation>;
 
-/** The reservations that a state machine lists, with their places as IDs, at its group time. */
-export type Listed = { readonly timeMs: number; readonly reservations: readonly ReservationInfo[] };
+export type ListedReservation = ReservationInfo & { readonly id: Place };
+
+/** The reservations that a state machine lists, with its group time and format version. */
+export type Listed = {
+  readonly timeMs: number;
+  readonly format: number;
+  readonly reservations: readonly ListedReservation[];
+};
 
 /**
  * Checks that a state machine has exactly the model's reservations, with their deadlines and amounts.

@@ -207,6 +207,11 @@ export class KeysModel {
     return { results, hasChanged };
   }
 
+  /** Returns the status if a rate or a counter with holds rejects a write. A mutant replaces this method. */
+  rejectionOf(key: HeldCounter, row: Row<PlainOperation['type']>): number | undefined {
+    return this.#isStrict ? strictRejection(key, row, this.#timeMs) : undefined;
+  }
+
   usedBytes(): number {
     let bytes = this.#reservations.size === 0 ? 0 : GENERATION_BYTES;
     for (const [place, stored] of this.#stored) bytes += bytesOf(place, stored);
@@ -306,8 +311,7 @@ export class KeysModel {
     const { type } = operation;
     const place = placeOf(operation);
     const before = this.#live(place);
-    const rejection =
-      this.#isStrict && before ? strictRejection(before, operation, this.#timeMs) : undefined;
+    const rejection = before && this.rejectionOf(before, operation);
     if (rejection !== undefined) return this.#resultOf(rejection, before);
     const next = rowTransition(before, operation, this.#timeMs);
     if (next.type !== 'applied') return this.#resultOf(STATUSES[next.type], before);

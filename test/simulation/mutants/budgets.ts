@@ -1,5 +1,6 @@
 import { INT64_MAX, type RowOperation } from '../../../common/counters/operation.ts';
 import { Rate } from '../../../common/counters/rate.ts';
+import { HAS_RESERVATIONS } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
@@ -15,15 +16,19 @@ import { INT64_WORDS, KEY_AT, setHeader } from '../../../server/atomic/state/tab
 import { keepsAmounts } from '../../../server/atomic/state/reservations/reservation-record.ts';
 import { dueReservations } from '../../../server/atomic/state/reservations/reservations.ts';
 import { Settlements } from '../../../server/atomic/state/reservations/settlements.ts';
+import { CounterCursor } from '../../../server/atomic/state/values/cursor.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
+import { KeysModel } from '../model/keys-model.ts';
 import { LONG_WINDOW_MS, type Settings } from '../settings.ts';
-import { replaced, withMethods } from './bug.ts';
+import { patch, replaced, withMethods } from './bug.ts';
 import { rewriting } from './counters.ts';
 import type { Mutant } from './mutant.ts';
 import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 
 const SEPARATE: Partial<Settings> = { namedShare: 0.9, budgetShare: 0.6, overlapShare: 0 };
 const OVERLAPPING: Partial<Settings> = { ...SEPARATE, overlapShare: 0.5 };
+const CURSOR = Object.getOwnPropertyDescriptors(CounterCursor.prototype);
+const MODEL = Object.getOwnPropertyDescriptors(KeysModel.prototype);
 
 /** Bugs in reservations and rates. */
 export const BUDGETS: readonly Mutant[] = [
@@ -65,6 +70,12 @@ export const BUDGETS: readonly Mutant[] = [
       }),
     },
     settings: OVERLAPPING,
+  },
+  {
+    name: 'detaches the holds of a counter that is overwritten',
+    bug: { install: detachingHolds },
+    // Procedures overwrite the shared keys more often than other calls do.
+    settings: { ...SEPARATE, servers: 3, overlapShare: 0.8, budgetShare: 0.9, procedureShare: 0.2 },
   },
   {
     name: 'checks the maximum of only the first key of a reservation',
@@ -150,7 +161,45 @@ export const BUDGETS: readonly Mutant[] = [
     bug: withMethods(Rate.prototype, { converted: (debtNs) => debtNs }),
     settings: OVERLAPPING,
   },
+  {
+    name: 'lets a write turn a rate into a counter',
+    bug: {
+      install: () =>
+        patch(CounterCursor.prototype, {
+          find(row) {
+            CURSOR.find.value?.call(this, row);
+            const { type } = row.layout;
+            if (this.kind === 'bucket' && (type === 'add' || type === 'exchange'))
+              this.kind = 'counter';
+          },
+        }),
+    },
+    settings: OVERLAPPING,
+  },
 ];
+
+/** The behaviour of format 7. The reference model gets it too, so only a lost settlement can reveal it. */
+function detachingHolds(): () => void {
+  const restoreCursor = patch(CounterCursor.prototype, {
+    find(row) {
+      CURSOR.find.value?.call(this, row);
+      const overwrites = ['exchange', 'compareExchange', 'delete'].includes(row.layout.type);
+      if (this.kind !== 'held' || !overwrites) return;
+      this.kind = 'counter';
+      this.holds = 0;
+    },
+  });
+  const restoreModel = patch(KeysModel.prototype, {
+    rejectionOf(key, row) {
+      const status = MODEL.rejectionOf.value?.call(this, key, row);
+      return status === HAS_RESERVATIONS ? undefined : status;
+    },
+  });
+  return () => {
+    restoreCursor();
+    restoreModel();
+  };
+}
 
 export function rewritingRows(
   change: (row: RowOperation, at: number, rows: readonly RowOperation[]) => RowOperation,

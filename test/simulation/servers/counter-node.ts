@@ -189,7 +189,11 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     if (!isFirst) return;
     for (const name of settings.keyspaces) {
       const keyspace = state.keyspaces.view(name);
-      const listed = { timeMs: state.timeMs, reservations: reservationsOf(keyspace) };
+      const listed = {
+        timeMs: state.timeMs,
+        format: state.format,
+        reservations: reservationsOf(keyspace),
+      };
       counters.of(name).stateReached(index, (keys) => readKeys(keyspace, keys), listed);
     }
   };
