@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   expiresAtOf,
+  reportedState,
   valueOf,
   type KeyState,
 } from '../../support/linearizability/counter-model.ts';
-import type { PlainOperation } from '../../../server/cli/load/history.ts';
+import { callOf, type PlainOperation } from '../../../server/cli/load/history.ts';
 import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import {
@@ -304,15 +305,15 @@ export class KeysModel {
         ? lockAccepts(before, row, this.#timeMs)
         : place !== FENCE_PLACE || fenceAccepts(valueOf(before), row);
     if (!isAccepted) return this.#resultOf(USED_BY_LOCKS, before);
-    return row.type === 'throttle' ? this.#report(this.#throttle(row), row) : this.#applyPlain(row);
+    if (row.type === 'throttle') return this.#report(this.#throttle(row), row);
+    const rejection = before && this.rejectionOf(before, row);
+    return rejection === undefined ? this.#applyPlain(row) : this.#resultOf(rejection, before);
   }
 
   #applyPlain(operation: Row<PlainOperation['type']>): Result {
     const { type } = operation;
     const place = placeOf(operation);
     const before = this.#live(place);
-    const rejection = before && this.rejectionOf(before, operation);
-    if (rejection !== undefined) return this.#resultOf(rejection, before);
     const next = rowTransition(before, operation, this.#timeMs);
     if (next.type !== 'applied') return this.#resultOf(STATUSES[next.type], before);
     const { after } = next;
@@ -325,8 +326,7 @@ export class KeysModel {
       const rate = type === 'expire' && !this.#isStrict ? before?.rate : undefined;
       this.#stored.set(place, { ...counter, rate });
     }
-    const result = this.#resultOf(DONE, changesInPlace ? after : before);
-    return isSaturating(operation) ? { ...result, value: valueOf(before) } : result;
+    return this.#resultOf(DONE, reportedState(callOf(operation), before, after));
   }
 
   #throttle(row: Row<'throttle'>): number {
@@ -537,10 +537,6 @@ function bytesOf(
   const key = keyAt(place);
   if (text !== undefined) return textBytes(key, text);
   return keyBytes(key, holds.length > 0) + (rate === undefined ? 0 : RATE_BYTES);
-}
-
-function isSaturating(operation: RowOperation): boolean {
-  return operation.type === 'add' && operation.saturate === true;
 }
 
 /** Groups rows into operations. */

@@ -1,10 +1,10 @@
-import { clamp } from '../linearizability/counter-model.ts';
 import {
-  INT64_MAX,
-  INT64_MIN,
-  type Key,
-  type Operation,
-} from '../../../common/counters/operation.ts';
+  expiresAtOf,
+  reportedState,
+  transition,
+  type KeyState,
+} from '../linearizability/counter-model.ts';
+import type { Key, Operation } from '../../../common/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
@@ -17,6 +17,7 @@ import {
 } from '../../../common/counters/results.ts';
 import { decodeRows, parseRows } from '../../../common/counters/row-reader.ts';
 import type { OperationBatch } from '../../../proto/gen/atomic/v1/atomic.ts';
+import { callOf } from '../../../server/cli/load/history.ts';
 import { clientOperation } from './client-operation.ts';
 
 type Row = { readonly status: number; readonly value: bigint; readonly ttl: number };
@@ -64,70 +65,42 @@ export class FakeState {
     this.values = values;
     this.ttls = ttls;
     return operations.map(({ key }, at) =>
-      rows[at] === failed ? failed : this.#row(CANCELLED, key),
+      rows[at] === failed ? failed : rowOf(CANCELLED, this.#stateOf(key)),
     );
   }
 
   #execute(operation: Operation): Row {
+    if (operation.type === 'throttle')
+      throw new Error('a rate needs time to pass; test it with a real server');
     const { key } = operation;
-    const before = this.#row(DONE, key);
-    switch (operation.type) {
-      case 'get':
-        return before;
-      case 'add': {
-        const after = this.#row(this.#add(operation, before.value), key);
-        return operation.saturate === true ? { ...after, value: before.value } : after;
-      }
-      case 'exchange': {
-        const isKept = operation.ifAbsent === true && this.values.has(key);
-        const status = isKept ? NOT_APPLIED : this.#store(key, operation.value, operation.ttlMs);
-        return { ...before, status };
-      }
-      case 'compareExchange':
-        if (operation.expectedValue !== before.value) return { ...before, status: NOT_APPLIED };
-        return { ...before, status: this.#store(key, operation.newValue) };
-      case 'delete':
-        return { ...before, status: this.#delete(key, before.value, operation.expectedValue) };
-      case 'expire':
-        return this.#expire(key, operation.ttlMs);
-      case 'throttle':
-        throw new Error('a rate needs time to pass; test it with a real server');
-    }
+    const [call, before] = [callOf(operation), this.#stateOf(key)];
+    const next = transition(before, call, (ttlMs) => ttlMs);
+    if (next.type !== 'applied')
+      return rowOf(next.type === 'overflow' ? OVERFLOW : NOT_APPLIED, before);
+    const { after } = next;
+    if (after === undefined) this.values.delete(key);
+    else if (before !== undefined || this.values.size < this.keysMax)
+      this.values.set(key, after.value);
+    else return rowOf(MEMORY_FULL, before);
+    if (expiresAtOf(after) === Infinity) this.ttls.delete(key);
+    else this.ttls.set(key, expiresAtOf(after));
+    return rowOf(DONE, reportedState(call, before, after));
   }
 
-  #add(operation: Extract<Operation, { type: 'add' }>, value: bigint): number {
-    const { key, delta, min = INT64_MIN, max = INT64_MAX, ttlMs } = operation;
-    const sum = operation.saturate === true ? clamp(value + delta, min, max) : value + delta;
-    if (sum < INT64_MIN || sum > INT64_MAX) return OVERFLOW;
-    if (sum < min || sum > max) return NOT_APPLIED;
-    return this.#store(key, sum, this.ttls.get(key) ?? ttlMs);
-  }
-
-  #store(key: Key, value: bigint, ttlMs?: number): number {
-    if (!this.values.has(key) && this.values.size >= this.keysMax) return MEMORY_FULL;
-    this.values.set(key, value);
-    if (ttlMs !== undefined) this.ttls.set(key, ttlMs);
-    return DONE;
-  }
-
-  #delete(key: Key, value: bigint, expectedValue = value): number {
-    if (value !== expectedValue) return NOT_APPLIED;
-    this.values.delete(key);
-    this.ttls.delete(key);
-    return DONE;
-  }
-
-  #expire(key: Key, ttlMs: number | undefined): Row {
-    if (ttlMs === undefined) this.ttls.delete(key);
-    else if (this.values.has(key)) this.ttls.set(key, ttlMs);
-    return this.#row(DONE, key);
-  }
-
-  #row(status: number, key: Key): Row {
+  /** The time is always 0, so a key expires at its TTL. */
+  #stateOf(key: Key): KeyState {
     const value = this.values.get(key);
-    if (value === undefined) return { status, value: 0n, ttl: KEY_ABSENT };
-    return { status, value, ttl: this.ttls.get(key) ?? NO_TTL };
+    return value === undefined ? undefined : { value, expiresAt: this.ttls.get(key) ?? Infinity };
   }
+}
+
+function rowOf(status: number, state: KeyState): Row {
+  if (state === undefined) return { status, value: 0n, ttl: KEY_ABSENT };
+  return {
+    status,
+    value: state.value,
+    ttl: state.expiresAt === Infinity ? NO_TTL : state.expiresAt,
+  };
 }
 
 function columnsOf(rows: readonly Row[]): ResultColumns {

@@ -39,6 +39,13 @@ export function transition(before: KeyState, call: CounterCall, expiryOf: Expiry
   }
 }
 
+/** Returns the state that the result of an applied call describes. */
+export function reportedState(call: CounterCall, before: KeyState, after: KeyState): KeyState {
+  if (call.kind === 'add' && call.saturate === true)
+    return { value: valueOf(before), expiresAt: expiresAtOf(after) };
+  return call.kind === 'add' || call.kind === 'expire' ? after : before;
+}
+
 /** An absent key reads as 0. */
 export function valueOf(state: KeyState): bigint {
   return state?.value ?? 0n;

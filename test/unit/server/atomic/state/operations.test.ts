@@ -15,9 +15,10 @@ import {
 } from '../../../../../common/counters/results.ts';
 import { encodeRows } from '../../../../../common/counters/row-writer.ts';
 import { AtomicStateMachine } from '../../../../../server/atomic/state-machine.ts';
+import { KeysModel } from '../../../../simulation/model/keys-model.ts';
+import { keyAt } from '../../../../simulation/model/place.ts';
 import { budget } from '../../../../support/budget.ts';
 import { StateLog, increment } from '../../../../support/counters/state-log.ts';
-import { MapModel } from './map-model.ts';
 import { defaultOf } from '../../../../support/counters/default-keyspace.ts';
 
 const optional = <T>(arbitrary: fc.Arbitrary<T>) =>
@@ -67,12 +68,13 @@ const step = fc.record({
 });
 
 describe('operations', () => {
-  it('behave like a Map, across snapshots and whatever the layout of the table', async () => {
+  it('match the model, across snapshots and whatever the layout of the table', async () => {
     const steps = fc.array(step, { minLength: 10, maxLength: 30 });
     const property = fc.asyncProperty(steps, fc.nat(30), async (plan, snapshotAt) => {
-      const model = new MapModel();
+      const model = new KeysModel();
       const restarted = new StateLog().configure();
       const steady = new StateLog(new AtomicStateMachine({ mapCapacity: 6_000 })).configure();
+      for (const log of [restarted, steady]) log.useNewestFormat();
       let snapshots: Promise<Buffer>[] = [];
       for (const [at, each] of plan.entries()) {
         if (at === snapshotAt) {
@@ -81,19 +83,20 @@ describe('operations', () => {
           snapshots = [Promise.resolve(await restarted.snapshot()), steady.snapshot()];
         }
         const stampMs = Math.max(0, model.timeMs + each.elapsedMs);
-        model.timeMs = Math.max(model.timeMs, stampMs);
+        model.stamp(stampMs);
         model.budgetBytes = each.budgetBytes ?? model.budgetBytes;
-        const results = model.write(each.operations, each.transaction);
-        const reclaimed = each.sweep ? model.sweep() : undefined;
+        const { results } = model.execute(each);
+        const stored = model.sizeOf(0);
+        if (each.sweep) model.sweep();
         for (const log of [restarted, steady]) {
           log.nowMs = stampMs;
           if (each.budgetBytes !== null) log.configure({ memoryBudgetBytes: each.budgetBytes });
           expect(log.write(each.operations, { transaction: each.transaction })).toEqual(results);
-          expect(each.sweep ? log.tick() : undefined).toBe(reclaimed);
-          expect(log.state.usage().keyBytes).toBe(model.keyBytes);
+          expect(each.sweep ? log.tick() : 0).toBe(stored - model.sizeOf(0));
+          expect(log.state.usage().keyBytes).toBe(model.usedBytes());
         }
       }
-      const live = [...model.counters.keys()].filter((name) => model.live(name) !== undefined);
+      const live = model.takeChanges().map(([place]) => String(keyAt(place)));
       expect(steady.names('', 2).sort()).toEqual(live.sort());
       const [before, during] = await Promise.all(snapshots);
       expect(during?.toString('hex')).toBe(before?.toString('hex'));
