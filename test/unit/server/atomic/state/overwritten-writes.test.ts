@@ -210,3 +210,15 @@ it('keeps the writes of small scripts that count and expire different keys', () 
   }
   expect(draft.compactedBetween(0, draft.mark)).toBeUndefined();
 });
+
+it('needs no memory to delete a key that a script has changed', () => {
+  const member = new Member(NEWEST_FORMAT);
+  member.log.write([{ type: 'add', key: 'k', delta: 1n }]);
+  member.log.configure({ memoryBudgetBytes: 1 });
+  const draft = member.draft(1);
+  for (let count = 0; count < 500; count++)
+    draft.execute(encodeRows([{ type: 'add', key: 'k', delta: 1n }]));
+  draft.execute(encodeRows([{ type: 'delete', key: 'k' }]));
+  const compacted = draft.compactedBetween(0, draft.mark);
+  expect(compacted && member.apply(compacted, 1).isDone).toBe(true);
+});
