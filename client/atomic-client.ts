@@ -323,7 +323,7 @@ export class AtomicClient implements AsyncDisposable {
     return this.#run({ type: 'exchange', key, value }, options, valueOf);
   }
 
-  /** Stores `value` only if the key does not exist. A key whose value is 0 exists. */
+  /** Stores `value` only if the key does not exist. A key whose value is 0 exists. For a rate or a held lock, the result's `value` has no meaning. */
   async create(key: Key, value: Int64, options: CreateOptions = NO_OPTIONS): Promise<CreateResult> {
     checkNames('options', options, OPTION_NAMES.create);
     const ifAbsent: ExchangeOptions = { ...options, ifAbsent: true };

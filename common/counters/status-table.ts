@@ -123,7 +123,8 @@ const STATUSES: Readonly<Record<Status, StatusRow>> = {
     failure: invalid(
       'HAS_RESERVATIONS',
       'the counter has open reservations, whose settlements would be lost if it were overwritten, ' +
-        'renamed or taken; read its value, which includes their amounts, and add the difference instead',
+        'renamed or taken; add the difference instead. To correct it, add the right value minus the ' +
+        'spent amount that `atomic describe` shows. To export it, subtract the value that you have read',
     ),
     added: { by: 'strictKinds', nearest: results.USED_BY_LOCKS },
   },

@@ -57,5 +57,8 @@ export function keyRulesReference(): string {
     '`GETDEL`, and `RENAME` of the key, follow the row for a matching `expectedValue`, but also work on a text. `RENAME` also moves a hash.',
     'For its target, `RENAME` follows the rows for `SET`. `GETSET` and `MSET` do the same.',
     '',
+    '- `delete` and an expiry, also by `EXPIRE` with 0 or `GETEX`, discard the amounts that reservations hold in a counter.',
+    '- If an operation returns the earlier value of a rate or a held lock, as `create` and `delete` do, that number is internal. Ignore it.',
+    '',
   ].join('\n');
 }

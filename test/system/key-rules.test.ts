@@ -88,6 +88,7 @@ it('keeps a rate a rate until it is deleted', async () => {
   ]) {
     await expect(write()).rejects.toThrow(DELETE_IT);
   }
+  expect((await cluster.atomic('ttl', 'r', `--conf=${cluster.conf}`)).stdout).toMatch(/^1[0-2]m/);
   await redis.rename('r', 'renamed');
   expect(await client.throttle('renamed', RATE)).toMatchObject({ remaining: 3n });
   await client.delete('renamed');

@@ -13,6 +13,9 @@ redis.call('DEL', KEYS[1])
 redis.call('HSET', KEYS[1], unpack(ARGV, 3))
 if ARGV[2] ~= '' then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end`;
 
+/** A rate rejects SET. */
+const REPLACE = `redis.call('DEL', KEYS[1]) return redis.call('SET', KEYS[1], unpack(ARGV))`;
+
 /**
  * Returns the request that writes a key that no rule covers. It is atomic, so a killed run leaves no
  * key without its TTL. A repeated one can only delay the expiry or skip fencing numbers.
@@ -27,7 +30,7 @@ export function requestOf(name: string, write: Write): Request {
     return ['EVAL', SET_HASH, 1, name, verdict, ttlMs ?? '', ...[...unpackHash(bytes)].flat()];
   const condition = verdict === 'missing' ? ['NX'] : [];
   return [
-    'SET',
+    ...(target?.type === 'unsupported' ? ['EVAL', REPLACE, 1] : ['SET']),
     name,
     bytesToWrite(write),
     ...condition,

@@ -3,7 +3,7 @@
 //
 //   holds  its generation (2), and twice the number of holds, plus 1 if `reserve` has created it, plus
 //          `LOCK_BIT` (1)
-//   rate   the `Ticks` with which `throttle` has last changed it (4), since the feature `storedRates`
+//   rate   the `Ticks` with which `throttle` has last changed it (4)
 import type { KeyKind } from '../../../../common/counters/descriptions.ts';
 import { supports } from '../../../../common/counters/format.ts';
 import { NANOS_PER_MS, Rate, type Ticks } from '../../../../common/counters/rate.ts';

@@ -3,6 +3,7 @@ import type { Key } from '../../../../common/counters/operation.ts';
 import { isRead } from '../../../../common/counters/operations/table.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../../client/api/connect-options.ts';
 import { connect } from '../../../../client/atomic-client.ts';
+import { AtomicError } from '../../../../client/errors/atomic-error.ts';
 import { EXIT } from '../../exit-code.ts';
 import { jsonOf, printableName, type Terminal } from '../../terminal.ts';
 import { int64 } from '../arguments.ts';
@@ -63,11 +64,16 @@ function counterValue(text: string): bigint {
 
 function ttlCommand(terminal: Terminal): Command {
   const command = keyCommand('ttl').description(
-    'Print the remaining TTL of a counter, or none. Exit code 5 if it is absent.',
+    'Print the remaining TTL of a key, or none. Exit code 5 if it is absent.',
   );
   return withAction(command, terminal, async (client) => {
     const [key] = command.processedArgs as [Key];
-    return ttlReportOf(key, await client.lookup(key));
+    const found = await client.lookup(key).catch(async (error: unknown) => {
+      if (!(error instanceof AtomicError) || error.reason !== 'NOT_A_COUNTER') throw error;
+      const { kind, ttlMs } = await client.describe(key);
+      return { exists: kind !== 'none', ttlMs };
+    });
+    return ttlReportOf(key, found);
   });
 }
 

@@ -8,6 +8,7 @@ import {
 } from '../../../../client/index.ts';
 import { PERMITS_MAX } from '../../../../common/counters/locks.ts';
 import type { Key } from '../../../../common/counters/operation.ts';
+import { Rate } from '../../../../common/counters/rate.ts';
 import { DATABASES } from '../../../../common/counters/rows.ts';
 import { ExitError, EXIT } from '../../exit-code.ts';
 import { jsonOf, printableName, tableText, type Terminal } from '../../terminal.ts';
@@ -67,13 +68,14 @@ export async function warnAboutGet(
   terminal: Terminal,
 ): Promise<void> {
   const isDoubtful = await result.then(
-    ({ exists }) => !exists,
+    // Format 7 returns the value of a rate, which is its expiry time in nanoseconds.
+    ({ exists, value, ttlMs = Infinity }) => !exists || Rate.millisecondsOf(value) >= ttlMs,
     (error: unknown) => error instanceof AtomicError && error.reason === 'NOT_A_COUNTER',
   );
   if (!isDoubtful) return;
   const found = await client.describe(key, { timeoutMs: HINT_TIMEOUT_MS }).catch(() => undefined);
   if (found === undefined) return;
-  if (['text', 'hash'].includes(found.kind)) {
+  if (['rate', 'text', 'hash'].includes(found.kind)) {
     terminal.warn(
       `atomic: ${keyText(key)} is a ${found.kind}, not a counter; read it with atomic describe`,
     );

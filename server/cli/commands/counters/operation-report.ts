@@ -27,7 +27,7 @@ export function reportOf(operation: Operation, result: OperationResult): Report 
 }
 
 /** Returns the output of `ttl` and `expire`. */
-export function ttlReportOf(key: Key, result: OperationResults['get']): Report {
+export function ttlReportOf(key: Key, result: Omit<OperationResults['get'], 'value'>): Report {
   const json = { ...keyFieldOf(key), ...result };
   if (result.exists) return { json, text: ttlText(result.ttlMs), failure: undefined };
   const message = `${keyText(key)} does not exist; create it with add or exchange, which take --ttl`;

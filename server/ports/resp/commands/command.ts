@@ -40,7 +40,12 @@ export function rejectionOf(
   if (index === undefined) return undefined;
   const status = results.status(index);
   if (status !== NOT_FOR_SEQUENCE) return rejectionMessage(status);
-  const key = String(results.row(index).key());
+  // The first row of a reservation has its ID, and a later one the rejected key.
+  let at = index;
+  while (results.status(at) !== status || results.row(at).layout.subject !== 'key') {
+    if (++at === results.count) return rejectionMessage(status);
+  }
+  const key = String(results.row(at).key());
   const prefix = server.prefixes().find((each) => key.startsWith(each));
   const rule = prefix === undefined ? '' : `. Its rule has the prefix ${JSON.stringify(prefix)}`;
   return rejectionMessage(status) + utf8Bytes(rule);

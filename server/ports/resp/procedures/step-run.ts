@@ -227,7 +227,7 @@ export class StepRun implements Leader {
     const { draft } = this.#deps;
     const { mark } = draft;
     const reply = replyOf(this.execute(), this.protocol);
-    // The write of a command such as GETDEL does not depend on what its read has found.
+    // The write of a command such as GETSET does not depend on what its read has found.
     if (reply === WRONG_TYPE) draft.rollBack(mark);
     return reply;
   }

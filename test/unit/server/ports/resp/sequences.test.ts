@@ -116,8 +116,9 @@ describe.each<[string, (command: string) => string]>([
 it.each([
   'DEL k',
   'MULTI\nINCR other\nDELIFEQ k 77\nEXEC',
+  'ATOMIC.RESERVE r 9000 RELEASE other 1 9999 k 1 99',
   `EVAL "if redis.call('GET', 'k') == '77' then return redis.call('DEL', 'k') end" 0`,
-])('names the rule and the remedy if it has taken over a lock: %s', (release) => {
+])('names the rule and the remedy for a key that it has taken over: %s', (release) => {
   const reply = sessionAfter('SET k 77 NX PX 600000').send(`${release}\n`).at(-1);
   expect(reply).toMatch(/atomic admin delete_sequence.*Its rule has the prefix "k"/);
 });
