@@ -53,7 +53,6 @@ metadata:
   name: atomicclusters.atomicraft.dev
   annotations:
     helm.sh/resource-policy: keep
-    atomicraft.dev/version: "0.5.0"
 spec:
   group: atomicraft.dev
   scope: Namespaced
@@ -2649,7 +2648,6 @@ metadata:
   name: atomicclusterrecoveries.atomicraft.dev
   annotations:
     helm.sh/resource-policy: keep
-    atomicraft.dev/version: "0.5.0"
 spec:
   group: atomicraft.dev
   scope: Namespaced
@@ -3233,7 +3231,6 @@ metadata:
   name: atomicbackups.atomicraft.dev
   annotations:
     helm.sh/resource-policy: keep
-    atomicraft.dev/version: "0.5.0"
 spec:
   group: atomicraft.dev
   scope: Namespaced

@@ -84,11 +84,7 @@ function chartDefinitions(definitions: readonly object[], revision: number): str
     ...definition,
     metadata: {
       ...(definition as { readonly metadata: object }).metadata,
-      annotations: {
-        'helm.sh/resource-policy': 'keep',
-        // Charts before 0.2.0 detect a downgrade only by this annotation.
-        'atomicraft.dev/version': '{{ .Chart.AppVersion }}',
-      },
+      annotations: { 'helm.sh/resource-policy': 'keep' },
     },
   }));
   const check = `{{- include "atomic-operator.rejectCrdDowngrade" ${revision} }}`;

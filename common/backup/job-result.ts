@@ -18,8 +18,6 @@ export const FAILURE_REASONS = [
   'TargetNotEmpty',
   /** The destination holds unrelated or diverged backups, so none of them is the newest. */
   'Ambiguous',
-  /** Only from version 0.3.0, which takes no ranges in a storage that ignores `If-None-Match`. */
-  'ConditionalWritesIgnored',
   /** The destination belongs to a cluster with another name. */
   'DestinationOwned',
   'Failed',
@@ -40,7 +38,7 @@ export const jobResultSchema = z.discriminatedUnion('ok', [
     startedAt: z.string().optional(),
     /** With `--keep`: the name of the oldest backup that was kept. Older ones were deleted. */
     oldestKept: z.string().optional(),
-    /** With `--keep`: which backups remain. Version 0.2.0 omits it. */
+    /** With `--keep`: which backups remain. */
     kept: keptSchema.optional(),
     /** Another cluster with the same owner name has recently written to the destination. */
     destinationShared: z.literal(true).optional(),
@@ -65,7 +63,7 @@ export const jobResultSchema = z.discriminatedUnion('ok', [
       .object({
         counters: z.int().nonnegative(),
         location: z.string(),
-        /** How many of the first `warnings` do not come from the source's manifest. Since 0.5.0. */
+        /** How many of the first `warnings` do not come from the source's manifest. */
         ownWarnings: z.int().nonnegative().optional(),
       })
       .optional(),

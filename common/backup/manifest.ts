@@ -68,7 +68,7 @@ export const manifestSchema = z.object({
   lineage: z.string().optional(),
   /** In a destination: the state from which the group was restored, then that one's, and so on. */
   ancestors: z.array(ancestorSchema).max(ANCESTORS_MAX).optional(),
-  /** The latest elections of the group, oldest first. Absent in offline backups, and before 0.4.0. */
+  /** The latest elections of the group, oldest first. Absent in offline backups and those of older formats. */
   elections: z.array(electionSchema).max(ELECTIONS_MAX).optional(),
   /** The earlier backups in the destination that have writes which the group has lost. */
   lacks: namesSchema.optional(),

@@ -97,7 +97,8 @@ export const CONDITIONS = {
       Progressing: 'Reconciliation is not blocked.',
       ActionRequired:
         'The next step is left to an administrator: delete a pod under OnDelete, decide about a lost ' +
-        'disk under onMemberDiskLoss: Manual, resolve a read-only recovery, or end read-only mode.',
+        'disk under onMemberDiskLoss: Manual, resolve a read-only recovery, end read-only mode, or ' +
+        'upgrade members whose release the operator does not support.',
       ProgressDeadlineExceeded:
         'The cluster does not match its spec, and has completed no step within its deadline.',
       SettingNotApplied: 'The cluster serves, but its backup schedule or destination is invalid.',
@@ -356,8 +357,6 @@ export const CONDITIONS = {
       AccessDenied: "The Job's credentials are missing or wrong, or lack a permission.",
       NotFound: 'The bucket does not exist, or it lacks the last range of a closed rule.',
       StorageUnavailable: 'The storage cannot be reached, is full or returns errors.',
-      ConditionalWritesIgnored:
-        'The storage ignores If-None-Match, which version 0.3.0 needs for ranges.',
       DestinationOwned: 'The destination belongs to a cluster with another namespace or name.',
       CannotStart: 'Kubernetes rejects the Job or cannot start its pod.',
       Failed: 'The Job failed for another reason, or did not finish in time.',

@@ -15,7 +15,6 @@ export function conditionOf(
 export function recordedQuorumLoss(
   status: Pick<AtomicClusterStatus, 'conditions'>,
 ): Condition | undefined {
-  // An operator of version 0.4.0 gives this reason to a condition of the type QuorumLost.
-  const found = status.conditions?.find(({ reason }) => reason === 'MajorityMissing');
-  return found && { ...found, type: 'Degraded' };
+  const degraded = conditionOf(status, 'Degraded');
+  return degraded?.reason === 'MajorityMissing' ? degraded : undefined;
 }

@@ -177,7 +177,6 @@ export const DETAIL_STALL_RULES: {
     AccessDenied: UNPROTECTED,
     NotFound: UNPROTECTED,
     StorageUnavailable: UNPROTECTED,
-    ConditionalWritesIgnored: UNPROTECTED,
     DestinationOwned: UNPROTECTED,
     CannotStart: UNPROTECTED,
     Failed: UNPROTECTED,

@@ -104,7 +104,7 @@ function firstInLine(
 }
 
 /**
- * Scheduled backups that were saved under 0.3.0 are not recognized as restored. If all of them ran,
+ * Scheduled backups that lack their annotations are not recognized as restored. If all of them ran,
  * retention would replace the history with copies of the present.
  */
 function isSuperseded(backup: AtomicBackupObject, { backups, nowMs }: BackupView): boolean {

@@ -175,7 +175,7 @@ export class BackupReconciler {
       return wasCreated ? withoutJob(backup) : this.#createJob(backup, key, view, runner);
     }
     await runner.advance(job, () => undefined);
-    return withWarnings(progressOf(backup, job, view.nowMs), backup, view);
+    return withWarnings(progressOf(backup, job, view.nowMs), view);
   }
 
   async #createJob(

@@ -77,7 +77,7 @@ export function abandonedBackupOf({ status }: ValidCluster): string | undefined 
 
 /**
  * Returns whether the last backup in the destination is of the active lineage and version. The
- * version counts, because the Jobs of 0.2.0 leave the destination without an owner.
+ * version counts, because the next release may not read the format of the earlier backups.
  */
 export function hasCurrentBackup(view: ClusterBackups): boolean {
   const last = lastInDestination(view);

@@ -9,7 +9,7 @@ import {
   type ObservedJob,
 } from '../observation/jobs/job-state.ts';
 import { locationText, reportedLocation } from '../resources/backup-location.ts';
-import { integrityProblemOf, keepOf } from './admission.ts';
+import { integrityProblemOf } from './admission.ts';
 import { completionOf, jobNameOf } from './backup-object.ts';
 import { failed, type BackupReason, type Transition } from './backup-status.ts';
 import type { BackupView } from './backup-view.ts';
@@ -18,10 +18,6 @@ import { planJob } from '../jobs/plan-job.ts';
 const ANOTHER = 'create another backup';
 /** Only a result tells what a Job has changed. The next one marks the deleted backups as Expired. */
 const UNKNOWN_EFFECT = `it may have stored a backup and deleted older ones: ${ANOTHER}`;
-const TIERS_IGNORED =
-  'retention did not run, so old backups were not deleted. Version 0.2.0 deletes nothing ' +
-  'while retention.hourly or retention.daily is set. If the cluster runs that version, ' +
-  'upgrade it or remove those fields';
 
 /** Returns the state of a backup whose Job exists. `nowMs` is in milliseconds since the epoch. */
 export function progressOf(
@@ -54,21 +50,11 @@ export function withoutJob(backup: AtomicBackupObject): Transition {
 }
 
 /** Adds the warnings about a complete backup that its Job cannot give. */
-export function withWarnings(
-  next: Transition,
-  backup: AtomicBackupObject,
-  view: BackupView,
-): Transition {
-  const { cluster } = view;
+export function withWarnings(next: Transition, { cluster }: BackupView): Transition {
   if (next.phase !== 'Complete' || typeof cluster === 'string') return next;
   const problem = integrityProblemOf(cluster);
-  const { hourly = 0, daily = 0 } = keepOf(backup, { ...view, cluster }) ?? {};
-  const isIgnored = hourly + daily > 0 && next.fields?.oldestKept === undefined;
-  if (problem === undefined && !isIgnored) return next;
-  const warning =
-    problem === undefined
-      ? TIERS_IGNORED
-      : `the cluster reports ${problem}, so the backup may lack acknowledged writes`;
+  if (problem === undefined) return next;
+  const warning = `the cluster reports ${problem}, so the backup may lack acknowledged writes`;
   return { ...next, message: `${next.message}; warning: ${warning}` };
 }
 
@@ -92,9 +78,8 @@ function finalFailure({ reason, message }: JobFailure): Transition {
   if (reason === 'CannotStart')
     return failed(reason, `${message}; the Job was deleted: ${ANOTHER}`);
   if (reason === 'JobKilled') return failed(reason, `${message}; ${UNKNOWN_EFFECT}`);
-  // Only other commands select among backups or probe the storage.
-  const isForeign = reason === 'Ambiguous' || reason === 'ConditionalWritesIgnored';
-  return failed(isForeign ? 'Failed' : reason, message);
+  // Only other commands select among backups.
+  return failed(reason === 'Ambiguous' ? 'Failed' : reason, message);
 }
 
 function running(reason: BackupReason, message: string): Transition {

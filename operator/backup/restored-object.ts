@@ -2,7 +2,7 @@
 // no status. If it ran again, its name would select newer data than before.
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { ANNOTATIONS } from '../api/names.ts';
-import { completionOf, isUnfinished } from './backup-object.ts';
+import { isUnfinished } from './backup-object.ts';
 import type { Transition } from './backup-status.ts';
 import { storedNameOf } from './stored-name.ts';
 
@@ -20,10 +20,7 @@ export function originalBackupOf(backup: AtomicBackupObject): string | undefined
 
 /** Returns the final state of a restored object, unless its status already has an outcome. */
 export function restoredOutcome(backup: AtomicBackupObject): Transition | undefined {
-  // Operator 0.4.0 marked every restored object as failed.
-  const isMislabelled =
-    backup.status?.phase === 'Failed' && completionOf(backup)?.reason === 'Restored';
-  if (!isRestored(backup) || !(isUnfinished(backup) || isMislabelled)) return undefined;
+  if (!isRestored(backup) || !isUnfinished(backup)) return undefined;
   const restored = 'this object was restored, so it does not run again';
   const original = originalBackupOf(backup);
   if (original === undefined) {

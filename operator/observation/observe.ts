@@ -70,7 +70,7 @@ export async function observe(
   const source = { namespace, name, spec, image: serverImage(spec, status, operatorImage), tls };
   const servers = await queryServers(objects, replicas);
   const pods = podViews(objects, servers, spec, now);
-  const imageRejection = releaseRejection({ name, spec, pods }, source.image, operatorImage);
+  const imageRejection = releaseRejection({ name, pods }, source.image, operatorImage);
   const desired = desiredTemplate(source, objects, imageRejection);
   const claims = objects.claims
     .flatMap((claim) => claimView(objects, claim) ?? [])

@@ -1,16 +1,12 @@
 import { MembershipError } from '../../client/index.ts';
 import { messageOf } from '../../common/model/error.ts';
 import type { Observation } from '../observation/observe.ts';
-import { isUnimplemented, type Replica } from '../observation/group/replicas.ts';
+import type { Replica } from '../observation/group/replicas.ts';
 import { peerId, podName } from '../api/names.ts';
 import type { CallFailure, ResetCall } from './recovery-observation.ts';
 
 /** Allows time to write a safety copy. A call that takes longer is retried. */
 const CALL_TIMEOUT_MS = 20_000;
-
-const TOO_OLD =
-  'its version cannot raise counters: set spec.raises to [] to reopen without raising ' +
-  'them, or roll back';
 
 /**
  * Sends a call to all its members concurrently. Every call is idempotent. Returns the most
@@ -59,13 +55,7 @@ function partsOf(call: ResetCall): readonly Part[] {
     const { lineage, requireMatch } = call;
     const raises = call.raises.map((raise) => ({ ...raise, amount: String(raise.amount) }));
     const send: Part['send'] = (replica) =>
-      replica
-        .prepareReopening({ lineage, raises, requireMatch }, CALL_TIMEOUT_MS)
-        .catch((error: unknown) => {
-          if (!isUnimplemented(error)) throw error;
-          // Such a server has no raises to remove.
-          if (raises.length > 0) throw new Error(TOO_OLD);
-        });
+      replica.prepareReopening({ lineage, raises, requireMatch }, CALL_TIMEOUT_MS);
     return call.members.map((ordinal) => ({ ordinal, send }));
   }
   const { type, planHash, members } = call;

@@ -8,7 +8,7 @@ import { RecordSeries, type SeriesFormat } from './record-series.ts';
 import type { BackupFolder } from './store.ts';
 
 const FOLDER = 'owner';
-/** A retired destination has this owner, so that older versions stay out of it too. */
+/** The owner of a retired destination. */
 const RETIRED = 'retired';
 const WRITERS_MAX = 8;
 /** Two clusters with one schedule write in any order, so one of them can write twice in a row. */

@@ -101,7 +101,7 @@ export class RecordSeries<Value> {
 
   /** Writes the record. Returns false if another writer may continue without having read it. */
   async #commit(base: number, number: number, bytes: Uint8Array): Promise<boolean> {
-    // A skipped number would be free for a writer that sees no intents, such as version 0.3.0.
+    // A skipped number would be free for a writer whose listings are delayed.
     for (let next = base + 1; next <= number; next++) {
       if (!(await this.#folder.createFile(this.#nameOf(next), bytes))) return false;
     }

@@ -1,7 +1,7 @@
 // Tests the Helm procedures of docs/guides/upgrades.md and docs/reference/operations.md on a real
 // API server. No pods run here.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { SCHEMA } from '../../operator/api/schema-revision.ts';
@@ -166,13 +166,23 @@ describe('validation', () => {
   });
 });
 
-describe('an upgrade from 0.4.0', () => {
+// With --reuse-values, a release of 0.5.0 still has the default values of 0.4.0.
+describe('an upgrade from 0.5.0', () => {
   const operator = [
     '--set=image.repository=registry.example/atomicraft,crds.enabled=false,replicas=2',
     '--set=monitoring.dashboards=true',
   ];
 
-  beforeAll(() => extract('ce6477d4', ['helm'], folder));
+  const commits = { '0.4.0': 'ce6477d4', '0.5.0': '3075cc10' };
+  const released = (version: keyof typeof commits, chart: string): string =>
+    join(folder, version, 'helm', basename(chart));
+
+  beforeAll(async () => {
+    for (const [version, commit] of Object.entries(commits)) {
+      mkdirSync(join(folder, version));
+      await extract(commit, ['helm'], join(folder, version));
+    }
+  });
 
   async function objectsOf(release: string): Promise<string> {
     const columns = '-o=custom-columns=:kind,:metadata.name,:metadata.uid,:spec.selector';
@@ -187,10 +197,11 @@ describe('an upgrade from 0.4.0', () => {
     'keeps the objects and selectors of %s with %j',
     async (chart, values) => {
       await using cleanup = new AsyncDisposableStack();
-      await helm('install', 'old', join(folder, 'helm', basename(chart)), ...values);
+      await helm('install', 'old', released('0.4.0', chart), ...values);
       cleanup.defer(async () => {
         await helm('uninstall', 'old');
       });
+      await helm('upgrade', 'old', released('0.5.0', chart), '--reuse-values');
       const before = await objectsOf('old');
       for (const mode of ['--reuse-values', '--reset-then-reuse-values']) {
         await helm('upgrade', 'old', chart, mode, '--set=commonLabels.team=storage');
@@ -286,12 +297,6 @@ describe('the CRDs', () => {
     await expect(apply(withoutRevision)).rejects.toThrow(denied);
     await expect(helm('rollback', 'operator', '1')).rejects.toThrow(denied);
     expect(await hasNewField()).toBe(true);
-  });
-
-  it('carry the version by which charts before 0.2.0 detect a downgrade', async () => {
-    const annotation = '-o=jsonpath={.metadata.annotations.atomicraft\\.dev/version}';
-    const version = await kubectl('get', 'crd/atomicclusters.atomicraft.dev', annotation);
-    expect(await helm('show', 'chart', OPERATOR_CHART)).toContain(`\nversion: ${version}`);
   });
 
   it('are not changed by a second release', async () => {

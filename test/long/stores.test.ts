@@ -8,7 +8,6 @@ import { openLocation } from '../../server/backup/location.ts';
 import { checkOwner, claimDestination } from '../../server/backup/owner.ts';
 import { applyRetention } from '../../server/backup/retention.ts';
 import type { BackupFolder } from '../../server/backup/store.ts';
-import { RangeRecords } from '../../server/backup/ranges/range-records.ts';
 import { bytesOf, sampleSource, saveSample } from '../support/backup/backup-samples.ts';
 import {
   startGarage,
@@ -65,10 +64,7 @@ describe.each(Object.entries(STORES))('%s', (_, start) => {
 
   it('gives different ranges to writers that race', async () => {
     const destination = await open('ranges');
-    await expectSeparateRanges(
-      WRITERS.map(() => ({ Records: RangeRecords, destination })),
-      ROUNDS,
-    );
+    await expectSeparateRanges(destination, WRITERS.length, ROUNDS);
     const { files } = await destination.child('sequences').child('default').list();
     expect(files.filter((name) => name.endsWith('.json'))).toHaveLength(32);
   });

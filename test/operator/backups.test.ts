@@ -253,19 +253,22 @@ describe('a backup that cannot start', () => {
 describe('a backup whose Job fails', () => {
   beforeEach(() => rig.request('first'));
 
-  // Only a restore chooses among backups, and only take_ranges probes the storage.
-  it.each(
-    FAILURE_REASONS.filter((reason) => !['Ambiguous', 'ConditionalWritesIgnored'].includes(reason)),
-  )('reports %s, without affecting Ready', async (reason) => {
-    rig.jobs.fail({ reason, message: 'cause: remedy' });
-    await rig.poll();
-    expect(rig.state('first')).toBe(`Failed/${reason}: cause: remedy`);
-    expect(rig.backup('first')?.status?.location).toBeUndefined();
-    const ofCluster = reason === 'DestinationOwned' ? reason : 'Failed';
-    expect(rig.backedUp()).toContain(`False/${ofCluster}: the backup first failed: cause: remedy`);
-    expect(rig.kubernetes.events('BackupFailed')).toMatchObject([{ type: 'Warning' }]);
-    expect(rig.kubernetes.settled()).toBe(1);
-  });
+  // Only a restore chooses among backups.
+  it.each(FAILURE_REASONS.filter((reason) => reason !== 'Ambiguous'))(
+    'reports %s, without affecting Ready',
+    async (reason) => {
+      rig.jobs.fail({ reason, message: 'cause: remedy' });
+      await rig.poll();
+      expect(rig.state('first')).toBe(`Failed/${reason}: cause: remedy`);
+      expect(rig.backup('first')?.status?.location).toBeUndefined();
+      const ofCluster = reason === 'DestinationOwned' ? reason : 'Failed';
+      expect(rig.backedUp()).toContain(
+        `False/${ofCluster}: the backup first failed: cause: remedy`,
+      );
+      expect(rig.kubernetes.events('BackupFailed')).toMatchObject([{ type: 'Warning' }]);
+      expect(rig.kubernetes.settled()).toBe(1);
+    },
+  );
 
   it('succeeds in a later attempt after the leader was lost', async () => {
     rig.jobs.failAttempt({ reason: 'ClusterUnavailable', message: 'the leader stepped down' });

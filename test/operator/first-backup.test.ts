@@ -69,13 +69,13 @@ describe('the first backup', () => {
     expect(flagOf(rig.jobs.only, '--into')).toBe('s3://bucket');
   });
 
-  it('is repeated after an upgrade, so that the new image claims the destination', async () => {
-    await rig.create({}, { version: '0.2.0' });
+  it('is repeated after an upgrade, so that a backup has the new format', async () => {
+    await rig.create({}, { version: '1.0.0' });
     await rig.poll();
     expect(phases()).toEqual([]);
-    await rig.createReady({}, { version: '0.3.0' });
+    await rig.createReady({}, { version: '1.1.0' });
     await rig.poll();
-    expect(JSON.stringify(rig.jobs.only)).toContain('atomicraft:0.3.0');
+    expect(JSON.stringify(rig.jobs.only)).toContain('atomicraft:1.1.0');
     expect(flagOf(rig.jobs.only, '--keep')).toBeUndefined();
     await succeed();
     await rig.until('00:11');
@@ -86,7 +86,7 @@ describe('the first backup', () => {
     ['a reopened cluster', 'x', 'x.1', 'True', true],
     ['a read-only recovery', 'x', 'x.1', 'False', false],
     ['a lineage with a backup', 'x.1', 'x.1', 'True', false],
-    ['a backup of 0.2.0, or from before a rollback', undefined, 'x', 'True', true],
+    ['a backup from before a rollback', undefined, 'x', 'True', true],
   ] as const)('of %s', (...[, lineage, id, available, isDue]) => {
     const location = { s3: { url: 's3://bucket/daily/id/name' } };
     const condition = { reason: '', message: '', lastTransitionTime: '' };
@@ -118,16 +118,6 @@ describe('a running cluster', () => {
     expect(variableOf(rig.jobs.only, 'ATOMIC_TAKE_OVER_FROM')).toBe('shop/c0@0123abcd');
     await succeed();
     expect(rig.backedUp()).toMatch(/^True/);
-  });
-
-  it('warns if its image ignores the hourly and daily retention', async () => {
-    await rig.create({ retention: { count: 1, daily: 2 } });
-    await rig.request('ignored');
-    await succeed();
-    expect(rig.backedUp()).toMatch(/^True.*warning: .*0\.2\.0/);
-    await rig.request('applied');
-    await succeed({ oldestKept: '2025' });
-    expect(rig.backedUp()).not.toContain('warning');
   });
 
   it('reports a shared destination until a backup there finds no other writer', async () => {

@@ -275,22 +275,6 @@ describe.each(JOB_KINDS)('a %s Job', (kind) => {
     await rig.poll();
     expect(report()).toContain(done);
   });
-
-  it('of 0.4.0, which has no recorded state, is adopted', async () => {
-    await rig.stop();
-    const annotations = {
-      [ANNOTATIONS.jobState]: null,
-      [ANNOTATIONS.timeouts]: null,
-      [ANNOTATIONS.generation]: null,
-    };
-    await rig.api.patch(JOBS, rig.jobs.only.metadata, { body: { metadata: { annotations } } });
-    rig.jobs.addPod({ running: {} });
-    await restartAfter(60_000);
-    expect(rig.jobs.only.metadata.uid).toBe(uid);
-    exit(success);
-    await rig.poll();
-    expect(report()).toContain(done);
-  });
 });
 
 it('gives the next pod of a backup its own time to start', async () => {

@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_BACKUP, type BackupStatus } from '../../operator/api/atomic-backup.ts';
-import { failed, statusAfter } from '../../operator/backup/backup-status.ts';
 import { JOBS } from '../../operator/resources/resource-types.ts';
 import { BackupRig } from '../support/operator/backup-rig.ts';
 
@@ -48,15 +47,6 @@ describe('an AtomicBackup that is restored with its namespace', () => {
       expect(rig.api.peekAll(JOBS)).toEqual([]);
     },
   );
-
-  it('is corrected if operator 0.4.0 has marked it as failed', async () => {
-    await rig.create();
-    await rig.request('old');
-    rig.jobs.succeed();
-    await rig.poll();
-    await restore('old', statusAfter({ metadata: { name: 'old' } }, failed('Restored', ''), 0));
-    expect(rig.state('old')).toContain('Complete/Restored');
-  });
 
   it('stays until retention has passed its stored backup, if it was scheduled', async () => {
     const name = 'c0-20260101-0002';

@@ -121,21 +121,12 @@ describe('the raises of a recovery', () => {
     expect(survivors().map(({ reset }) => reset?.phase)).toEqual(['COMMITTED', 'COMMITTED']);
   });
 
-  it('must be given up if a survivor is too old, which removes them from the others', async () => {
-    run.kubernetes.members.old.add('c0-1');
-    await reopen('--raise', 'shop/a/b=c=1000');
-    await pass();
-    expect(status()?.state).toBe('ReadOnly');
-    expect(status()?.message).toContain('c0-1: its version cannot raise counters');
-    expect(survivors()[0]?.raises).toEqual(RAISES);
-    await patch({ raises: [] });
-    expect(survivors()[0]).toMatchObject({ raises: [], reset: undefined });
-  });
-
   it('do not outlast a rollback', async () => {
-    run.kubernetes.members.old.add('c0-1');
+    run.kubernetes.members.failingSequences.add('c0-1');
     await reopen('--raise', 'shop/a/b=c=1000');
     await pass();
+    expect(survivors()[0]?.raises).toEqual(RAISES);
+    run.kubernetes.members.failingSequences.clear();
     await run.follow(['recover', 'rollback', 'c0']);
     await run.follow(['recover', 'plan', 'c0']);
     const hash = recoveries(run)[1]?.status?.plan?.hash ?? '';

@@ -108,11 +108,11 @@ describe('a new cluster with rules', () => {
     expect(jobs()).toEqual([]);
   });
 
-  it('is not ready with a store that ignores conditional writes', async () => {
+  it('is not ready with a store that fails', async () => {
     await create();
-    rig.jobs.fail({ reason: 'ConditionalWritesIgnored', message: 'use another store' });
+    rig.jobs.fail({ reason: 'StorageUnavailable', message: 'use another store' });
     await pass();
-    expect(condition()).toMatch(/^False\/ConditionalWritesIgnored: .*use another store/);
+    expect(condition()).toMatch(/^False\/StorageUnavailable: .*use another store/);
     expect(condition('Ready')).toMatch(/^False\/SequencesClosed: .*use another store/);
   });
 

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { OLDEST_PEER_RELEASE } from '../../common/model/oldest-release.ts';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
 import {
   serverContainerOf,
@@ -13,7 +14,10 @@ import { listed, ORDERS } from '../support/operator/sequence-rules.ts';
 const MEMBERS = ['c0-0', 'c0-1', 'c0-2'];
 const DIGEST = `sha256:${'5'.repeat(64)}`;
 const OPERATOR_TAG = '1.0.0';
-const REMEDY = 'first set spec.version or spec.image to release 0.4.0';
+const REQUIRED = OLDEST_PEER_RELEASE.version;
+const MINOR = Number(REQUIRED.split('.')[1]);
+const [EARLIER, PATCHED, LATER] = [`0.${MINOR - 1}.0`, `0.${MINOR}.1`, `0.${MINOR + 1}.0`];
+const REMEDY = `first set spec.version or spec.image to release ${REQUIRED}`;
 /** Only guards against a hang. */
 const STEPS_MAX = 900;
 
@@ -26,14 +30,14 @@ let started: Map<string | undefined, string>;
 let exits: boolean;
 
 beforeEach(() => {
-  releases = { old: '0.3.0', '2026.1.1': '0.4.0', new: '0.5.0', [DIGEST]: '0.5.0' };
+  releases = { old: EARLIER, '2026.1.1': REQUIRED, new: LATER, [DIGEST]: LATER };
   started = new Map();
   exits = false;
   rig = new BackupRig();
   rig.kubernetes.enableRevisions();
   rig.kubernetes.members.versionOf = versionOf;
   rig.kubernetes.members.areCompatible = (...pods) =>
-    pods.every((pod) => versionOf(pod) < '0.5') || pods.every((pod) => versionOf(pod) >= '0.4');
+    pods.every((pod) => versionOf(pod) < LATER) || pods.every((pod) => versionOf(pod) >= REQUIRED);
   rig.start();
 });
 afterEach(() => rig.stop());
@@ -54,12 +58,12 @@ function versionOf(name: string): string {
 function exitBesideOlderMembers(): void {
   const { silent } = rig.kubernetes.members;
   silent.clear();
-  if (!MEMBERS.some((name) => versionOf(name) < '0.4')) return;
-  const message = 'group Atomic has running members that are older than version 0.4.0 (c0-0)';
+  if (!MEMBERS.some((name) => versionOf(name) < REQUIRED)) return;
+  const message = `group Atomic has running members that are older than version ${REQUIRED} (c0-0)`;
   const state = { waiting: { reason: 'CrashLoopBackOff' } };
   const server = { name: 'server', state, lastState: { terminated: { exitCode: 78, message } } };
   for (const pod of MEMBERS.flatMap((name) => podOf(name) ?? [])) {
-    if (versionOf(pod.metadata.name) < '0.5') continue;
+    if (versionOf(pod.metadata.name) < LATER) continue;
     silent.add(pod.metadata.name);
     const status = { ...pod.status, conditions: [], containerStatuses: [server] };
     rig.api.put(PODS, { ...pod, status }, 'kubelet');
@@ -88,6 +92,12 @@ async function reach(spec: object, version: string): Promise<void> {
   expect(versions()).toBe(version);
 }
 
+async function startEarlier(spec: object = {}): Promise<void> {
+  apply({ version: 'old', ...spec });
+  await until(() => stalled()?.reason === 'ActionRequired');
+  expect(versions()).toBe(EARLIER);
+}
+
 /** Also checks that the group keeps its quorum meanwhile. */
 async function expectRefusal(reason: string): Promise<void> {
   let steps = 0;
@@ -102,93 +112,109 @@ async function expectRefusal(reason: string): Promise<void> {
   });
 }
 
-describe('a running cluster that is older than 0.4.0', () => {
-  it('is ready, and names the release to install next', async () => {
-    await reach({ version: 'old' }, '0.3.0');
-    expect(rig.kubernetes.condition('Ready')?.message).toContain('c0-2 (0.3.0) to 0.4.0');
-    await reach({ version: '2026.1.1' }, '0.4.0');
-    expect(rig.kubernetes.condition('Ready')?.message).not.toContain('upgrade');
+describe('a cluster that is older than the required release', () => {
+  it('serves, and is stalled until it runs that release', async () => {
+    await startEarlier();
+    await expectRefusal('ActionRequired');
+    expect(stalled()?.message).toContain(`c0-2 (${EARLIER})`);
+    await reach({ version: '2026.1.1' }, REQUIRED);
   });
 
-  it.each([
-    ['0.2.0', '0.5.0', '0.4.0'],
-    ['0.3.0', OPERATOR_TAG, '0.4.1'],
-  ])('restarts no member of %s for %s, and gets there through %s', async (from, to, through) => {
-    await reach({ version: from }, from);
+  it.each([LATER, OPERATOR_TAG])('restarts no member for %s', async (version) => {
+    await startEarlier();
     const before = uids();
-    apply({ version: to });
+    apply({ version });
     await expectRefusal('SpecInvalid');
     expect(uids()).toEqual(before);
     rig.kubernetes.replacePods('c0-1');
-    expect(versions()).toBe(from);
-    await reach({ version: through }, through);
-    await reach({ version: to }, to);
+    expect(versions()).toBe(EARLIER);
+    await reach({ version: PATCHED }, PATCHED);
+    await reach({ version }, version);
+  });
+
+  // The later release may not read its data.
+  it('does not skip that release by hibernating', async () => {
+    await startEarlier();
+    await reach({ version: LATER, hibernate: true }, '');
+    apply({ version: LATER });
+    await until(() => rig.kubernetes.condition('Available')?.status === 'True');
+    await expectRefusal('SpecInvalid');
+    expect(versions()).toBe(EARLIER);
+  });
+
+  it('does not skip that release with only one member', async () => {
+    await startEarlier({ replicas: 1 });
+    apply({ version: LATER, replicas: 1 });
+    await expectRefusal('SpecInvalid');
+    expect(versions()).toBe(EARLIER);
   });
 
   it.each([
     [{ version: 'new' }, 'exits'],
     [{ version: 'new' }, 'responds'],
-    [{ version: '0.4.0', image: { digest: DIGEST } }, 'exits'],
+    [{ version: REQUIRED, image: { digest: DIGEST } }, 'exits'],
   ])(
-    'rolls %j back once its first member %s, and accepts it after 0.4.0',
+    'rolls %j back once its first member %s, and accepts it after the required release',
     async (spec, behaviour) => {
       exits = behaviour === 'exits';
-      await reach({ version: 'old' }, '0.3.0');
+      await startEarlier();
       const before = uids();
       apply(spec);
       await expectRefusal('RolloutFailed');
-      expect(versions()).toBe('0.3.0');
+      expect(versions()).toBe(EARLIER);
       expect(uids().slice(0, 2)).toEqual(before.slice(0, 2));
-      await reach({ version: '0.4.0' }, '0.4.0');
-      await reach(spec, '0.5.0');
+      await reach({ version: REQUIRED }, REQUIRED);
+      await reach(spec, LATER);
     },
   );
 
-  it('refuses the next release until the last member runs 0.4.0', async () => {
-    await reach({ version: 'old' }, '0.3.0');
+  it('refuses the next release until the last member runs the required release', async () => {
+    await startEarlier();
     const updateStrategy = { type: 'OnDelete' };
-    apply({ version: '0.4.0', updateStrategy });
+    apply({ version: REQUIRED, updateStrategy });
     await rig.poll();
     rig.kubernetes.replacePods('c0-1', 'c0-2');
-    apply({ version: '0.5.0', updateStrategy });
+    apply({ version: LATER, updateStrategy });
     await expectRefusal('SpecInvalid');
-    // The rolling update to 0.4.0 ends first.
-    await reach({ version: '0.5.0' }, '0.5.0');
+    // The rolling update to the required release ends first.
+    await reach({ version: LATER }, LATER);
   });
 
   it("does not get the operator's image after the loss of its status", async () => {
-    await reach({ version: 'old' }, '0.3.0');
+    await startEarlier();
     const before = uids();
     rig.api.put(ATOMIC_CLUSTER, { metadata: { namespace: 'demo', name: 'c0' }, spec: {} });
     await expectRefusal('SpecInvalid');
     expect(uids()).toEqual(before);
-    await reach({ version: '0.4.0' }, '0.4.0');
+    await reach({ version: REQUIRED }, REQUIRED);
   });
 
   it('can still be changed if its own tag looks like a later release', async () => {
-    releases['0.9.0'] = '0.3.0';
-    await reach({ version: '0.9.0' }, '0.3.0');
-    await reach({ version: '0.9.0', resp: { enabled: true } }, '0.3.0');
+    releases['0.99.0'] = EARLIER;
+    await startEarlier({ version: '0.99.0' });
+    const before = uids();
+    apply({ version: '0.99.0', resp: { enabled: true } });
+    await until(() => uids().every((uid) => !before.includes(uid)));
   });
 
   it.each(['exits', 'responds'])(
-    'reports a moved tag whose server %s, and heals with 0.4.0',
+    'reports a moved tag whose server %s, and heals with the required release',
     async (behaviour) => {
       exits = behaviour === 'exits';
-      await reach({ version: 'old' }, '0.3.0');
-      releases['old'] = '0.5.0';
+      await startEarlier();
+      releases['old'] = LATER;
       rig.kubernetes.replacePods('c0-2');
       await expectRefusal('PodFailing');
-      await reach({ version: '0.4.0' }, '0.4.0');
+      await reach({ version: REQUIRED }, REQUIRED);
     },
   );
 
   it('goes on if a majority already runs the later release', async () => {
-    await reach({ version: 'old' }, '0.3.0');
+    await startEarlier();
     apply({ version: 'new', updateStrategy: { type: 'OnDelete' } });
     await rig.poll();
     rig.kubernetes.replacePods('c0-0', 'c0-1');
-    await reach({ version: 'new' }, '0.5.0');
+    await reach({ version: 'new' }, LATER);
   });
 
   it('gets ranges and backups with its own image during a refusal', async () => {
@@ -205,26 +231,12 @@ describe('a running cluster that is older than 0.4.0', () => {
     rig.kubernetes.members.sequences = [listed({ state: 'closed', ceiling: 0n })];
     apply({ version: 'old', sequences: [ORDERS] });
     await finishJob('take_ranges');
-    apply({ version: '0.5.0', sequences: [ORDERS] });
+    apply({ version: LATER, sequences: [ORDERS] });
     await expectRefusal('SpecInvalid');
     rig.kubernetes.members.sequences = [listed({ highest: 600n })];
     await finishJob('take_ranges');
     await rig.request('manual');
     await finishJob('backup');
     expect(rig.backup('manual')?.status?.phase).toBe('Complete');
-  });
-});
-
-describe('a cluster that is older than 0.4.0 skips that release', () => {
-  it.each(['0.5.0', 'new'])('if it gets the tag %s while it hibernates', async (version) => {
-    await reach({ version: 'old' }, '0.3.0');
-    await reach({ version, hibernate: true }, '');
-    rig.start();
-    await reach({ version }, '0.5.0');
-  });
-
-  it('if it has only one member', async () => {
-    await reach({ version: 'old', replicas: 1 }, '0.3.0');
-    await reach({ version: '0.5.0', replicas: 1 }, '0.5.0');
   });
 });

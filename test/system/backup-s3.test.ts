@@ -20,7 +20,6 @@ import { applyRetention } from '../../server/backup/retention.ts';
 import { findBackup } from '../../server/backup/selection.ts';
 import type { S3Options } from '../../server/backup/s3-connection.ts';
 import { readText, type BackupFolder, type ByteStream } from '../../server/backup/store.ts';
-import { RangeRecords } from '../../server/backup/ranges/range-records.ts';
 import { connect } from '../../client/index.ts';
 import { jobResultSchema, type JobResult } from '../../common/backup/job-result.ts';
 import { TestAuthority, type Pem } from '../../scripts/certificate-authority.ts';
@@ -33,8 +32,6 @@ import {
 } from '../support/backup/backup-samples.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { expectSeparateRanges } from '../support/backup/range-races.ts';
-import { buildCommit } from '../support/releases/commit-build.ts';
-import { RELEASES } from '../support/releases/releases.ts';
 import { requires } from '../support/requires.ts';
 import { S3Server } from '../support/backup/s3-server.ts';
 
@@ -389,19 +386,8 @@ describe('a small file in S3', () => {
 });
 
 describe('a destination in S3', () => {
-  it('gives different ranges to this version and 0.3.0, which race', async () => {
-    const { commit = '' } = RELEASES.find(({ version }) => version === '0.3.0') ?? {};
-    const cli = join((await buildCommit(commit)).clientModule, '../../server/cli');
-    const old = {
-      ...(await import(join(cli, 'backup/location.ts'))),
-      ...(await import(join(cli, 'sequences/range-records.ts'))),
-    } as { openLocation: typeof openLocation; RangeRecords: typeof RangeRecords };
-    using location = await old.openLocation('s3://backups/mixed', {});
-    const ours = { Records: RangeRecords, destination: await open('mixed') };
-    await expectSeparateRanges(
-      [{ Records: old.RangeRecords, destination: location.folder }, ours, ours],
-      12,
-    );
+  it('gives different ranges to writers that race', async () => {
+    await expectSeparateRanges(await open('raced'), 3, 12);
   });
 
   it('is listed completely and in order across pages', async () => {
@@ -606,7 +592,7 @@ describe('the commands', () => {
     const raise = ['--raise=[{"keyspace":"a","prefix":"","amount":1}]', `--into=${destination}`];
     const owned = { reason: 'DestinationOwned' };
 
-    // As version 0.2.0 leaves it. A check that fails claims nothing.
+    // A backup without --owner records none. A check that fails claims nothing.
     expect(await run(...backup)).toMatchObject({ ok: true });
     env['ATOMIC_OWNER'] = 'staging/c';
     cleanups.push(() => Reflect.deleteProperty(env, 'ATOMIC_OWNER'));

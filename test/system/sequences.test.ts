@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { env } from 'node:process';
 import { MembershipClient, ReplicaClient, afterPlan, connect } from '../../client/index.ts';
 import { messageOf } from '../../common/model/error.ts';
-import { isUnimplemented } from '../../operator/observation/group/replicas.ts';
 import { AddRequest, AtomicServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
 import { S3Server } from '../support/backup/s3-server.ts';
 import { called } from '../support/counters/atomic-grpc.ts';
@@ -346,13 +345,4 @@ it('gives different ranges to commands that race', async () => {
   const ranges = outputs.flatMap((output) => output.match(/Granted \d+/g) ?? []);
   expect(outputs.filter((output) => output.startsWith('255'))).toEqual([]);
   expect(new Set(ranges).size).toBe(Math.max(2, ranges.length));
-});
-
-it('is unknown to a server of 0.2.0, which the operator recognizes', async () => {
-  const cluster = new ClusterProcess({ size: 1, program: builds.old.server });
-  resources.defer(() => cluster.stop());
-  await cluster.start();
-  const address = `127.0.0.1:${cluster.server(0).port}`;
-  using old = new ReplicaClient({ address, group: 'Atomic', authSecret: () => '' });
-  expect(await old.listSequences(timeoutMs).catch(isUnimplemented)).toBe(true);
 });

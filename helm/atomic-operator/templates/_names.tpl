@@ -10,7 +10,7 @@
 {{- end }}
 {{- end }}
 
-{{/* The value serviceAccount is absent after an upgrade from 0.4.0 with --reuse-values. */}}
+{{/* The value serviceAccount is absent in a release that began with 0.4.0 and is upgraded with --reuse-values. */}}
 {{- define "atomic-operator.serviceAccountName" -}}
 {{- if dig "serviceAccount" "create" true .Values.AsMap }}
   {{- (.Values.serviceAccount).name | default (include "atomic-operator.fullname" .) }}

@@ -7,7 +7,6 @@ metadata:
   name: atomicclusters.atomicraft.dev
   annotations:
     helm.sh/resource-policy: keep
-    atomicraft.dev/version: "{{ .Chart.AppVersion }}"
   {{- with include "atomic-operator.commonLabels" . }}
   labels:
     {{- nindent 4 . }}
@@ -2606,7 +2605,6 @@ metadata:
   name: atomicclusterrecoveries.atomicraft.dev
   annotations:
     helm.sh/resource-policy: keep
-    atomicraft.dev/version: "{{ .Chart.AppVersion }}"
   {{- with include "atomic-operator.commonLabels" . }}
   labels:
     {{- nindent 4 . }}
@@ -3193,7 +3191,6 @@ metadata:
   name: atomicbackups.atomicraft.dev
   annotations:
     helm.sh/resource-policy: keep
-    atomicraft.dev/version: "{{ .Chart.AppVersion }}"
   {{- with include "atomic-operator.commonLabels" . }}
   labels:
     {{- nindent 4 . }}

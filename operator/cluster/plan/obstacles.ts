@@ -1,7 +1,7 @@
 import { notReadyFact } from '../../observation/evidence.ts';
 import { hasFailedDisk, podOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { skippedRelease } from '../../observation/template/skipped-release.ts';
+import { skippedRelease, unsupportedRelease } from '../../observation/template/skipped-release.ts';
 import { claimName, podName } from '../../api/names.ts';
 import type { Plan, Action, Stall } from './action.ts';
 import { isRestart } from './new-pods.ts';
@@ -29,7 +29,10 @@ export function withObstacles(observed: Observed, plan: Plan): Plan {
   if (stalled !== undefined) return plan;
   const failed = failedTemplate(observed) ?? incompatiblePod(observed, plan);
   if (failed !== undefined) return { ...plan, stalled: failed };
-  return plan.action !== undefined || isInactive(observed) ? plan : withPodProblems(observed, plan);
+  if (plan.action !== undefined || isInactive(observed)) return plan;
+  const next = withPodProblems(observed, plan);
+  const message = next.operation === undefined ? unsupportedRelease(observed) : undefined;
+  return message === undefined ? next : { ...next, stalled: { reason: 'ActionRequired', message } };
 }
 
 /** Returns Kubernetes' reason why a pod is missing or unhealthy. Prefers pods of `revision`. */

@@ -5,8 +5,6 @@ import { supersedes } from '../../../client/index.ts';
 import { lineageStarted, lineageOf } from '../../observation/group/lineage.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { afterLast, podsNeeded } from '../../observation/group/membership.ts';
-import { isStoppedOnEarlierRelease } from '../../observation/template/skipped-release.ts';
-import { isTemplatePending } from '../../observation/template/template-state.ts';
 import { planTemplateFix } from './pod-repair.ts';
 import { podLimit } from './room.ts';
 import { planExpansion } from './volumes.ts';
@@ -34,12 +32,6 @@ export function planPods(observed: Observed): Plan | undefined {
   }
   if (statefulSet.deleting) return gate('Repair', message);
   if (statefulSet.replicas >= needed) return undefined;
-  // Only a stopped group may skip a release. Others start as they were, and then try one pod first.
-  if (isStoppedOnEarlierRelease(observed) && isTemplatePending(observed)) {
-    return act('Repair', 'applying the new template before the members start', {
-      type: 'applyTemplate',
-    });
-  }
   return act('Repair', message, { type: 'setReplicas', replicas: needed });
 }
 

@@ -9,7 +9,6 @@ import { conflictText, openConflict } from '../../observation/group/history-conf
 import type { Observed } from '../../observation/observed.ts';
 import { faultTolerance, participating, podOf } from '../../observation/group/membership.ts';
 import { isActive, tlsOutage } from '../../observation/pods/pod-tls.ts';
-import { upgradeAdvice } from '../../observation/template/skipped-release.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 import { fullDisks, problemsOf } from './member-problems.ts';
 import { brokenLinks, cutOffMembers, dataIntact, outOfResources } from './problem-conditions.ts';
@@ -124,9 +123,7 @@ function ready(observed: Observed, plan: Plan): ConditionState {
 
 function convergedReadiness(observed: Observed, message: string): ConditionState {
   const reason = observed.spec.paused ? 'Paused' : 'Running';
-  const advice = upgradeAdvice(observed);
-  const text = advice === undefined ? message : `${message}; ${advice}`;
-  return readyExceptSequences(observed) ?? condition('Ready').yes(reason, text);
+  return readyExceptSequences(observed) ?? condition('Ready').yes(reason, message);
 }
 
 /** Returns Ready=True once the pods have stopped; tools that use kstatus wait for any other status. */

@@ -24,7 +24,6 @@ const JOB_REASONS = [
   'AccessDenied',
   'NotFound',
   'StorageUnavailable',
-  'ConditionalWritesIgnored',
   'DestinationOwned',
   'CannotStart',
 ] satisfies ReasonOf<'SequencesReady'>[];

@@ -256,7 +256,6 @@ function nodeAndVersion(
   before: MemberState | undefined,
 ): Pick<MemberState, 'node' | 'version'> {
   const { node, report } = pod ?? {};
-  // The last version of a hibernated member decides with which template it starts (presence.ts).
   const isHibernated = spec.hibernate || statefulSet?.replicas === 0;
   const { version = '' } = report ?? (isHibernated ? before : undefined) ?? {};
   return {

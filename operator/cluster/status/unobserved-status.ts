@@ -1,7 +1,6 @@
 import type { z } from 'zod';
 import { invalidSpecText } from '../../api/invalid-spec.ts';
 import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
-import { CONDITIONS } from '../../api/condition-reasons.ts';
 import { conditionOf, recordedQuorumLoss } from '../../api/condition.ts';
 import type { NewCondition } from '../../controller/status-writer.ts';
 import type { ConditionState } from './condition-state.ts';
@@ -28,9 +27,7 @@ const KEPT_STATUS: Readonly<Record<string, NewCondition['status']>> = {
  */
 export function unobservedStatus(before: AtomicClusterStatus, message: string): UnobservedStatus {
   const quorumLoss = recordedQuorumLoss(before);
-  // An earlier operator may have left conditions of other types.
-  const present =
-    before.conditions?.map(({ type }) => type).filter((type) => type in CONDITIONS) ?? [];
+  const present = before.conditions?.map(({ type }) => type) ?? [];
   const types = new Set([...present, 'Ready', 'Available', 'Reconciling', 'Stalled']);
   const conditions = [...types].map((type): NewCondition => {
     if (type === quorumLoss?.type) return quorumLoss;

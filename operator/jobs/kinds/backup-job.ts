@@ -56,7 +56,6 @@ export function backupJob(source: JobSource, task: BackupTask): BuiltJob {
   return buildJob(source, task, { kind: 'backup', command, access });
 }
 
-/** Variables, because the versions up to 0.3.0 would reject the flags. */
 function historySettings(history: BackupTask['history'] = {}): PodAccess {
   const values = {
     ATOMIC_CHOOSE_LINEAGE: history.lineage,
@@ -68,11 +67,9 @@ function historySettings(history: BackupTask['history'] = {}): PodAccess {
   return { env: variablesOf(values) };
 }
 
-/** Version 0.2.0 would apply only the count. It ignores the variables, and so deletes nothing. */
 function retentionSettings(keep: Retention | undefined): PodAccess {
   if (keep === undefined) return {};
   const { count, hourly = 0, daily = 0 } = keep;
-  if (hourly + daily === 0) return { flags: [`--keep=${count}`] };
-  const values = { ATOMIC_KEEP: count, ATOMIC_KEEP_HOURLY: hourly, ATOMIC_KEEP_DAILY: daily };
-  return { env: variablesOf(values) };
+  const periods = hourly + daily === 0 ? [] : [`--keep-hourly=${hourly}`, `--keep-daily=${daily}`];
+  return { flags: [`--keep=${count}`, ...periods] };
 }

@@ -45,11 +45,6 @@ export const connectReplica: ConnectReplica = (address, authSecret, tls) =>
 /** The report of a server that cannot start from its disk. */
 export type InspectedReplica = GetReplicaResponse;
 
-/** Returns whether a call failed because the server is older than its method. */
-export function isUnimplemented(error: unknown): boolean {
-  return error instanceof MembershipError && error.code === 'UNIMPLEMENTED';
-}
-
 /** Returns `host:port` of the server in the pod with this IP address. */
 export function addressOf(ip: string): string {
   return joinHostPort(ip, PORTS.grpc);

@@ -1,4 +1,4 @@
-import { isAccessDenial, NO_ACCESS_EXIT_CODE } from '../../../common/files/access-denial.ts';
+import { NO_ACCESS_EXIT_CODE } from '../../../common/files/access-denial.ts';
 import { printableLine } from '../../../common/text/printable.ts';
 import { CONTAINERS } from '../../api/names.ts';
 import { containerStatusOf, serverContainerOf, type PodObject } from '../kubernetes-objects.ts';
@@ -7,24 +7,16 @@ import { lastExitOf } from './pod-causes.ts';
 import { NON_ROOT_ID } from '../../resources/pod-security.ts';
 
 const CAUSE_LENGTH_MAX = 200;
+const RETRY = 'the kubelet retries within five minutes, or at once if you delete the pod';
 
 /**
  * Reports a server that may not read or write its volume. The volume does not count as corrupt, so
  * its member is not replaced: the data may be intact, and a new volume may have the same fault.
  */
 export function withVolumeAccess(view: PodView, pod: PodObject): PodView {
-  if (view.report !== undefined) return view;
-  if (view.corruption === undefined) {
-    const cause = view.ready || view.deleting ? undefined : exitCauseOf(pod);
-    const retry = 'the kubelet retries within five minutes, or at once if you delete the pod';
-    return cause === undefined ? view : inaccessible(view, pod, { cause, retry });
-  }
-  // Version 0.4.0 reports corruption instead of exiting, and never tries again.
-  const { reason: cause } = view.corruption;
-  if (!isAccessDenial(cause)) return view;
-  const detected = (view.detected ?? []).filter(({ kind }) => kind !== 'StorageCorrupt');
-  const intact = { ...view, corruption: undefined, detected };
-  return inaccessible(intact, pod, { cause, retry: 'then delete the pod' });
+  const isUp = view.report !== undefined || view.corruption !== undefined || view.ready;
+  const cause = isUp || view.deleting ? undefined : exitCauseOf(pod);
+  return cause === undefined ? view : inaccessible(view, pod, cause);
 }
 
 function exitCauseOf(pod: PodObject): string | undefined {
@@ -35,18 +27,14 @@ function exitCauseOf(pod: PodObject): string | undefined {
   return /^atomic-server: (.+)/m.exec(message)?.[1] ?? `exit code ${exitCode}`;
 }
 
-function inaccessible(
-  view: PodView,
-  pod: PodObject,
-  { cause, retry }: { readonly cause: string; readonly retry: string },
-): PodView {
+function inaccessible(view: PodView, pod: PodObject, cause: string): PodView {
   const [withoutAdvice = ''] = cause.split(';');
   const owner = ownerOf(pod);
   const remedy = cause.includes('EROFS')
     ? `it is read-only, so repair the disk or its mount options until ${owner} can write to it`
     : `give the volume the owner ${owner} (chown -R, and chmod -R u+rwX), or use a storage driver that applies fsGroup`;
   const failure = `the server cannot use the volume of claim data-${pod.metadata.name}`;
-  const problem = `${failure}: ${printableLine(withoutAdvice, CAUSE_LENGTH_MAX)}; ${remedy}; ${retry}`;
+  const problem = `${failure}: ${printableLine(withoutAdvice, CAUSE_LENGTH_MAX)}; ${remedy}; ${RETRY}`;
   return { ...view, problem, lacksVolumeAccess: true };
 }
 

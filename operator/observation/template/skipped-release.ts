@@ -1,4 +1,5 @@
-// A running group must pass through OLDEST_PEER_RELEASE: later releases do not run beside earlier ones.
+// A cluster must pass through OLDEST_PEER_RELEASE: later releases do not run beside earlier ones, and
+// may not read their data.
 import { OLDEST_PEER_RELEASE } from '../../../common/model/oldest-release.ts';
 import { podName } from '../../api/names.ts';
 import { quorumOf } from '../../api/voters.ts';
@@ -17,16 +18,14 @@ const RELEASE_TAG = /^v?0\.\d+\.\d+$/;
  * `own` is the operator's image.
  */
 export function releaseRejection(
-  observed: Members & Pick<Observed, 'spec'>,
+  observed: Members,
   image: string,
   own: ImageName,
 ): string | undefined {
-  const { pods, spec } = observed;
-  const stopsAllMembers = spec.hibernate || (spec.replicas === 1 && pods.length === 1);
   const older = blockingMembers(observed);
-  if (older === undefined || stopsAllMembers) return undefined;
+  if (older === undefined) return undefined;
   // What a server reports outweighs the name of its image.
-  const isHarmless = pods.some(
+  const isHarmless = observed.pods.some(
     (pod) => pod.image === image && pod.report !== undefined && !isLater(pod.report.version),
   );
   if (isHarmless || !namesLaterRelease(imageName(image), own)) return undefined;
@@ -42,17 +41,10 @@ export function skippedRelease(observed: Members, pod: PodView): string | undefi
   return older && `pod ${name}: its release cannot run beside ${older}: ${REMEDY}`;
 }
 
-/** Returns the advice for a cluster that has members of an earlier release. */
-export function upgradeAdvice(observed: Members): string | undefined {
+/** Returns the cause and the remedy if the cluster has members of an earlier release. */
+export function unsupportedRelease(observed: Members): string | undefined {
   const older = earlierMembers(observed);
-  return older && `upgrade ${older} to ${REQUIRED} before any later release`;
-}
-
-/** Returns whether all members are stopped, and one of them last ran an earlier release. */
-export function isStoppedOnEarlierRelease({ statefulSet, status }: Observed): boolean {
-  const reported = (status.members ?? []).flatMap(({ version }) => version ?? []);
-  const versions = reported.length > 0 ? reported : [status.version ?? ''];
-  return statefulSet?.replicas === 0 && versions.some(isEarlier);
+  return older && `this operator does not support the release of ${older}: ${REMEDY}`;
 }
 
 /** Once a majority runs a later release, updating the other members is what heals the group. */

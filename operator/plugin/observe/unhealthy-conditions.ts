@@ -56,8 +56,7 @@ export function backupAdvice({ metadata, status }: AtomicClusterObject): readonl
 export function unhealthyConditions({ status }: AtomicClusterObject): readonly Condition[] {
   const unhealthy = (status?.conditions ?? []).filter(
     ({ type, status: is, reason }) =>
-      // Operators up to 0.3.0 report unused features as Disabled.
-      (UNHEALTHY_STATUS[type as ConditionType] === is && reason !== 'Disabled') ||
+      UNHEALTHY_STATUS[type as ConditionType] === is ||
       (type === 'BackedUp' && reason in BACKUP_ADVICE) ||
       NOTABLE_REASONS.includes(reason),
   );

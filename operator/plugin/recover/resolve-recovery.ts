@@ -125,7 +125,7 @@ function checkResolution(
 }
 
 /**
- * The servers check the prefixes, but not in version 0.3.0 or for an automatic reopening.
+ * The servers check the prefixes, but not for an automatic reopening.
  * @throws PluginError for a keyspace without a user, where a raise would most likely match nothing.
  */
 function requireKeyspaces(raises: readonly RaiseSpec[], spec: AtomicClusterObject['spec']): void {

@@ -22,7 +22,6 @@ const recordSchema = z.object({ format: z.literal(1), ends: rangeEndsSchema });
 
 const FORMAT: SeriesFormat<readonly RangeEnd[]> = {
   digits: 12,
-  // Version 0.3.0 needs this many to notice that it has created a deleted record again.
   recordsKept: 32,
   parse: (text) => recordSchema.parse(unsealedJson(text)).ends,
   corruptionText: (location, cause) =>

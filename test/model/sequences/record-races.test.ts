@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import { BackupError } from '../../../server/backup/backup-error.ts';
 import { checkOwner, claimDestination } from '../../../server/backup/owner.ts';
 import { RecordSeries, type SeriesFormat } from '../../../server/backup/record-series.ts';
-import { readText, type BackupFolder } from '../../../server/backup/store.ts';
+import type { BackupFolder } from '../../../server/backup/store.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
 import { budget } from '../../support/budget.ts';
 import {
@@ -29,12 +29,8 @@ const FORMAT: SeriesFormat<string> = {
   corruptionText: (location) => location,
 };
 
-/** Makes a change, and returns its record if that counts. */
-type Append = (folder: BackupFolder, change: string) => Promise<string | undefined>;
-
 type Scenario = {
   readonly kind: StoreKind;
-  readonly hasOldWriter?: boolean;
   /** Changes what one command sees of the store. */
   readonly mutate?: (folder: BackupFolder) => BackupFolder;
 };
@@ -42,7 +38,8 @@ type Scenario = {
 const isIntent = (name: string): boolean => name.endsWith('.intent');
 const numberOf = (name: string): number => Number.parseInt(name, 10);
 
-const append: Append = async (folder, change) => {
+/** Makes a change, and returns its record. */
+async function append(folder: BackupFolder, change: string): Promise<string> {
   const series = new RecordSeries(folder, FORMAT);
   const record = await series.append((last = '') => ({
     bytes: Buffer.from(last + change),
@@ -50,17 +47,7 @@ const append: Append = async (folder, change) => {
   }));
   await series.prune();
   return record;
-};
-
-/** As version 0.3.0, which knows no intents. */
-const appendAsOld: Append = async (folder, change) => {
-  const highest = async (): Promise<number> =>
-    Math.max(0, ...(await folder.list()).files.filter((name) => !isIntent(name)).map(numberOf));
-  const base = await highest();
-  const record = (base === 0 ? '' : await readText(folder, `${base}.json`)) + change;
-  if (!(await folder.createFile(`${base + 1}.json`, Buffer.from(record)))) return undefined;
-  return (await highest()) < base + 1 + FORMAT.recordsKept ? record : undefined;
-};
+}
 
 /** Runs all writers, one request at a time. A request whose writer has crashed still arrives. */
 async function race(
@@ -97,7 +84,7 @@ async function race(
 }
 
 /** Returns the records that have counted, and those of them that a later reader has missed. */
-async function search(seed: number, { kind, hasOldWriter, mutate = (folder) => folder }: Scenario) {
+async function search(seed: number, { kind, mutate = (folder) => folder }: Scenario) {
   const bucket = new MemoryBucket(kind, seed);
   const counted: string[] = [];
   const lost: string[] = [];
@@ -108,9 +95,7 @@ async function search(seed: number, { kind, hasOldWriter, mutate = (folder) => f
   await race(seed, async (gate, writer) => {
     for (let count = 0; count < APPENDS; count++) {
       const [folder, change] = [bucket.folder(gate), `${writer}${count} `];
-      const isOld = hasOldWriter === true && writer === 'a';
-      const appending = isOld ? appendAsOld(folder, change) : append(mutate(folder), change);
-      const record = await appending.catch(ignoreFailure);
+      const record = await append(mutate(folder), change).catch(ignoreFailure);
       if (record !== undefined) counted.push(record);
       await check();
     }
@@ -123,14 +108,10 @@ async function search(seed: number, { kind, hasOldWriter, mutate = (folder) => f
 
 const { strict, delayed, racy, unconditional } = STORE_KINDS;
 
-it.each<Scenario>([
-  ...Object.values(STORE_KINDS).map((kind) => ({ kind })),
-  { kind: strict, hasOldWriter: true },
-  { kind: delayed, hasOldWriter: true },
-])('loses no record with %j', async (scenario) => {
+it.each<StoreKind>(Object.values(STORE_KINDS))('loses no record with %j', async (kind) => {
   let total = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const { counted, lost } = await search(seed, scenario);
+    const { counted, lost } = await search(seed, { kind });
     expect({ seed, lost }).toEqual({ seed, lost: [] });
     total += counted.length;
   }
@@ -232,11 +213,7 @@ const MUTANTS: Record<string, Scenario> = {
       createFile: (name, bytes) => folder.createFile(name, bytes).then(() => true),
     }),
   },
-  'skips a number beside version 0.3.0': {
-    kind: strict,
-    hasOldWriter: true,
-    mutate: skippingNumbers,
-  },
+  'skips a number': { kind: delayed, mutate: skippingNumbers },
   'reads only listed records': {
     kind: delayed,
     mutate: (folder) => ({
@@ -259,7 +236,6 @@ const MUTANTS: Record<string, Scenario> = {
   'has neither an atomic create nor consistent listings': {
     kind: { create: 'ignored', listing: 'delayed' },
   },
-  'runs beside version 0.3.0 without an atomic create': { kind: racy, hasOldWriter: true },
 };
 
 describe('finds a lost record if a writer', () => {

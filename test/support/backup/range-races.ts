@@ -1,7 +1,7 @@
 import { expect } from '@jest/globals';
 import type { SequenceStatus } from '../../../common/counters/sequences.ts';
 import type { BackupFolder } from '../../../server/backup/store.ts';
-import type { RangeRecords } from '../../../server/backup/ranges/range-records.ts';
+import { RangeRecords } from '../../../server/backup/ranges/range-records.ts';
 
 /** The rule of a new group, which knows no earlier range. */
 const RULE: SequenceStatus = {
@@ -16,20 +16,16 @@ const RULE: SequenceStatus = {
   isRecorded: false,
 };
 
-export type RangeWriter = {
-  readonly Records: typeof RangeRecords;
-  readonly destination: BackupFolder;
-};
-
 /** In each round, all writers take a range at the same moment. None may fail or share a number. */
 export async function expectSeparateRanges(
-  writers: readonly RangeWriter[],
+  destination: BackupFolder,
+  writers: number,
   rounds: number,
 ): Promise<void> {
   let end = 0n;
   for (let round = 0; round < rounds; round++) {
-    const taking = writers.map(async ({ Records, destination }, at) => {
-      const records = new Records(destination, RULE.keyspace);
+    const taking = Array.from({ length: writers }, async (_, at) => {
+      const records = new RangeRecords(destination, RULE.keyspace);
       // In odd rounds, the first writer meets the others at a later step.
       if (at === 0 && round % 2 === 1) await records.last();
       const range = await records.take(RULE);

@@ -38,8 +38,8 @@ export class FakeMembers {
   memoryBudgetBytes: number | undefined;
   /** The rules that every leader lists. */
   sequences: readonly SequenceStatus[] = [];
-  /** Pods whose servers are older than sequences. */
-  readonly old = new Set<string>();
+  /** Pods on which the calls about sequences and raises fail. */
+  readonly failingSequences = new Set<string>();
   /** If set, the calls about sequences and raises fail with it. */
   sequenceFailure: Error | undefined;
   /** The prefixes that match no counter. */
@@ -128,25 +128,24 @@ export class FakeMembers {
         if (group?.leader !== peer) throw new Error(`${peer} is not the leader`);
         change(group);
       });
-    const newer = <T>(make: (own: FakeDisk) => T): Promise<T> =>
+    const aboutSequences = <T>(make: (own: FakeDisk) => T): Promise<T> =>
       respond((own) => {
-        const details = { number: 12, outcome: 'unknown' } as const;
-        if (this.old.has(own.pod)) throw new MembershipError('UNIMPLEMENTED', 'no method', details);
+        if (this.failingSequences.has(own.pod)) throw new Error('its disk is full');
         if (this.sequenceFailure !== undefined) throw this.sequenceFailure;
         return make(own);
       });
     return {
       listSequences: () =>
-        newer(({ group }) => {
+        aboutSequences(({ group }) => {
           if (group !== undefined) this.#checkContinuity(group);
           return [...this.sequences];
         }),
       closeSequences: () =>
-        newer(() => {
+        aboutSequences(() => {
           this.#closeRules();
         }),
       prepareReopening: ({ lineage, raises, requireMatch }) =>
-        newer((own) => {
+        aboutSequences((own) => {
           const isReadOnly = own.reset?.phase === 'COMMITTED' && own.group?.lineage === lineage;
           if (!isReadOnly) throw new Error(`no reset to ${lineage} waits for its reopening`);
           if (

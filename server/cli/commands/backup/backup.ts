@@ -155,7 +155,7 @@ function withBackupFlags(command: Command): Command {
   );
 }
 
-/** Declares the `HistoryFlags`. The operator sets the variables, which 0.3.0 ignores. */
+/** Declares the `HistoryFlags`. The operator sets the variables. */
 function withHistoryFlags(command: Command): Command {
   const flags = [
     [

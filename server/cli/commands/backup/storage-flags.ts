@@ -23,7 +23,7 @@ export function withStorageFlags(command: Command): Command {
     );
 }
 
-/** Declares the fields of a `Writer`. The operator sets the variables, which 0.2.0 ignores. */
+/** Declares the fields of a `Writer`. The operator sets the variables. */
 export function withOwnerFlags(command: Command): Command {
   const option = (flag: string, variable: string, description: string): Option =>
     new Option(flag, description).env(variable).argParser(ownerText);

@@ -143,7 +143,6 @@ describe('report', () => {
     const lines = [`${SECRET}" at log_index=3`, `D 2027-01-01 | authorization: ${SECRET}`];
     const sink = (line: string): void => void lines.push(line.trimEnd());
     const logger = createServerLogger({ level: 'info', format, now: () => 0, sink });
-    // Version 0.4.0 has the same messages and formats.
     logger.info(`Handled operation add on name="${SECRET}" at log_index=4 success=1`);
     const request = JSON.stringify({ key: `${SECRET}\\" method=${SECRET} ` });
     logger.info(AUDIT_MESSAGE, { method: '/DeleteSequence', reason: SECRET, request });

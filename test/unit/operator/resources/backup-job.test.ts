@@ -109,11 +109,9 @@ describe('the pod of a backup Job', () => {
     expect(names).toEqual([...new Set(names)]);
   });
 
-  it('gives version 0.2.0 no count that would delete the hourly and daily backups', () => {
-    const [{ args, env }] = templateOf({ keep: { count: 3, daily: 31 } }).spec.containers;
-    expect(args.join(' ')).not.toContain('--keep');
-    expect(env).toContainEqual({ name: 'ATOMIC_KEEP', value: '3' });
-    expect(env).toContainEqual({ name: 'ATOMIC_KEEP_DAILY', value: '31' });
+  it('keeps the hourly and daily backups', () => {
+    const [{ args }] = templateOf({ keep: { count: 3, daily: 31 } }).spec.containers;
+    expect(args.join(' ')).toContain('--keep=3 --keep-hourly=0 --keep-daily=31');
   });
 
   it('requests the encryption with flags, which no version ignores', () => {

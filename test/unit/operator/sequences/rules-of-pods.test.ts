@@ -29,7 +29,7 @@ const templateOf = (input: object) =>
   podTemplate({ namespace: 'demo', name: 'c', spec: spec(input), image: 'image' });
 
 describe("the servers' flag", () => {
-  it('is absent without rules, because 0.2.0 does not know it', () => {
+  it('is absent without rules', () => {
     expect(templateOf({ sequences: [] })).toEqual(templateOf({}));
     expect(serverFlagOf(templateOf({}).spec, 'sequences')).toBeUndefined();
   });
@@ -56,15 +56,6 @@ describe("the servers' flag", () => {
       expect(overrideRejection(spec({ podTemplate: override }))).toContain('spec.podTemplate');
     },
   );
-
-  it('is named as the cause if the image is too old for it', () => {
-    const terminated = { exitCode: 64, message: "unknown flag '--sequences=[]'" };
-    const status = { containerStatuses: [containerStatus('server', { state: { terminated } })] };
-    expect(withImageProblem(brokenPod(0), { metadata: { name: 'c-0' }, status })).toMatchObject({
-      hasOldImage: true,
-      problem: expect.stringContaining('remove spec.sequences'),
-    });
-  });
 });
 
 const NEW_LINEAGE = `lineage.${recovery.HASH}`;

@@ -87,19 +87,6 @@ describe('the passwords of a deleted cluster', () => {
     expect(secrets()).toEqual(remaining);
   });
 
-  it('are retained if version 0.2.0 created their Secrets', async () => {
-    await rig.apply(SHOP);
-    for (const name of RETAINED) {
-      const ownerReferences = metadataOf(name)?.ownerReferences?.slice(0, 1);
-      const body = { metadata: { ownerReferences } };
-      await kubernetes.api.patch(SECRETS, { ...CLUSTER, name }, { body });
-    }
-    await rig.restartOperator();
-    await rig.clock.advance(6_000);
-    deleteCluster();
-    expect(secrets()).toEqual(RETAINED);
-  });
-
   it('are retained by volumes that were added later', async () => {
     await rig.apply({ ...SHOP, replicas: 1 });
     await rig.apply(SHOP);

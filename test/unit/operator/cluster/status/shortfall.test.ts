@@ -121,22 +121,6 @@ describe('a paused operator', () => {
 describe('without a leader', () => {
   const lost = written(observed(3, { group: undefined, facts: facts('noLeader') }));
 
-  it('takes over the loss that version 0.4.0 recorded, and drops its conditions', () => {
-    const conditions = [
-      { type: 'Degraded', reason: 'NoLeader' },
-      { type: 'QuorumLost', reason: 'MajorityMissing' },
-      { type: 'MembersUpToDate', reason: 'UpToDate' },
-    ].map((one) => ({ ...one, status: 'True' as const, message: '', lastTransitionTime: SINCE }));
-    const seen = observed(3, { group: undefined, status: { ...lost, conditions } });
-    expect(plan(seen).stalled?.reason).toBe('QuorumLost');
-    for (const next of [statusOf(seen, plan(seen)), unobservedStatus(seen.status, 'timeout')]) {
-      expect(next.conditions.filter(({ type }) => !(type in CONDITIONS))).toEqual([]);
-      expect(next.conditions.find(({ type }) => type === 'Degraded')?.reason).toBe(
-        'MajorityMissing',
-      );
-    }
-  });
-
   it('a lost majority stays reported after an operator restart, until there is a leader', () => {
     expect(conditionOf(observed(3, { group: undefined, status: lost }), 'Degraded')).toMatch(
       /^True\/MajorityMissing/,

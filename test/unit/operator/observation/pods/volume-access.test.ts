@@ -37,12 +37,6 @@ const inspecting = (reason: string) =>
 it.each([
   ['a wrong owner', brokenPod(2), exited('EACCES'), 'the owner 1000:2000'],
   ['a read-only volume', brokenPod(2), exited('EROFS'), 'it is read-only'],
-  [
-    'a denial that 0.4.0 calls corruption',
-    inspecting('EACCES'),
-    exited('', true),
-    'then delete the pod',
-  ],
 ])('stalls and keeps the member after %s', (_, view, object, remedy) => {
   const first = observed(3, {
     pods: [pod(0), pod(1), withVolumeAccess(view, object)],
