@@ -190,8 +190,8 @@ export type PodView = {
   readonly violatesSpread?: boolean;
   /** The server's error, if it exits because its data directory was made for another server. */
   readonly foreignData?: string;
-  /** True if the server exits because its image is older than a flag of the pod or than its data. */
-  readonly hasOldImage?: boolean;
+  /** True if the server exits because its image does not support a flag of the pod or the format of its data. */
+  readonly hasWrongImage?: boolean;
   /** True if the server exits because other members run a release that is too old for it. */
   readonly refusesOlderMembers?: boolean;
   /** Kubernetes' reason for terminating the pod, such as an eviction. */

@@ -8,6 +8,7 @@ import {
   type BackupSource,
 } from '../../common/backup/manifest.ts';
 import { checksumText, crc32c } from '../../common/files/crc32c.ts';
+import { OlderFormatError } from '../../common/files/older-format.ts';
 import { messageOf } from '../../common/model/error.ts';
 import { sealedJson, unsealedJson } from '../../common/files/sealed-json.ts';
 import { BackupError, isAccessFailure, reasonOf } from './backup-error.ts';
@@ -55,7 +56,7 @@ export function saveBackup(
 /**
  * Reads the manifest of a backup, and verifies the size, checksums and content of its files.
  *
- * @throws BackupError that names the missing or corrupt file.
+ * @throws BackupError Corrupt, which names the missing or corrupt file; Failed for an older format.
  */
 export async function verifyBackup(reader: BackupReader): Promise<BackupManifest> {
   const manifest = await readManifest(reader);
@@ -177,6 +178,11 @@ async function verifyFiles(
     if (reasonOf(cause) !== undefined) throw cause;
     // Checksums take precedence, so that an altered file is reported as such.
     await checkRemaining();
+    if (cause instanceof OlderFormatError) {
+      // Not Corrupt, whose remedy is to give up this backup for an earlier one.
+      const { message } = new OlderFormatError(`the backup ${reader.location}`);
+      throw new BackupError('Failed', message, { cause });
+    }
     const text = `the content of ${reader.location} is invalid: ${messageOf(cause)}`;
     throw new BackupError('Corrupt', text, { cause });
   });

@@ -37,7 +37,7 @@ export type DestinationContent = { readonly text: string; readonly newest?: stri
  * newest one. It never falls back to an older backup, because that would lose writes without consent.
  *
  * @throws BackupError NotFound if there is no backup; Corrupt, naming the next older backup;
- * Ambiguous if there are backups of unrelated or diverged groups.
+ * Ambiguous if there are backups of unrelated or diverged groups; Failed for an older data format.
  */
 export async function findBackup(location: BackupFolder): Promise<FoundBackup> {
   const { files } = await location.list();

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import prettyMs from 'pretty-ms';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
-import { ANNOTATIONS, JOB_KINDS, type JobKind } from '../../operator/api/names.ts';
+import { JOB_KINDS, type JobKind } from '../../operator/api/names.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
 import { JOB_POLICIES } from '../../operator/jobs/policies.ts';
 import type { ContainerExit, PodObject } from '../../operator/observation/kubernetes-objects.ts';

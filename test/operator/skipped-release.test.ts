@@ -193,7 +193,7 @@ describe('a cluster that is older than the required release', () => {
     releases['0.99.0'] = EARLIER;
     await startEarlier({ version: '0.99.0' });
     const before = uids();
-    apply({ version: '0.99.0', resp: { enabled: true } });
+    apply({ version: '0.99.0', pod: { annotations: { changed: 'yes' } } });
     await until(() => uids().every((uid) => !before.includes(uid)));
   });
 

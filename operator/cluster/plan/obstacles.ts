@@ -31,7 +31,8 @@ export function withObstacles(observed: Observed, plan: Plan): Plan {
   if (failed !== undefined) return { ...plan, stalled: failed };
   if (plan.action !== undefined || isInactive(observed)) return plan;
   const next = withPodProblems(observed, plan);
-  const message = next.operation === undefined ? unsupportedRelease(observed) : undefined;
+  const isIdle = next.operation === undefined && observed.specRejection === undefined;
+  const message = isIdle ? unsupportedRelease(observed) : undefined;
   return message === undefined ? next : { ...next, stalled: { reason: 'ActionRequired', message } };
 }
 

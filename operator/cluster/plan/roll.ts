@@ -66,7 +66,7 @@ function hasFailed(observed: Observed, revision: string): boolean {
  */
 function imageFault(observed: Observed, revision: string): string | undefined {
   const updated = observed.pods.filter((pod) => pod.revision === revision);
-  const old = updated.find(({ hasOldImage }) => hasOldImage);
+  const old = updated.find(({ hasWrongImage }) => hasWrongImage);
   if (old?.problem !== undefined) return `pod ${observed.name}-${old.ordinal}: ${old.problem}`;
   return updated.flatMap((pod) => skippedRelease(observed, pod) ?? [])[0];
 }

@@ -245,11 +245,13 @@ async function stage(run: RestoreRun): Promise<RestoreRequest | EmptyOutcome> {
 
 /** A cluster that cannot be restored must not lock out the one that wrote the backups. */
 async function checkBeforeClaim({ flags, signal }: RestoreRun): Promise<void> {
-  const { from, into = from, ifPresent = false } = flags;
-  if (!ifPresent || from === undefined || into !== from) return;
+  const { from, ifPresent = false, into = ifPresent ? from : undefined } = flags;
+  if (from === undefined || into === undefined) return;
+  using destination = await locationOf(into, flags, signal);
+  const isNewOwner = await checkOwner(destination.folder, flags);
+  if (!isNewOwner) return;
   using source = await locationOf(from, flags, signal);
-  const isNewOwner = await checkOwner(source.folder, flags);
-  if (isNewOwner && (await describeContent(source.folder))) await findBackup(source.folder);
+  if (!ifPresent || (await describeContent(source.folder))) await findBackup(source.folder);
 }
 
 async function stageSource(

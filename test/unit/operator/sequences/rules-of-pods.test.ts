@@ -3,12 +3,9 @@ import { overrideRejection } from '../../../../operator/api/pod-template/check.t
 import { plan } from '../../../../operator/cluster/plan/plan.ts';
 import { serverFlagOf } from '../../../../operator/observation/kubernetes-objects.ts';
 import type { Observed, PodView } from '../../../../operator/observation/observed.ts';
-import { withImageProblem } from '../../../../operator/observation/pods/pod-causes.ts';
 import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step.ts';
 import { podTemplate, rulesText } from '../../../../operator/resources/stateful-set.ts';
-import { containerStatus } from '../../../support/kubernetes/fixtures.ts';
 import {
-  brokenPod,
   claim,
   emptyReport,
   group,

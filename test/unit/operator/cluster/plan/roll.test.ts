@@ -322,7 +322,7 @@ describe('a template with a flag that the image does not know', () => {
   const problem = 'its image does not support --resp_port';
   const status = { ...observed(3).status, lastGoodRevision: 'rev-1' };
   const canary = (ordinal: number, revision = NEW) =>
-    brokenPod(ordinal, { revision, problem, hasOldImage: true });
+    brokenPod(ordinal, { revision, problem, hasWrongImage: true });
 
   it('is rolled back without waiting for the canary deadline', () => {
     const pods = [pod(0), pod(1), canary(2)];

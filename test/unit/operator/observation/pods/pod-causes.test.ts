@@ -7,6 +7,7 @@ import {
 } from '../../../../../operator/observation/pods/pod-causes.ts';
 import { ClusterStores } from '../../../../../operator/reconciler/cluster-stores.ts';
 import { commonLabels } from '../../../../../operator/api/names.ts';
+import { OlderFormatError } from '../../../../../common/files/older-format.ts';
 import { messageOf } from '../../../../../common/model/error.ts';
 import { parseServerFlags } from '../../../../../server/config/server-options.ts';
 import { containerStatus } from '../../../../support/kubernetes/fixtures.ts';
@@ -70,7 +71,7 @@ it('names the flag that an older server rejects, only while the server is down',
   }
   const object = exited('server', { message });
   expect(withImageProblem(brokenPod(0, { problem: undefined }), object)).toMatchObject({
-    hasOldImage: true,
+    hasWrongImage: true,
     problem:
       'its image does not support --resp_future: set a newer spec.version, or remove spec.resp',
   });
@@ -81,7 +82,16 @@ it('explains that an image is older than the format of the group', () => {
   const message = 'the group writes format version 3; this program supports up to 2: upgrade it';
   const down = brokenPod(0, { problem: undefined });
   expect(withImageProblem(down, exited('server', { message }))).toMatchObject({
-    hasOldImage: true,
+    hasWrongImage: true,
     problem: expect.stringMatching(/supports format version 2.*uses version 3.*spec\.version/),
+  });
+});
+
+it('explains that an image no longer reads the format of the data', () => {
+  const { message } = new OlderFormatError('the data directory /data/atomic');
+  const down = brokenPod(0, { problem: undefined });
+  expect(withImageProblem(down, exited('server', { message }))).toMatchObject({
+    hasWrongImage: true,
+    problem: expect.stringMatching(/data is intact.*spec\.version to 0\.\d.*upgrades\.md/),
   });
 });
