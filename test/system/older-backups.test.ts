@@ -17,7 +17,7 @@ import { OLDEST_PEER } from '../support/releases/releases.ts';
 import { requires } from '../support/requires.ts';
 
 const Bucket = 'backups';
-const FIXTURE = 'test/fixtures/releases/0.3.0/backup';
+const FIXTURE = 'test/fixtures/older-formats/6/backup';
 /** The cluster ID, the lineage and the time are those in the fixture's manifest. */
 const OLDER = 'fixture/20261229T163047Z-older';
 const SOURCE = {

@@ -1,4 +1,3 @@
-import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { MembershipError } from '../../../client/index.ts';
@@ -19,10 +18,6 @@ const ERRORS = [
  */
 export async function releasedOperator({ commit }: Release): Promise<typeof RunningOperator> {
   const root = await sourcesOf(commit);
-  // Version 0.4.0 imports this package by its former name.
-  cpSync('node_modules/@prometheus-io/client', join(root, 'node_modules/prom-client'), {
-    recursive: true,
-  });
   const load = async (path: string) =>
     (await import(pathToFileURL(join(root, path)).href)) as Record<string, unknown>;
   // The fakes throw this clone's error classes, which the release must recognize as its own.
