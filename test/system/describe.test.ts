@@ -218,7 +218,6 @@ describe('describe', () => {
 });
 
 it.each([
-  ['rate:acme', /^\d+\n$/],
   ['text', /^$/],
   ['hash', /^$/],
   ['cart:a', /^0\n$/],
@@ -226,6 +225,14 @@ it.each([
   expect(await atomic('get', key)).toMatchObject({
     stdout: expect.stringMatching(pattern),
     stderr: expect.stringContaining('atomic describe'),
+  });
+});
+
+it('get of a rate fails and points to describe', async () => {
+  expect(await atomic('get', 'rate:acme')).toMatchObject({
+    code: 2,
+    stdout: '',
+    stderr: expect.stringMatching(/is a rate.*describe/),
   });
 });
 

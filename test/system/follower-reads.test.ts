@@ -14,11 +14,12 @@ import { oldAndNewBuilds } from '../support/releases/builds.ts';
 import { OLDEST_PEER } from '../support/releases/releases.ts';
 
 const ROUNDS = budget({ short: 1, long: 4 });
+/** An old member must remain when member 0 or 1 leaves, or the group starts a format that it cannot read. */
 const GROUPS: Version[][] = [
   ['new', 'new', 'new'],
   ['new', 'new', 'new', 'new', 'new'],
-  ['old', 'new', 'new'],
-  ['new', 'old', 'new'],
+  ['old', 'new', 'old'],
+  ['new', 'old', 'old'],
   ...budget<Version[][]>({
     short: [],
     long: [

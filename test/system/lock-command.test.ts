@@ -26,7 +26,7 @@ const CONF = `--conf=${cluster.conf}`;
 
 const lock = (line: string, ...command: string[]) =>
   cluster.inBackground('lock', CONF, '--ttl=1h', ...line.split(' '), '--', ...command);
-const isHeld = async (name: string) => (await client.lookup(name)).exists;
+const isHeld = async (name: string) => (await client.describe(name)).kind !== 'none';
 
 /** Runs a script under a lock, and waits for its first line. */
 async function started(line: string, script: string) {

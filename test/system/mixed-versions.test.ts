@@ -27,6 +27,7 @@ import {
   overUnaryCalls,
 } from '../support/mixed-versions/load.ts';
 import { runHashCases } from '../support/mixed-versions/hash-cases.ts';
+import { runKindCases } from '../support/mixed-versions/kind-cases.ts';
 import { runLockCases } from '../support/mixed-versions/lock-cases.ts';
 import {
   GROUP,
@@ -314,6 +315,7 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
       await runCorrectionCases(target);
       await runHashCases(target, builds.old.client);
       await runLockCases(target, builds.old.client);
+      await runKindCases(target, builds.old.client);
       await sequenceCases.run(target, atLeader);
       await runSnapshotCases(target);
     }

@@ -24,7 +24,7 @@ export async function expectReplies(send: Send, prefix = ''): Promise<void> {
   await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
   await client.add('started', 1n);
   expect(await send(cluster.server(0).respPort)).toEqual([[0, 90], [0, 10, 9, -1, 36], 1, null, 1]);
-  expect(await client.lookup(`${prefix}rate`)).toMatchObject({ exists: true });
+  expect(await client.describe(`${prefix}rate`)).toMatchObject({ kind: 'rate' });
 }
 
 /** The program takes the port as its last argument, and prints the replies as a JSON array. */

@@ -39,8 +39,12 @@ async function expectProtected(
 ): Promise<void> {
   const options = { direct: false, timeoutMs: TIMEOUT_MS };
   await using client = connect(urlOf(keyspace, [member.server]), options);
+  using redis = await logIn(member.server, keyspace);
+  // Only the Redis port shows the stored value of a held lock.
+  const valueOf = async (key: string) =>
+    BigInt((await lastReply(redis, `GET ${key}`))?.split(' ')[1] ?? 'absent');
   for (const key of ['lock', FENCE_KEY]) {
-    const expectedValue = await client.get(key);
+    const expectedValue = await valueOf(key);
     const writes = await Promise.allSettled([
       client.add(key, -1n),
       client.exchange(key, 0n),
@@ -51,6 +55,6 @@ async function expectProtected(
       client.transaction([{ type: 'delete', key }]),
     ]);
     expect(writes).toMatchObject(writes.map(() => ({ reason: { outcome: 'notProposed' } })));
-    expect(await client.get(key)).toBe(expectedValue);
+    expect(await valueOf(key)).toBe(expectedValue);
   }
 }

@@ -103,6 +103,7 @@ const CASES: Readonly<Record<string, readonly Exchange[]>> = {
     ['MULTI', '+OK'],
     ['INCR m', '+QUEUED'],
     ['DISCARD', '+OK'],
+    ['ATOMIC.SETTLE m 2', ':1'],
     ['MULTI', '+OK'],
     [['EVAL', WRITE, '1', 'm', '2'], '+QUEUED'],
     ['RENAME m moved', '+QUEUED'],
