@@ -38,7 +38,7 @@ import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
 import { raiseSequence } from './sequences/sequence-writes.ts';
 import { rateOf, reportDebt } from './values/bucket.ts';
-import { KEY_OPERATIONS, type KeyOperation } from './values/key-operations.ts';
+import { KEY_OPERATIONS, type KeyOperation } from './key-operations.ts';
 import { HAS_NUMBER, type Kind } from './values/kind.ts';
 
 export type ReadResult = {

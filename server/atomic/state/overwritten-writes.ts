@@ -18,7 +18,7 @@ import {
   valueAt,
 } from './table/record.ts';
 import type { Change, TableOverlay } from './table/table-overlay.ts';
-import { isKeyRowType, KEY_OPERATIONS } from './values/key-operations.ts';
+import { isKeyRowType, KEY_OPERATIONS } from './key-operations.ts';
 import { kindOf, storedRateOf } from './values/kind.ts';
 
 /** The rows of one command, and what they have done to the table of counters. */

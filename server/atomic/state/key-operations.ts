@@ -2,11 +2,11 @@
 // decides it. docs/reference/generated/key-rules.md shows the result.
 //
 // Every column is required and has no default, so that the author of an operation answers each question.
-import { OPERATIONS, type OperationType } from '../../../../common/counters/operations/table.ts';
-import { DONE } from '../../../../common/counters/results.ts';
-import type { RowReader } from '../../../../common/counters/row-reader.ts';
-import { IF_EXISTS, REPLACE_TTL } from '../../../../common/counters/rows.ts';
-import { raisesFence } from '../reservations/lock-keys.ts';
+import { OPERATIONS, type OperationType } from '../../../common/counters/operations/table.ts';
+import { DONE } from '../../../common/counters/results.ts';
+import type { RowReader } from '../../../common/counters/row-reader.ts';
+import { IF_EXISTS, REPLACE_TTL } from '../../../common/counters/rows.ts';
+import { raisesFence } from './reservations/lock-keys.ts';
 import {
   addToSequence,
   compareExchangeSequence,
@@ -16,7 +16,7 @@ import {
   ignoreRule,
   rejectUnderRule,
   type UnderRule,
-} from '../sequences/sequence-writes.ts';
+} from './sequences/sequence-writes.ts';
 import {
   allowsExpiry,
   compareExchange,
@@ -27,10 +27,10 @@ import {
   reportBytes,
   reportCount,
   setHash,
-} from './any-kind.ts';
-import { setRate, throttle } from './bucket.ts';
-import { add } from './counter.ts';
-import type { CounterCursor } from './cursor.ts';
+} from './values/any-kind.ts';
+import { setRate, throttle } from './values/bucket.ts';
+import { add } from './values/counter.ts';
+import type { CounterCursor } from './values/cursor.ts';
 
 /** The rows that are a whole operation on one key. */
 export type KeyRowType = OperationType | 'count' | 'setRate' | 'setHash' | 'memoryUsage';
