@@ -103,8 +103,8 @@ const STATUSES: Readonly<Record<Status, StatusRow>> = {
     isRejection: true,
     failure: invalid(
       'USED_BY_LOCKS',
-      'the key is a held lock, or the counter fence:atomic.lock, which can only be incremented; ' +
-        'use another key for data, and to break a lock, list its holders and unlock their tokens',
+      'the key is a held lock, or the counter of fencing numbers, fence:atomic.lock; use another key ' +
+        'for data. To break a lock, list its holders and unlock their tokens. To raise the counter, add to it',
     ),
   },
   [results.NOT_FOR_RATE]: {
@@ -124,7 +124,8 @@ const STATUSES: Readonly<Record<Status, StatusRow>> = {
       'HAS_RESERVATIONS',
       'the counter has open reservations, whose settlements would be lost if it were overwritten, ' +
         'renamed or taken; add the difference instead. To correct it, add the right value minus the ' +
-        'spent amount that `atomic describe` shows. To export it, subtract the value that you have read',
+        'spent amount that `atomic describe` shows (with --database, unless that is 0). To export it, ' +
+        'subtract the value that you have read',
     ),
     added: { by: 'strictKinds', nearest: results.USED_BY_LOCKS },
   },

@@ -47,7 +47,7 @@ export function keyRulesReference(): string {
     '',
     '- **yes**: the operation succeeds.',
     '- **no effect**: a condition or a bound fails, or the lock counts as taken. That is a normal result.',
-    '- **error**: the operation changes nothing, and the message gives the remedy.',
+    '- **error**: the operation changes nothing, and the caller gets an error.',
     '- **Redis only**: `GET` returns the stored value, and gRPC and the client return an error.',
     '',
     ...table(['Operation', ...KINDS], rows),
@@ -55,10 +55,11 @@ export function keyRulesReference(): string {
     'A _reserved counter_ has open reservations. The _fencing counter_ is `fence:atomic.lock`.',
     '',
     '`GETDEL`, and `RENAME` of the key, follow the row for a matching `expectedValue`, but also work on a text. `RENAME` also moves a hash.',
-    'For its target, `RENAME` follows the rows for `SET`. `GETSET` and `MSET` do the same.',
+    'For its target, `RENAME` follows the rows for `SET`. So does `MSET`, and `GETSET` except on a hash.',
+    'The `set` of the client and the command line follows the row for `exchange`.',
     '',
     '- `delete` and an expiry, also by `EXPIRE` with 0 or `GETEX`, discard the amounts that reservations hold in a counter.',
-    '- If an operation returns the earlier value of a rate or a held lock, as `create` and `delete` do, that number is internal. Ignore it.',
+    '- `GET`, `list`, `create` and `delete` report a number for a rate or a held lock. It is internal, so ignore it and use `describe`.',
     '',
   ].join('\n');
 }

@@ -19,7 +19,8 @@ export type ThrottleResult = {
 };
 
 /** The cause and the remedy for the status MISMATCH. */
-export const NOT_A_BUCKET_TEXT = 'holds a counter, not a rate; use another key, or delete this one';
+export const NOT_A_BUCKET_TEXT =
+  'holds a counter, not a rate; use another key, or delete this one, which also discards its reservations';
 
 /**
  * The result's value is the time until the bucket is full, in nanoseconds. The status is MISMATCH if
