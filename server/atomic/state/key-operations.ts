@@ -2,11 +2,11 @@
 // decides it. docs/reference/generated/key-rules.md shows the result.
 //
 // Every column is required and has no default, so that the author of an operation answers each question.
+import { FENCE_RAISED_MAX } from '../../../common/counters/locks.ts';
 import { OPERATIONS, type OperationType } from '../../../common/counters/operations/table.ts';
 import { DONE } from '../../../common/counters/results.ts';
 import type { RowReader } from '../../../common/counters/row-reader.ts';
 import { IF_EXISTS, REPLACE_TTL } from '../../../common/counters/rows.ts';
-import { raisesFence } from './reservations/lock-keys.ts';
 import {
   addToSequence,
   compareExchangeSequence,
@@ -72,6 +72,7 @@ export type KeyOperation = {
   readonly isReplaceable: boolean;
 };
 
+const ADD = OPERATIONS.add.layout.field;
 const EXCHANGE = OPERATIONS.exchange.layout.field;
 const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
 const DELETE = OPERATIONS.delete.layout.field;
@@ -86,6 +87,13 @@ const failsComparison: Accepts = (row, current) => !matches(current, row, COMPAR
 const isPlainDelete: Accepts = (row) => row.fieldBits === 0;
 const deletesNothing: Accepts = (row, current) =>
   row.fieldBits !== 0 && !matches(current, row, DELETE);
+
+/** Whether an add only raises the counter, so that an application can continue above its own fencing numbers. */
+function addRaisesFence(row: RowReader, { value }: CounterCursor): boolean {
+  if (row.ttlMs !== undefined || row.hasField(ADD.saturate)) return false;
+  const delta = row.int64(ADD.delta) ?? 0n;
+  return delta > 0n && value + delta <= FENCE_RAISED_MAX;
+}
 
 export const KEY_OPERATIONS: Readonly<Record<KeyRowType, KeyOperation>> = {
   get: {
@@ -106,7 +114,7 @@ export const KEY_OPERATIONS: Readonly<Record<KeyRowType, KeyOperation>> = {
     onRate: never,
     onHolds: always,
     onLock: never,
-    onFenceKey: raisesFence,
+    onFenceKey: addRaisesFence,
     onSequence: addToSequence,
     isReplaceable: true,
   },

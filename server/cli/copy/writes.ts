@@ -29,11 +29,12 @@ export function requestOf(name: string, write: Write): Request {
   if (type === 'hash')
     return ['EVAL', SET_HASH, 1, name, verdict, ttlMs ?? '', ...[...unpackHash(bytes)].flat()];
   const condition = verdict === 'missing' ? ['NX'] : [];
-  return [
-    ...(target?.type === 'unsupported' ? ['EVAL', REPLACE, 1] : ['SET']),
+  const parameters = [
     name,
     bytesToWrite(write),
     ...condition,
     ...(ttlMs === undefined ? [] : ['PX', ttlMs]),
   ];
+  if (target?.type === 'unsupported') return ['EVAL', REPLACE, 1, ...parameters];
+  return ['SET', ...parameters];
 }

@@ -1,6 +1,5 @@
 // The keys that locks use: one for each held lock, and the counter of fencing numbers.
-import { FENCE_KEY, FENCE_RAISED_MAX } from '../../../../common/counters/locks.ts';
-import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
+import { FENCE_KEY } from '../../../../common/counters/locks.ts';
 import {
   DONE,
   MEMORY_FULL,
@@ -8,7 +7,6 @@ import {
   NOT_APPLIED,
   OVERFLOW,
 } from '../../../../common/counters/results.ts';
-import type { RowReader } from '../../../../common/counters/row-reader.ts';
 import { largest } from '../../../../common/counters/sequences.ts';
 import { INT64_MAX } from '../../../../common/counters/words.ts';
 import type { Environment } from '../environment.ts';
@@ -23,8 +21,6 @@ import {
   setKey,
 } from '../table/record.ts';
 import type { CounterCursor } from '../values/cursor.ts';
-
-const ADD = OPERATIONS.add.layout.field;
 
 const FENCE_RECORD = new Int32Array(KEY_AT + keyWords(FENCE_KEY.length));
 setHeader(FENCE_RECORD, FENCE_KEY.length, INT64_WORDS);
@@ -56,11 +52,4 @@ export function drawFence(current: CounterCursor, { sequences }: Environment): n
   if (!current.store(current.low, current.high, NEVER)) return MEMORY_FULL;
   sequence?.reach(current.value);
   return DONE;
-}
-
-/** Whether an add only raises the counter, so that an application can continue above its own fencing numbers. */
-export function raisesFence(row: RowReader, { value }: CounterCursor): boolean {
-  if (row.ttlMs !== undefined || row.hasField(ADD.saturate)) return false;
-  const delta = row.int64(ADD.delta) ?? 0n;
-  return delta > 0n && value + delta <= FENCE_RAISED_MAX;
 }

@@ -8,10 +8,11 @@ import { NEWEST_FORMAT } from '../../../../../common/counters/format.ts';
 import { packHash } from '../../../../../common/counters/hashes.ts';
 import { FENCE_KEY, lockOperations } from '../../../../../common/counters/locks.ts';
 import type { RowOperation } from '../../../../../common/counters/operation.ts';
-import type { RowType } from '../../../../../common/counters/operations/table.ts';
+import { isRead, type RowType } from '../../../../../common/counters/operations/table.ts';
 import * as statuses from '../../../../../common/counters/results.ts';
 import { IF_EXISTS, IF_NO_TTL, REPLACE_TTL } from '../../../../../common/counters/rows.ts';
 import { DEFAULT_KEYSPACE } from '../../../../../common/model/keyspace.ts';
+import { KEY_OPERATIONS } from '../../../../../server/atomic/state/key-operations.ts';
 import { NEVER } from '../../../../../server/atomic/state/table/record.ts';
 import { defaultOf } from '../../../../support/counters/default-keyspace.ts';
 import { StateLog } from '../../../../support/counters/state-log.ts';
@@ -206,4 +207,11 @@ it('treats each kind of key as the golden file of the newest format says', () =>
     writeFileSync(fileOf(NEWEST_FORMAT), `${lines.join('\n')}\n`);
   }
   expect(lines).toEqual(goldenLines(NEWEST_FORMAT));
+});
+
+it("logs only the result of a script's repeated writes, except those that store a rate", () => {
+  const kept = Object.entries(KEY_OPERATIONS)
+    .filter(([type, { isReplaceable }]) => !isReplaceable && !isRead({ type: type as RowType }))
+    .map(([type]) => type);
+  expect(kept).toEqual(['throttle', 'setRate']);
 });
