@@ -138,6 +138,13 @@ describe('EventRecorder', () => {
     expect(names).toEqual([...Array<string>(25).fill('a'), 'b']);
   });
 
+  it('keeps a warning after a storm of routine events', async () => {
+    const { record, events } = setUp();
+    for (let at = 0; at <= 25; at++) await record({ type: 'Normal', note: `event ${at}` });
+    await record({ type: 'Warning' });
+    expect(events().at(-1)?.type).toBe('Warning');
+  });
+
   it('logs and counts an event that cannot be sent, and sends the next', async () => {
     const { faults, record, events, counts, logger } = setUp();
     faults.push(new ApiError('forbidden', { code: 403 }));
