@@ -30,7 +30,7 @@ import {
   saveLeftover,
   saveSample,
 } from '../support/backup/backup-samples.ts';
-import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { ClusterProcess, startProgram } from '../support/processes/cluster-process.ts';
 import { expectSeparateRanges } from '../support/backup/range-races.ts';
 import { requires } from '../support/requires.ts';
 import { S3Server } from '../support/backup/s3-server.ts';
@@ -332,8 +332,11 @@ describe('a store with other rules', () => {
   it('is told apart from a web server at a wrong endpoint', async () => {
     const endpoint = await rejecting(() => [200, '<html><body>Welcome</body></html>']);
     await expect(open('wrong', { endpoint })).rejects.toThrow('(not an S3 response); check the');
-    const withTls = open('wrong', { endpoint: endpoint.replace('http:', 'https:') });
-    await expect(withTls).rejects.toThrow('does not use TLS); check the endpoint');
+    // In Jest's sandbox, Node's errors are not instances of Error, and the SDK then drops their codes.
+    const withTls = `--s3-endpoint=${endpoint.replace('http:', 'https:')}`;
+    const list = ['admin', 'list_backups', `--from=s3://${Bucket}/wrong`, withTls];
+    const { stderr } = await startProgram('server/cli/main.ts', list).ended;
+    expect(stderr).toContain('does not use TLS); check the endpoint');
   });
 
   it('is quoted in errors, and keeps getting conditions after an unrelated 501', async () => {

@@ -69,7 +69,9 @@ export class FakeBackupJobs {
     const location = `${folder}${startedAt.replaceAll(/[-:]|\.\d+/g, '')}-${String(this.#pods)}`;
     const keep = flagOf(job, '--keep');
     const inFolder = [...this.stored.filter((one) => one.startsWith(folder)), location];
-    const deleted = keep === undefined ? [] : inFolder.slice(0, -Number(keep));
+    // The tests of hourly and daily retention say themselves which backups remain.
+    const deletesNone = keep === undefined || flagOf(job, '--keep-daily') !== undefined;
+    const deleted = deletesNone ? [] : inFolder.slice(0, -Number(keep));
     this.stored = [...this.stored, location].filter((one) => !deleted.includes(one));
     const oldestKept = inFolder[deleted.length]?.slice(folder.length);
     const result = { ok: true, location, sizeBytes: 900, index: 42, counters: 7, startedAt };
