@@ -18,7 +18,7 @@ const scaleTo =
   (run) =>
     run.changeSpec({ replicas });
 
-/** test/operator/kills-during-backup.test.ts covers the backups themselves. */
+/** kills-during-backup.test.ts covers the backups themselves. */
 const backup = { destination: { s3: { url: 's3://bucket/daily' } }, suspend: true };
 const NEWEST = 's3://bucket/daily/earlier/newest';
 const RESTORE_IF_PRESENT = {

@@ -1,4 +1,4 @@
-// What `atomic copy` copies, reports and rejects. copy-faults.test.ts disturbs it.
+// What `atomic copy` copies, reports and rejects. test/long/copy-faults.test.ts disturbs it.
 import { expect } from '@jest/globals';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

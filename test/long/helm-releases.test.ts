@@ -12,8 +12,8 @@ import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
 import { extract } from '../support/releases/commit-build.ts';
-import { BareApiServer } from './support/bare-api-server.ts';
-import { CLUSTER_CHART, OPERATOR_CHART } from './support/helm.ts';
+import { BareApiServer } from '../cluster/support/bare-api-server.ts';
+import { CLUSTER_CHART, OPERATOR_CHART } from '../cluster/support/helm.ts';
 
 const MINUTES = 60_000;
 const CRDS = [
