@@ -2,14 +2,14 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { buildImageFiles } from '../../scripts/image-files.ts';
-import { run } from '../../scripts/local-kubernetes/command.ts';
-import { installCondaPackages } from '../../scripts/local-kubernetes/conda.ts';
-import { CLUSTER_FOLDER } from '../../scripts/local-kubernetes/paths.ts';
-import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
-import { codeBlock } from '../support/documents/readme-commands.ts';
-import { ContainerHost, type Container, type ContainerSpec } from './support/container-host.ts';
-import { buildDockerfile } from './support/dockerfile-image.ts';
+import { buildImageFiles } from '../../../scripts/image-files.ts';
+import { run } from '../../../scripts/local-kubernetes/command.ts';
+import { installCondaPackages } from '../../../scripts/local-kubernetes/conda.ts';
+import { CLUSTER_FOLDER } from '../../../scripts/local-kubernetes/paths.ts';
+import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
+import { codeBlock } from '../../support/documents/readme-commands.ts';
+import { ContainerHost, type Container, type ContainerSpec } from '../support/container-host.ts';
+import { buildDockerfile } from '../support/dockerfile-image.ts';
 
 type Service = Omit<ContainerSpec, 'name'> & {
   readonly healthcheck?: { readonly test: readonly string[] };
