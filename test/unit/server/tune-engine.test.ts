@@ -3,18 +3,21 @@ import { execFileSync } from 'node:child_process';
 
 const MODULE = new URL('../../../server/tune-engine.ts', import.meta.url).href;
 
-/** Allocates objects that survive collections, which makes V8 grow the young generation. */
+/** Allocates objects that survive collections, which makes V8 grow the young generation. Node 26 also shrinks it again. */
 const PROGRAM = `
   import { setImmediate } from 'node:timers/promises';
   import { getHeapSpaceStatistics } from 'node:v8';
   import { tuneEngine } from '${MODULE}';
   tuneEngine();
   const kept = [];
+  let peak = 0;
   for (let turn = 0; turn < 600; turn++) {
     kept.push(new Array(8_192).fill(turn));
     await setImmediate();
+    const space = getHeapSpaceStatistics().find((one) => one.space_name === 'new_space');
+    peak = Math.max(peak, space.space_size);
   }
-  console.log(getHeapSpaceStatistics().find((one) => one.space_name === 'new_space').space_size);
+  console.log(peak);
 `;
 
 function youngGenerationMiB(...nodeFlags: readonly string[]): number {

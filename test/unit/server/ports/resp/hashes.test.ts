@@ -75,7 +75,7 @@ describe('a hash', () => {
   });
 
   it('cannot replace the keys of locks', () => {
-    expectRejected(`HSET ${FENCE_KEY} f 1`, /the counter fence:atomic\.lock/);
+    expectRejected(`HSET ${FENCE_KEY} f 1`, /the counter of fencing numbers/);
     run('HSET k f 1', 'ATOMIC.LOCK lock token 9000');
     expectRejected('RENAME k lock', /held lock/);
   });
