@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { spawn, type ChildProcess } from 'node:child_process';
+import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -274,4 +274,11 @@ describe('the counting client', () => {
     expect(await ended).toEqual([0, null]);
     expect(stderr.replaceAll(/^atomic: warning: cannot increment .*\n/gm, '')).toBe('');
   });
+});
+
+it("resolves the paths of `npm run atomic-server` in the caller's folder, as `npm run atomic` does", () => {
+  writeFileSync(join(runtime, 'server.yaml'), 'unknown-setting: 1\n');
+  const script = ['--prefix', process.cwd(), 'run', '-s', 'atomic-server'];
+  const { stderr } = spawnSync('npm', [...script, '--', '--config=server.yaml'], { cwd: runtime });
+  expect(String(stderr)).toContain('unknown-setting');
 });
