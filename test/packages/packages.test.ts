@@ -356,7 +356,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       mock.method(Date.prototype, 'toISOString', () => '2027-01-15T02:00:00.000Z');
       const client = connect({ servers: process.argv[2], timeoutMs: 60_000 });
 
-      ${codeBlock('docs/guides/counters.md', 'function charge')}
+      ${codeBlock('docs/guides/counters.md', 'function charge(')}
       console.log(await charge('acme', 600), await charge('acme', 600));
 
       const tooManyRequests = () => 429;

@@ -60,6 +60,18 @@ describe('the patterns of the guides', () => {
     expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual([60n, 30n, 90n]);
   });
 
+  it('warn a customer once, although the calls are concurrent', async () => {
+    type Recipe = { chargeAndWarn: (key: string, cost: bigint, max: bigint) => Promise<boolean> };
+    const warned: string[] = [];
+    const { chargeAndWarn } = await functionsOf<Recipe>(
+      codeBlock('docs/guides/counters.md', 'function chargeAndWarn'),
+      { client, sendWarning: (key: string) => warned.push(key) },
+    );
+    const calls = Array.from({ length: 50 }, () => chargeAndWarn('quota:eve', 30n, 1_000n));
+    expect((await Promise.all(calls)).filter(Boolean)).toHaveLength(33);
+    expect(warned).toEqual(['quota:eve']);
+  });
+
   it('fence off the holder of a lock that has paused', async () => {
     const paused = await client.lock('report', { ttlMs: 1_000, renew: false });
     const next = await client.lock('report');
