@@ -130,9 +130,13 @@ describe('a cluster with a pod template override', () => {
       await expect(patch({ hostNetwork: true })).rejects.toThrow(
         'spec.podTemplate.spec.hostNetwork',
       );
-      await patch({ nodeName: 'other' });
+      await expect(patch({ nodeName: 'other' })).rejects.toThrow('spec.podTemplate.spec.nodeName');
+      // The API server admits this name, and only the operator rejects it.
+      await patch({ initContainers: [shell('server', 'true')] });
       await cluster.conditionIs('Stalled', 'True/SpecInvalid');
-      expect(JSON.stringify(await cluster.status())).toContain('spec.podTemplate.spec.nodeName');
+      expect(await cluster.message('Stalled')).toContain(
+        'spec.podTemplate.spec.initContainers[0].name',
+      );
       await cluster.kubectl('delete', 'pod', 'counters-2');
       await cluster.eventually('the new pod is labeled as a voter', async () => {
         return (
@@ -141,7 +145,7 @@ describe('a cluster with a pod template override', () => {
       });
       const during = await podUids();
       expect(during).toEqual([first, second, expect.not.stringContaining(third ?? '')]);
-      await patch({ nodeName: null });
+      await patch({ initContainers: override.initContainers });
       await cluster.ready(3);
       expect(await podUids()).toEqual(during);
       expect(await cluster.valueOf('7')).toBe('42');
