@@ -173,6 +173,11 @@ describe('an upgrade from 0.5.0', () => {
     '--set=monitoring.dashboards=true',
   ];
 
+  const newInOperatorChart = [
+    'ValidatingAdmissionPolicy atomicraft-history-approvals',
+    'ValidatingAdmissionPolicyBinding atomicraft-history-approvals',
+  ];
+
   const commits = { '0.4.0': 'ce6477d4', '0.5.0': '3075cc10' };
   const released = (version: keyof typeof commits, chart: string): string =>
     join(folder, version, 'helm', basename(chart));
@@ -184,9 +189,11 @@ describe('an upgrade from 0.5.0', () => {
     }
   });
 
-  async function objectsOf(release: string): Promise<string> {
+  async function objectsOf(release: string): Promise<string[]> {
     const columns = '-o=custom-columns=:kind,:metadata.name,:metadata.uid,:spec.selector';
-    return command('kubectl', ['get', '-f', '-', columns], await helm('get', 'manifest', release));
+    const manifest = await helm('get', 'manifest', release);
+    const table = await command('kubectl', ['get', '-f', '-', columns], manifest);
+    return table.replaceAll(/ +/g, ' ').split('\n');
   }
 
   it.each([
@@ -205,7 +212,12 @@ describe('an upgrade from 0.5.0', () => {
       const before = await objectsOf('old');
       for (const mode of ['--reuse-values', '--reset-then-reuse-values']) {
         await helm('upgrade', 'old', chart, mode, '--set=commonLabels.team=storage');
-        expect(await objectsOf('old')).toBe(before);
+        const after = await objectsOf('old');
+        expect(after).toEqual(expect.arrayContaining(before));
+        const added = after.filter((row) => !before.includes(row));
+        expect(added.map((row) => row.split(' ', 2).join(' ')).sort()).toEqual(
+          chart === OPERATOR_CHART ? newInOperatorChart : [],
+        );
       }
     },
     2 * MINUTES,
