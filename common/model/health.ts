@@ -25,6 +25,8 @@ type MemberFacts = {
   /** A later version may report other kinds. */
   readonly problems: readonly (Omit<Problem, 'kind'> & { readonly kind: string })[];
   readonly unavailableVoters: readonly string[];
+  /** On the leader, this is also true if a majority is in read-only mode. */
+  readonly readonly: boolean;
 };
 
 /** The problems that callers notice, most serious first. Any other makes the group "Degraded". */
@@ -62,12 +64,18 @@ export function healthOf({ leader, term, members }: GroupFacts): Health {
     const text = `${[count, ...causes].join('; ')}. Nothing is accepted until a majority elects a leader.`;
     return { level: 'bad', title: 'No leader', text };
   }
-  const unavailable = members.find(({ peer }) => peer === leader)?.status?.unavailableVoters ?? [];
+  const leading = members.find(({ peer }) => peer === leader)?.status;
+  const unavailable = leading?.unavailableVoters ?? [];
   const notes = [
     ...unavailable.map((peer) => `${shortName(peer)} does not count in the fault tolerance`),
     ...notesOn(active),
   ];
   const text = `${[`${shortName(leader)} leads term ${term}`, count, ...notes].join('; ')}.`;
+  if (leading?.readonly === true) {
+    const remedy =
+      'To accept writes, run atomic admin readonly --mode=off on each read-only member.';
+    return { level: 'bad', title: 'Read-only', text: `${text} ${remedy}` };
+  }
   const headline = HEADLINES.find(([kind]) => has(kind));
   if (headline !== undefined) {
     const [, level, title] = headline;

@@ -103,6 +103,11 @@ function membershipFailureOf(error: MembershipError, command: string): Failure {
   // Without a cause, the client has rejected the arguments before it called a server.
   if (code === 'EINVAL' && cause === undefined) return { message, exitCode: EXIT.badInput };
   if (READING_COMMAND.test(command)) return { message, exitCode: EXIT.failed };
+  if (code === 'ECATCHUP') {
+    const hint =
+      'check that the leader can reach it, and that its disk is empty or belongs to this group';
+    return { message: `${message}; ${hint}`, exitCode: EXIT.failed };
+  }
   if (outcome === 'unknown') {
     const hint = 'it may have taken effect or may do so later, so check before you retry';
     return { message: `${message}; ${hint}`, exitCode: EXIT.unknownOutcome };

@@ -488,6 +488,13 @@ describe('admin', () => {
     expect(exit).toMatchObject({ code: 255, stderr: expect.stringContaining('did not complete') });
   });
 
+  it('add_peer says what to check if the peer does not catch up', async () => {
+    const error = { code: 'ECATCHUP', number: 10_003, message: `Peer ${PEER} failed to catch up` };
+    server.adminReplies.set('addPeer', () => ({ error }));
+    const exit = await atomic('admin', 'add_peer', '--group=G', CONF, `--peer=${PEER}`);
+    expect(exit).toMatchObject({ code: 255, stderr: expect.stringContaining('disk is empty') });
+  });
+
   it('remove_peer fails for a learner, which remove_learner removes', async () => {
     const response = {
       peers: [server.peerId],

@@ -85,6 +85,7 @@ it('is administered at its own address while another server has the address in i
   await moved.atomic('admin', 'readonly', `--peer=127.0.0.1:${ports.at(0)}`, '--mode=on');
   expect(await moved.atomic('status', '--json')).toMatch(/"readonly": ?true/);
   expect(await other.atomic('status', '--json')).toMatch(/"readonly": ?false/);
+  expect(await moved.atomic('status')).toMatch(/^Read-only: .* --mode=off/m);
 
   const mapped = ['admin', 'snapshot', `--peer=127.0.0.1:${ports.at(1)}`];
   expect(await moved.atomic(...mapped)).toContain(`--peer=127.0.0.1:${ports.at(0)}`);
