@@ -34,7 +34,7 @@ export type Description = {
       }
     | undefined;
   /**
-   * The part of the value that reservations hold. Undefined if they changed during a long search.
+   * The part of the value that reservations hold. May be undefined if the key was written during a long search.
    */
   readonly held?: bigint | undefined;
   readonly holderCount: number;

@@ -288,6 +288,15 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return holds > 0 ? generation : undefined;
   }
 
+  /**
+   * Returns a number that changes when a key with holds is written. The end of a hold is a write,
+   * which frees the stored version, so these versions need no limit of their own.
+   */
+  versionOfHeld(key: Key, database: number): number {
+    this.#find(key, database);
+    return this.versions.versionAt(this.table.position, Infinity);
+  }
+
   /** Returns what the holders of a lock have claimed together, or 0 if the key is no lock. */
   lockedAmountOf(key: Key, database: number): number {
     const { isLock, value } = this.#find(key, database);

@@ -104,7 +104,6 @@ function* findHolders(
 ): Pausable<Pick<Description, 'held' | 'holders'>> {
   const generation = counters.generationOf(key, database);
   const table = counters.reservationTable;
-  const hash = table.digest.hash.value();
   let isExact = true;
   const holders: Holder[] = [];
   let held = 0n;
@@ -112,11 +111,15 @@ function* findHolders(
   let searchedWords = 0;
   for (let from = 0; from < POSITIONS && found < count;) {
     if (searchedWords >= WORDS_BETWEEN_PAUSES) {
+      const hash = table.digest.hash.value();
+      const version = counters.versionOfHeld(key, database);
       yield;
       searchedWords = 0;
       // Another key may have the generation by now.
       if (counters.generationOf(key, database) !== generation) return { holders };
-      isExact &&= table.digest.hash.value() === hash;
+      // A change to this key's holds changes both the key and the table of reservations.
+      isExact &&=
+        counters.versionOfHeld(key, database) === version || table.digest.hash.value() === hash;
     }
     const [chunk] = table.chunks(from);
     if (chunk === undefined) break;

@@ -1,7 +1,14 @@
+let versionsDrawn = 0;
+
+/** Returns a version that no key in this process has had. */
+export function unusedVersion(): number {
+  return ++versionsDrawn;
+}
+
 /**
- * Detects writes to the keys that this member was asked about, for WATCH. It is not part of the
- * replicated state. Keys are identified by their 32-bit hash positions. A collision or an eviction
- * reports a write that has not happened, but no write is ever missed.
+ * Detects writes to the keys that this member was asked about, for WATCH and for `describe`. It is not
+ * part of the replicated state. Keys are identified by their 32-bit hash positions. A collision or an
+ * eviction reports a write that has not happened, but no write is ever missed.
  */
 export class KeyVersions {
   /**
@@ -10,13 +17,14 @@ export class KeyVersions {
    */
   #versions: Map<number, number> | undefined;
 
-  /** Returns the same version as before, or `unused` if the key has been written since. */
-  versionAt(position: number, unused: number, keysMax: number): number {
+  /** Returns the same version as before, or a new one if the key has been written since. */
+  versionAt(position: number, keysMax: number): number {
     const versions = (this.#versions ??= new Map<number, number>());
     const version = versions.get(position | 0);
     if (version !== undefined) return version;
     // Evicting one at a time would scan the deleted slots at the start of the map again and again.
     if (versions.size >= keysMax) keepNewest(versions, keysMax / 2);
+    const unused = unusedVersion();
     versions.set(position | 0, unused);
     return unused;
   }
