@@ -63,7 +63,7 @@ it('gets one key back from an earlier backup, and keeps the later writes to othe
 
   expect(await withoutVariables(`${step('describe stock')} --keyspace=shop`)).toMatch(/\b42\b/);
   expect(await inShop('get stock')).toBe('0\n');
-  await shell(`${step('set stock')} --keyspace=shop`);
+  await shell(step('set stock').replace('# with the same --keyspace', '--keyspace=shop'));
   expect([await inShop('get stock'), await inShop('get visits')]).toEqual(['42\n', '7\n']);
 });
 

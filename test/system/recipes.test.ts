@@ -107,7 +107,7 @@ describe('client.blockAllocator', () => {
 
 describe('the correction of stock in the guide', () => {
   type Recipe = {
-    checkOut: (item: string, cartId: string, units: number) => Promise<boolean>;
+    checkOut: (item: string, lineId: string, units: number) => Promise<boolean>;
     correctStock: (item: string) => Promise<void>;
   };
   const block = codeBlock('docs/guides/reservations.md', 'function correctStock');
@@ -121,7 +121,7 @@ describe('the correction of stock in the guide', () => {
     const db = {
       // PostgreSQL's drivers return a sum as text.
       countSoldUnits: () => String(sold),
-      async insertOrder(_item: string, _cartId: string, units: number) {
+      async insertOrder(_item: string, _lineId: string, units: number) {
         inserting.resolve(undefined);
         await commit.promise;
         sold += units;
