@@ -124,8 +124,7 @@ const STATUSES: Readonly<Record<Status, StatusRow>> = {
       'HAS_RESERVATIONS',
       'the counter has open reservations, whose settlements would be lost if it were overwritten, ' +
         'renamed or taken; add the difference instead. To correct it, add the right value minus the ' +
-        'spent amount that `atomic describe` shows (with --database, unless that is 0). To export it, ' +
-        'subtract the value that you have read',
+        'spent amount that `atomic describe` shows (with --database, unless that is 0)',
     ),
     added: { by: 'strictKinds', nearest: results.USED_BY_LOCKS },
   },

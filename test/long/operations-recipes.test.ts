@@ -106,7 +106,7 @@ requires('valkey')('erases a customer from every volume, and keeps the others', 
   const found = () => cluster.servers.map(({ dataPath }) => search(dataPath) !== '');
   expect(found()).toEqual([true, true, true]);
 
-  const deleteKeys = codeBlock(RUNBOOK, '--scan');
+  const deleteKeys = codeBlock(RUNBOOK, '--scan') + codeBlock(RUNBOOK, '<keys.txt');
   for (const url of urls) await shell(`REDIS_URL=${url}\n${deleteKeys}`);
   const [takeSnapshots = '', grep = ''] = codeBlock(RUNBOOK, 'for peer in').split(/^(?=grep)/m);
   const searchSnapshot = ({ dataPath }: ServerProcess): Promise<string> =>

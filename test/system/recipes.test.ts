@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis, type RedisOptions } from 'ioredis';
 import { connect } from '../../client/index.ts';
+import { atomicShell } from '../support/processes/atomic-shell.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { codeBlock } from '../support/documents/readme-commands.ts';
 import { FIRST_OUTPUTS, functionsOf, runRecipe } from '../support/documents/recipes.ts';
@@ -60,7 +61,7 @@ describe('the patterns of the guides', () => {
     expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual([60n, 30n, 90n]);
   });
 
-  it('warn a customer once, although the calls are concurrent', async () => {
+  it('warn a customer once for each limit, although the calls are concurrent', async () => {
     type Recipe = { chargeAndWarn: (key: string, cost: bigint, max: bigint) => Promise<boolean> };
     const warned: string[] = [];
     const { chargeAndWarn } = await functionsOf<Recipe>(
@@ -70,6 +71,16 @@ describe('the patterns of the guides', () => {
     const calls = Array.from({ length: 50 }, () => chargeAndWarn('quota:eve', 30n, 1_000n));
     expect((await Promise.all(calls)).filter(Boolean)).toHaveLength(33);
     expect(warned).toEqual(['quota:eve']);
+    await chargeAndWarn('quota:eve', 30n, 1_200n);
+    expect(warned).toHaveLength(2);
+  });
+
+  it('list the highest users of a month', async () => {
+    const usage = { 'quota:a:2027-01': 9n, 'quota:b:2027-01': 10n, 'quota:c:2026-12': 99n };
+    for (const [key, value] of Object.entries(usage)) await client.add(key, value);
+    const shell = atomicShell(cluster.folder, { ATOMIC_URL: `atomicraft://${cluster.conf}` });
+    const listed = await shell('bash', '-c', codeBlock('docs/guides/counters.md', 'sort -k2'));
+    expect(listed.match(/^\S+/gm)).toEqual(['quota:b:2027-01', 'quota:a:2027-01']);
   });
 
   it('fence off the holder of a lock that has paused', async () => {

@@ -92,8 +92,11 @@ class Billing {
   }
 }
 
+const reported: string[] = [];
+
 async function exportUsage(client: AtomicClient, billing: Billing): Promise<bigint> {
-  await (await functionsOf<Recipe>(RECIPE, { client })).exportUsage(billing.bill);
+  const console = { error: (line: string) => reported.push(line) };
+  await (await functionsOf<Recipe>(RECIPE, { client, console })).exportUsage(billing.bill);
   return 0n;
 }
 
@@ -130,6 +133,7 @@ it('bills once although the exporter crashes, and returns after the request wind
   const billing = new Billing();
   const key = 'usage:org:ada:2027-01';
   await client.add(key, 100n);
+  await client.add('usage:without-month', 1n);
   const late = await client.reserve([{ key, amount: 4_000n, max: MAX }], { ttlMs: HOUR_MS });
 
   // The first item is lost with its exporter. The second crash comes after billing has stored it.
@@ -145,6 +149,8 @@ it('bills once although the exporter crashes, and returns after the request wind
   await exportUsage(client, billing);
   expect([billing.totalOf('org:ada'), await client.get(key)]).toEqual([123n, 123n]);
   expect((await client.listPage({ prefix: 'unbilled:' })).counters).toEqual([]);
+  expect(reported).toContainEqual(expect.stringContaining('usage:without-month is not billed'));
+  await client.delete('usage:without-month');
 });
 
 it('exports exactly what reservations and allowances have charged, while leaders are killed', async () => {
