@@ -59,6 +59,8 @@ type AdminCommand = {
   readonly description: string;
   readonly aliases?: readonly string[];
   readonly needs: readonly FlagName[];
+  /** Whether --new-peers can be given instead of --peer. */
+  readonly acceptsNewPeers?: true;
   /** Whether the group must be named, instead of defaulting to the local servers. */
   readonly canLoseData?: true;
   /** Optional flags without a value, as usage and description. */
@@ -226,6 +228,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       'Create a group whose only voter is --peer, a server with an empty disk. With ' +
       '--new-peers instead, all listed servers become voters; each must be running and empty.',
     needs: ['group', 'peer', 'clusterId'],
+    acceptsNewPeers: true,
     run: async (client, flags, terminal) => {
       const { peer, clusterId } = flags;
       if (Object.hasOwn(flags, 'newPeers')) {
@@ -318,7 +321,15 @@ export function adminCommand(terminal: Terminal): Command {
 
 function commandOf(
   name: string,
-  { description, aliases = [], needs, canLoseData, switches = [], run }: AdminCommand,
+  {
+    description,
+    aliases = [],
+    needs,
+    acceptsNewPeers,
+    canLoseData,
+    switches = [],
+    run,
+  }: AdminCommand,
   terminal: Terminal,
 ) {
   const command = new Command(name)
@@ -329,14 +340,14 @@ function commandOf(
     .addOption(
       new Option(
         '--peer <peer>',
-        `HOST:PORT of the target member${name === 'bootstrap' ? '' : ' (required)'}`,
+        `HOST:PORT of the target member${acceptsNewPeers === true ? '' : ' (required)'}`,
       ).hideHelp(!needs.includes('peer')),
     )
     .addOption(
       new Option(
         '--new-peers <peers>',
         `all new voters, as HOST:PORT,HOST:PORT${needs.includes('newPeers') ? ' (required)' : ''}`,
-      ).hideHelp(!needs.includes('newPeers') && name !== 'bootstrap'),
+      ).hideHelp(!needs.includes('newPeers') && acceptsNewPeers !== true),
     )
     .option('--timeout-ms <ms>', 'timeout of each call; -1 disables it', wholeNumber(-1), -1)
     .option(
@@ -355,7 +366,8 @@ function commandOf(
   for (const [usage, text] of switches) command.option(usage, text);
   return command.action(async () => {
     const flags = command.opts<AdminFlags>();
-    checkRequired(name, needs, flags);
+    const replacesPeer = acceptsNewPeers === true && Object.hasOwn(flags, 'newPeers');
+    checkRequired(name, replacesPeer ? needs.filter((need) => need !== 'peer') : needs, flags);
     await using client = new MembershipClient(clientOptionsOf(flags));
     const report = await run(client, flags, terminal).catch(async (error: unknown) => {
       throw needs.includes('conf') ? error : await withPeerIdAdvice(error, client, flags);
@@ -387,7 +399,6 @@ function clientOptionsOf(flags: AdminFlags): MembershipClientOptions {
 function checkRequired(name: string, needs: readonly FlagName[], flags: Partial<AdminFlags>): void {
   for (const flag of needs) {
     if ((flags[flag] ?? '') !== '') continue;
-    if (name === 'bootstrap' && flag === 'peer' && flags.newPeers !== undefined) continue;
     const text = flag.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
     const hint = flag === 'incarnation' ? ', which get_replica prints in its disk line' : '';
     throw new ExitError(`${name} requires --${text}${hint}`, EXIT.badInput);
