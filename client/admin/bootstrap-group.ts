@@ -5,7 +5,7 @@ import { rootOf } from '../../common/model/lineage-path.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import {
   MembershipClient,
-  peersOf,
+  nonEmptyPeersOf,
   UNAVAILABLE,
   type MembershipClientOptions,
   type MemberStatus,
@@ -36,7 +36,7 @@ export type NewGroup = {
  * an interrupted creation, it adds the others. It is safe to call at every start: servers that have
  * lost their disks never form a second group beside a server that has the data.
  *
- * @throws MembershipError EINVAL if `newPeers` is malformed.
+ * @throws MembershipError EINVAL if `newPeers` is empty or malformed.
  * @throws Error if a server does not respond in time, if the servers belong to another cluster or to
  * several groups, or if only some servers are empty.
  */
@@ -44,7 +44,7 @@ export async function bootstrapGroup(
   { newPeers, clusterId }: NewGroup,
   options: BootstrapOptions,
 ): Promise<'created' | 'completed' | 'unchanged'> {
-  const peers = [...peersOf('--new-peers', newPeers)];
+  const peers = nonEmptyPeersOf('--new-peers', newPeers);
   const { timeoutMs = -1 } = options;
   const deadline = performance.now() + (timeoutMs < 0 ? START_WAIT_MS : timeoutMs);
   for (;;) {

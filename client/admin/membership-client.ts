@@ -618,14 +618,14 @@ function peerOf(name: string, text: string): PeerId {
   throw invalid(`${name}: ${parsed.reason}`);
 }
 
-/** @throws MembershipError EINVAL, which names the setting `name`. */
-export function peersOf(name: string, text: string): ReadonlySet<PeerId> {
+function peersOf(name: string, text: string): ReadonlySet<PeerId> {
   const parsed = parsePeers(text);
   if (parsed.ok) return parsed.peers;
   throw invalid(`${name}: ${parsed.reason}`);
 }
 
-function nonEmptyPeersOf(name: string, text: string): PeerId[] {
+/** @throws MembershipError EINVAL, which names the setting `name`. */
+export function nonEmptyPeersOf(name: string, text: string): PeerId[] {
   const peers = peersOf(name, text);
   if (peers.size === 0) throw invalid(`${name}: the list of peers is empty`);
   return [...peers];

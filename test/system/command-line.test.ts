@@ -178,6 +178,7 @@ describe('invalid input', () => {
     [['admin', '--group', 'x', 'add-peer'], 255, 'unknown option'],
     [['admin', '--group=x', 'list_peers'], 2, 'unknown option'],
     [['admin', 'bootstrap', '--cluster-id=c', '--new-peers=bad::x'], 2, '--new-peers: '],
+    [['admin', 'bootstrap', '--cluster-id=c', '--new-peers='], 2, 'the list of peers is empty'],
     [['admin', 'inspect', 'missing'], 1, 'atomic: there is no folder'],
     [['admin', 'restore', '--from=x', '--data-path=y'], 2, 'use --restore-id=20'],
     [['admin', 'backup', CONF], 2, 'atomic: give --to'],
