@@ -20,6 +20,9 @@ const USERS = [
   { name: 'gateway', keyspace: 'gateway', password: 'the password of gateway' },
 ] as const;
 
+/** The keyspaces that get load. Guests only log in. */
+export const KEYSPACE_COUNT = new Set(USERS.map(({ keyspace }) => keyspace)).size;
+
 /** The certificate and the users file that all servers of a soak share. */
 export class Access implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'atomicraft-access-'));

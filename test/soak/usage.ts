@@ -1,13 +1,14 @@
 import { existsSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterProcess, ServerProcess } from '../support/processes/cluster-process.ts';
+import { KEYSPACE_COUNT } from './access.ts';
 import { readHeap, totalOf, type Heap } from './heap.ts';
 
 export const MIB = 2 ** 20;
 
 /**
- * The classes that fill slowly by design, and the most that each may retain under this load. An hour
- * fills all but `KeyVersions` and `PasswordThrottle`.
+ * The classes that fill slowly by design, and the most that each may retain under this load.
+ * Each keyspace has its own sessions and scripts.
  */
 const CACHE_BYTES_MAX = {
   ActivityLog: 0.5 * MIB,
@@ -16,9 +17,9 @@ const CACHE_BYTES_MAX = {
   RecentUnlocks: 5 * MIB,
   // The offsets of the entries in the log's files.
   Segment: MIB,
-  Sessions: 1.5 * MIB,
+  Sessions: KEYSPACE_COUNT * MIB,
   // The sources and the compiled images of scripts.
-  SizedCache: 9 * MIB,
+  SizedCache: KEYSPACE_COUNT * 9 * MIB,
 };
 
 const DATA_GROWTH_BYTES_MAX = MIB;
