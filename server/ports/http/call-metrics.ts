@@ -29,7 +29,7 @@ const CALL_METRICS: readonly ScrapedMetric<KeyspaceCalls>[] = [
   ],
   [
     'atomic_keyspace_lock_waiters',
-    "This member's own callers that are waiting for a lock.",
+    "This member's own calls that are waiting for a lock. A shared Redis connection has at most one.",
     (calls) => calls.lockWaiters,
   ],
 ];

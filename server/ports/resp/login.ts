@@ -36,6 +36,8 @@ export class Login implements LoginState {
   #counted: { readonly identity: Identity; readonly release: () => void } | undefined;
   #pending: PendingLogin | undefined;
   #wrongPasswords = 0;
+  /** The last wrong password, unless the connection has logged in or been reset since. */
+  #refused: { readonly named: Identity | undefined } | undefined;
 
   /** @param finish - makes the connection start no further command, and close after its replies. */
   constructor(context: LoginContext, caller: RespCaller, host: string, finish: () => void) {
@@ -87,14 +89,20 @@ export class Login implements LoginState {
       }
       this.#context.stats.wrongPasswords++;
       this.#context.onWrongPassword(this.#host);
-      reportRefusedLogin(this.#context.calls, {
-        named,
-        hasCredentials: true,
-        operation: 'auth',
-        address: this.#host,
-      });
+      this.#refused = { named };
+      this.reportRefusal('auth');
       if (!mayRetry || ++this.#wrongPasswords >= WRONG_PASSWORDS_MAX) this.#finish();
       done(() => error(WRONG_PASSWORD));
+    });
+  }
+
+  /** Reports a command that was rejected for lack of a valid login. */
+  reportRefusal(operation: string): void {
+    reportRefusedLogin(this.#context.calls, {
+      named: this.#refused?.named,
+      hasCredentials: this.#refused !== undefined,
+      operation,
+      address: this.#host,
     });
   }
 
@@ -119,6 +127,7 @@ export class Login implements LoginState {
       this.#caller.onAuthenticated?.();
     }
     this.#identity = identity;
+    this.#refused = undefined;
     return true;
   }
 }
