@@ -18,18 +18,20 @@ afterAll(() => {
 const CAPACITY_GUIDE = readFileSync('docs/guides/capacity.md', 'utf8');
 const EXACT = { failures: 0, discrepancy: 0 };
 
-/** Runs one short round, and returns the exit code, the errors and the JSON output. */
+/** Runs one short round, and returns the exit code, the errors, the report and the JSON output. */
 async function bench(...flags: readonly string[]) {
   const json = join(mkdtempSync(join(folder, 'run-')), 'results.json');
   const short = ['--rounds=1', '--slot-seconds=1', '--warm-up-seconds=0', `--json=${json}`];
-  const { code, stderr } = await runProgram('test/bench/main.ts', [...short, ...flags]);
+  const { code, stdout, stderr } = await runProgram('test/bench/main.ts', [...short, ...flags]);
   if (!existsSync(json)) throw new Error(`the benchmark wrote no results: ${stderr}`);
-  return { code, stderr, data: JSON.parse(readFileSync(json, 'utf8')) as unknown };
+  // On a new machine, a mode first installs the programs that it compares with.
+  const errors = stderr.replaceAll(/^installing .*\n/gm, '');
+  return { code, errors, stdout, data: JSON.parse(readFileSync(json, 'utf8')) as unknown };
 }
 
 async function resultsOf(...flags: readonly string[]): Promise<unknown> {
-  const { data, ...end } = await bench(...flags);
-  expect(end).toEqual({ code: 0, stderr: '' });
+  const { code, errors, stdout, data } = await bench(...flags);
+  if (code !== 0 || errors !== '') throw new Error(`exit code ${code}: ${errors}\n${stdout}`);
   return data;
 }
 
