@@ -167,9 +167,12 @@ export class SimulatedServer {
   /** Lets another writer take the space beyond `capacityBytes`. */
   fillDisk(capacityBytes: number): void {
     this.disk.capacityBytes = capacityBytes;
-    this.lastIndexAtFill = this.node()?.node.status().lastIndex ?? 0;
+    const status = this.node()?.node.status();
+    this.lastIndexAtFill = status?.lastIndex ?? 0;
     const { durable, observer } = this.tracker;
-    this.backlogBytesAtFill = observer.logs.bytesAfter(durable.durableIndex(), durable.lastLog());
+    // Only the node knows the entries that wait for a new term to be written before them.
+    const last = status ? { term: status.lastTerm, index: status.lastIndex } : durable.lastLog();
+    this.backlogBytesAtFill = observer.logs.bytesAfter(durable.durableIndex(), last);
   }
 
   /** Keeps every sync from completing until `resumeSyncs` is called. */
