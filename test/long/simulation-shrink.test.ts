@@ -7,7 +7,8 @@ import { simulate } from '../simulation/simulation.ts';
 const SEEDS_MAX = 20;
 
 it('shrinks a failing run to a smaller one that fails the same checker', async () => {
-  const { bug, settings: world } = mutantOf('does not sync its vote');
+  // One power cut reveals this bug. A bug that needs exact timing also needs most earlier faults.
+  const { bug, settings: world } = mutantOf('does not sync the open segment');
   const settings = { ...MUTANT_SETTINGS, ...world };
   const failing = { seed: 1, forMs: 30_000, settings, bug };
   let found = await simulate(failing);
