@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../common/model/ids.ts';
+import type { LogId, PeerId } from '../../../common/model/ids.ts';
 import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import type { FaultKind } from '../settings.ts';
 import { SimulatedDisk, type DiskOperation } from '../../support/disk/simulated-disk.ts';
@@ -27,7 +27,13 @@ export type DiskCopy = {
 };
 
 /** One process lifetime on a server. */
-type Process = { readonly gate: ProcessGate; node: CounterNode | undefined; isStopping: boolean };
+type Process = {
+  readonly gate: ProcessGate;
+  node: CounterNode | undefined;
+  isStopping: boolean;
+  /** A node that shuts down reports no status, but still writes the entries up to this one. */
+  lastAtShutdown?: LogId | undefined;
+};
 
 /** One simulated machine, with a disk that persists across process restarts. */
 export class SimulatedServer {
@@ -113,6 +119,7 @@ export class SimulatedServer {
     const process = this.#process;
     const node = this.node();
     if (process === undefined || node === undefined) return;
+    process.lastAtShutdown = this.#lastAccepted();
     process.isStopping = true;
     await node.shutDown();
     this.kill();
@@ -167,12 +174,17 @@ export class SimulatedServer {
   /** Lets another writer take the space beyond `capacityBytes`. */
   fillDisk(capacityBytes: number): void {
     this.disk.capacityBytes = capacityBytes;
-    const status = this.node()?.node.status();
-    this.lastIndexAtFill = status?.lastIndex ?? 0;
+    const last = this.#lastAccepted();
     const { durable, observer } = this.tracker;
-    // Only the node knows the entries that wait for a new term to be written before them.
-    const last = status ? { term: status.lastTerm, index: status.lastIndex } : durable.lastLog();
-    this.backlogBytesAtFill = observer.logs.bytesAfter(durable.durableIndex(), last);
+    this.lastIndexAtFill = last?.index ?? 0;
+    this.backlogBytesAtFill = last ? observer.logs.bytesAfter(durable.durableIndex(), last) : 0;
+  }
+
+  /** Returns the node's last entry. The log may not have it yet, if it waits for a new term's write. */
+  #lastAccepted(): LogId | undefined {
+    const status = this.node()?.node.status();
+    if (status === undefined) return this.#process?.lastAtShutdown;
+    return { term: status.lastTerm, index: status.lastIndex };
   }
 
   /** Keeps every sync from completing until `resumeSyncs` is called. */
