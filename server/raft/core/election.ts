@@ -20,6 +20,7 @@ import {
   leaderTimeoutMs,
   mayCampaign,
   resetElectionDeadline,
+  stallTimeoutMs,
 } from './state.ts';
 import type { Leader, PreCandidate, RaftState, RoleState, Tally } from './state.ts';
 import { becomeFollower, reasonOf, setRole } from './step-down.ts';
@@ -217,7 +218,18 @@ export function handleOwnVoteDurable(state: RaftState, out: Outbox): void {
     () => `the candidate of term ${hardState.term} voted for ${hardState.votedFor ?? 'no node'}`,
   );
   votes.granted.set(state.options.id, state.options.incarnation);
+  if (state.role.type === 'candidate') waitForSlowVoters(state, state.now - state.role.since);
   concludeVote(state, out, votes);
+}
+
+/**
+ * Gives the voters as long to save their votes as the candidate has needed for its own. Among five
+ * members, its two rivals could otherwise grant it pre-votes before the winning votes arrive.
+ */
+function waitForSlowVoters(state: RaftState, saveMs: number): void {
+  const shortestWaitMs = CANDIDATE_TIMEOUT_MIN * state.timing.electionTimeoutMs;
+  const extraMs = Math.max(0, Math.min(saveMs, stallTimeoutMs(state)) - shortestWaitMs);
+  state.electionDeadline = MonotonicMs(state.electionDeadline + extraMs);
 }
 
 /** Returns the votes for this node in the current term, as long as it can win that term. */
@@ -235,7 +247,7 @@ function becomeCandidate(state: RaftState, out: Outbox, disrupted?: DisruptedLea
   const share = CANDIDATE_TIMEOUT_MIN + state.prng.next() * CANDIDATE_TIMEOUT_SPREAD;
   state.electionDeadline = MonotonicMs(state.now + share * state.timing.electionTimeoutMs);
   const reason = reasonOf('ERAFTTIMEDOUT', `campaigning in term ${term}`);
-  const role = { type: 'candidate' as const, tally: emptyTally() };
+  const role = { type: 'candidate' as const, tally: emptyTally(), since: state.now };
   setRole(state, out, { role, leader: undefined, reason });
   for (const peer of votersToAsk(state)) {
     // Persist the term first: a candidate that lost it in a crash could lead the same term twice.

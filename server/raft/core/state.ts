@@ -48,7 +48,12 @@ export type PreCandidate = {
   readonly votes: Tally | undefined;
 };
 
-export type Candidate = { readonly type: 'candidate'; readonly tally: Tally };
+export type Candidate = {
+  readonly type: 'candidate';
+  readonly tally: Tally;
+  /** When it began to save its term and its own vote. */
+  readonly since: MonotonicMs;
+};
 
 /** A read that waits for its read index: a local request, or a request from another member. */
 export type Reader = RequestId | ReadIndexRequest;
