@@ -160,6 +160,8 @@ export class LockCaller extends Contender {
     const { keyspace, request, requestedAtMs, grants } = turn;
     const { locks } = observer.counters.of(keyspace);
     const returnedAtMs = this.deps.scheduler.now();
+    // This only asks the caller to call again. It may come from a deposed leader that lacks the grant.
+    if (result.status === STILL_WAITING) return;
     if (result.status !== DONE) {
       locks.denied(request, returnedAtMs);
       return;
