@@ -223,13 +223,18 @@ export function handleOwnVoteDurable(state: RaftState, out: Outbox): void {
 }
 
 /**
- * Gives the voters as long to save their votes as the candidate has needed for its own. Among five
- * members, its two rivals could otherwise grant it pre-votes before the winning votes arrive.
+ * Stretches a candidate's timeout if its own save was slow. The voters may need as long, and a rival
+ * that retries must have time to save and send its requests before this node retries too (§5.6).
  */
 function waitForSlowVoters(state: RaftState, saveMs: number): void {
-  const shortestWaitMs = CANDIDATE_TIMEOUT_MIN * state.timing.electionTimeoutMs;
-  const extraMs = Math.max(0, Math.min(saveMs, stallTimeoutMs(state)) - shortestWaitMs);
-  state.electionDeadline = MonotonicMs(state.electionDeadline + extraMs);
+  const timeoutMs = SAVES_PER_TIMEOUT * Math.min(saveMs, stallTimeoutMs(state));
+  if (timeoutMs > state.timing.electionTimeoutMs) setCandidateDeadline(state, timeoutMs);
+}
+
+/** Retries a split vote after a random part of `timeoutMs` (§5.2). */
+function setCandidateDeadline(state: RaftState, timeoutMs: number): void {
+  const share = CANDIDATE_TIMEOUT_MIN + state.prng.next() * CANDIDATE_TIMEOUT_SPREAD;
+  state.electionDeadline = MonotonicMs(state.now + share * timeoutMs);
 }
 
 /** Returns the votes for this node in the current term, as long as it can win that term. */
@@ -243,9 +248,7 @@ function becomeCandidate(state: RaftState, out: Outbox, disrupted?: DisruptedLea
   const term = Term(state.hardState.term + 1);
   state.hardState = { term, votedFor: id, votedIncarnation: incarnation };
   out.hardStateChanged();
-  // Retry a split vote before a full timeout (§5.2). The retry's pre-vote waits for slow voters.
-  const share = CANDIDATE_TIMEOUT_MIN + state.prng.next() * CANDIDATE_TIMEOUT_SPREAD;
-  state.electionDeadline = MonotonicMs(state.now + share * state.timing.electionTimeoutMs);
+  setCandidateDeadline(state, state.timing.electionTimeoutMs);
   const reason = reasonOf('ERAFTTIMEDOUT', `campaigning in term ${term}`);
   const role = { type: 'candidate' as const, tally: emptyTally(), since: state.now };
   setRole(state, out, { role, leader: undefined, reason });
@@ -419,8 +422,11 @@ function emptyTally(): Tally {
   return { granted: new Map<PeerId, Incarnation>(), leaseRejected: new Map() };
 }
 
-/** A candidate waits for votes for MIN to MIN + SPREAD times the election timeout. */
+/** A candidate waits for votes for MIN to MIN + SPREAD times its timeout. */
 const CANDIDATE_TIMEOUT_MIN = 0.3;
 const CANDIDATE_TIMEOUT_SPREAD = 0.5;
+
+/** On a slow disk, a candidate's timeout is this many times the duration of its own save. */
+const SAVES_PER_TIMEOUT = 5;
 
 const NEVER = MonotonicMs(Number.NEGATIVE_INFINITY);

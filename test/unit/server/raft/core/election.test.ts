@@ -1,31 +1,46 @@
 import { expect, it } from '@jest/globals';
+import { isSavingHardState } from '../../../../../server/raft/core/state.ts';
 import { CoreCluster } from '../../../../support/raft/core-cluster.ts';
 
-const SAVE_MS = 2_000;
+const STEP_MS = 20;
+const SEEDS = 20;
+/** Ten saves of the slowest disk that docs/concepts/guarantees.md permits. */
+const ELECTION_MS_MAX = 20_000;
 
-it('elects the first of three candidates, although its voters save as slowly as it does', () => {
-  const cluster = new CoreCluster('abcde');
-  const { term } = cluster.state('a').hardState;
+/** Starts members that need these times to save a term and vote. Returns whether they elect a leader. */
+function elects(savesMs: readonly number[], seed: number): boolean {
+  const letters = 'abcde'.slice(0, savesMs.length);
+  const cluster = new CoreCluster(letters, { seed });
+  const savedAt = new Map<string, number>();
   for (const node of cluster.nodes.values()) node.diskIsFast = false;
-  const save = (letters: string): void => {
-    for (const letter of letters) {
-      cluster.flushDisk(letter);
+  while (cluster.leaders().length === 0 && cluster.now < ELECTION_MS_MAX) {
+    cluster.now += STEP_MS;
+    for (const [at, saveMs] of savesMs.entries()) {
+      const letter = letters.charAt(at);
+      cluster.tick(letter);
+      if (isSavingHardState(cluster.state(letter))) {
+        const dueAt = savedAt.get(letter) ?? cluster.now + saveMs;
+        savedAt.set(letter, dueAt);
+        if (cluster.now >= dueAt) {
+          savedAt.delete(letter);
+          cluster.flushDisk(letter);
+        }
+      }
       cluster.settle();
     }
-  };
-  // No member hears of a candidate until that one has saved its term.
-  cluster.now += 2_000;
-  for (const letter of 'abc') {
-    cluster.tick(letter);
-    cluster.settle();
-    expect(cluster.state(letter).role.type).toBe('candidate');
   }
-  cluster.run(SAVE_MS);
-  save('abc');
-  cluster.run(SAVE_MS - 100);
-  save('de');
-  expect(cluster.state('a')).toMatchObject({
-    role: { type: 'leader' },
-    hardState: { term: term + 1 },
-  });
+  return cluster.leaders().length > 0;
+}
+
+// Several members become candidates, because none hears of a rival until that one has saved its term.
+it.each([
+  [[2_000, 2_000, 2_000]],
+  [[1_200, 1_200, 2_000]],
+  [[2_000, 2_000, 2_000, 2_000, 2_000]],
+  [[1_400, 1_400, 1_400, 2_000, 2_000]],
+  [[1_000, 1_000, 1_000, 2_000, 2_000]],
+  [[600, 600, 600, 2_000, 2_000]],
+])('elects a leader among members whose saves take %j ms', (savesMs) => {
+  const seeds = Array.from({ length: SEEDS }, (_, at) => at + 1);
+  expect(seeds.filter((seed) => !elects(savesMs, seed))).toEqual([]);
 });
