@@ -411,15 +411,14 @@ it('ends the streams whose access is revoked, and no others', async () => {
   expect(await reader.calls()).toEqual([]);
 });
 
-it('shows the commands that follow a wrong password under the user that it was meant for', async () => {
-  using reader = await watch(as('reader'));
+it('shows a wrong password once, and none of the commands that follow it', async () => {
+  using administrator = await watch(asAdministrator('shop'));
   using client = await RawClient.connect(cluster.server(1).respPort);
   expect(await lastReply(client, 'AUTH shop secret')).toContain('WRONGPASS');
   // ioredis sends its ready check although the login has failed.
   expect(await lastReply(client, 'INFO')).toContain('NOAUTH');
-  expect((await reader.calls()).map((call) => `${call.user} ${summaryOf(call)}`)).toEqual([
+  expect((await administrator.calls()).map((call) => `${call.user} ${summaryOf(call)}`)).toEqual([
     'shop auth unauthenticated wrong password',
-    'shop info unauthenticated wrong password',
   ]);
 });
 

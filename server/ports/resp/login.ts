@@ -36,8 +36,6 @@ export class Login implements LoginState {
   #counted: { readonly identity: Identity; readonly release: () => void } | undefined;
   #pending: PendingLogin | undefined;
   #wrongPasswords = 0;
-  /** The last wrong password, unless the connection has logged in or been reset since. */
-  #refused: { readonly named: Identity | undefined } | undefined;
 
   /** @param finish - makes the connection start no further command, and close after its replies. */
   constructor(context: LoginContext, caller: RespCaller, host: string, finish: () => void) {
@@ -89,18 +87,26 @@ export class Login implements LoginState {
       }
       this.#context.stats.wrongPasswords++;
       this.#context.onWrongPassword(this.#host);
-      this.#refused = { named };
-      this.reportRefusal('auth');
+      reportRefusedLogin(this.#context.calls, {
+        named,
+        hasCredentials: true,
+        operation: 'auth',
+        address: this.#host,
+      });
       if (!mayRetry || ++this.#wrongPasswords >= WRONG_PASSWORDS_MAX) this.#finish();
       done(() => error(WRONG_PASSWORD));
     });
   }
 
-  /** Reports a command that was rejected for lack of a valid login. */
-  reportRefusal(operation: string): void {
+  /**
+   * Reports a command that was rejected for lack of a login, unless a wrong password has already been
+   * reported. These commands are not throttled, so they must not count under that password's user.
+   */
+  reportMissingLogin(operation: string): void {
+    if (this.#wrongPasswords > 0) return;
     reportRefusedLogin(this.#context.calls, {
-      named: this.#refused?.named,
-      hasCredentials: this.#refused !== undefined,
+      named: undefined,
+      hasCredentials: false,
       operation,
       address: this.#host,
     });
@@ -127,7 +133,6 @@ export class Login implements LoginState {
       this.#caller.onAuthenticated?.();
     }
     this.#identity = identity;
-    this.#refused = undefined;
     return true;
   }
 }
