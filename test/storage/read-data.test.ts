@@ -1,9 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex } from '../../common/model/ids.ts';
+import { recordsOf } from '../../server/raft/encoding/record.ts';
+import { openName } from '../../server/raft/storage/log/segment.ts';
 import { openStoredSnapshot, readStoredEntries } from '../../server/raft/storage/read-data.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
 import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 import { usedDisk } from '../support/disk/used-disk.ts';
+import { entryAt } from '../support/raft/core-cluster.ts';
 
 const DATA = '/data';
 
@@ -48,6 +51,16 @@ describe('reading the data of a stopped member', () => {
       const tail = await read(disk, index, log.lastIndex);
       expect(tail).toEqual({ indexes: range(index, log.lastIndex) });
     }
+  });
+
+  it('decodes a large segment in parts, to keep the heap small', async () => {
+    const disk = new SimulatedDisk();
+    const entries = range(1, 3_000).map((index) => entryAt(index, 1));
+    disk.plant(`${DATA}/log/${openName(LogIndex(1))}`, recordsOf(entries));
+    const wanted = { from: LogIndex(1_500), to: LogIndex(3_000) };
+    const batches = await Array.fromAsync(readStoredEntries(disk, DATA, wanted));
+    expect(batches.map(({ length }) => length)).toEqual([501, 1_000]);
+    expect(batches.flat().map(({ id }) => id.index)).toEqual(range(1_500, 3_000));
   });
 
   it.each(['corrupt', 'missing'])('stops before a %s entry and names it', async (fault) => {

@@ -7,6 +7,9 @@ import { isCompacted, segmentsAmong } from './log/log-files.ts';
 import { checkFiles, loadMeta, snapshotFiles, snapshotsAmong } from './snapshot/content.ts';
 import type { SnapshotReader } from './snapshot/snapshot-storage.ts';
 
+/** A whole segment of small entries would take 50 MiB of the heap once it is decoded. */
+const BATCH_ENTRIES = 1_000;
+
 /**
  * Opens the newest snapshot in the data directory of a stopped member, without modifying anything.
  *
@@ -28,8 +31,7 @@ export async function openStoredSnapshot(
 }
 
 /**
- * Yields the log entries `from`..`to` of a stopped member, one batch per segment, without modifying
- * anything.
+ * Yields the log entries `from`..`to` of a stopped member in batches, without modifying anything.
  *
  * @throws RaftError EIO at the first missing or corrupt entry, after yielding those before it.
  */
@@ -44,22 +46,25 @@ export async function* readStoredEntries(
     if (isCompacted(segment, next)) continue;
     if (next > to || segment.first > next) break;
     const bytes = await fileSystem.readFile(segment.path);
-    const entries = intactEntries(bytes, segment.first).filter(
-      ({ id }) => id.index >= next && id.index <= to,
-    );
-    next = LogIndex(next + entries.length);
-    yield entries;
+    for (const batch of intactBatches(bytes, segment.first)) {
+      const entries = batch.filter(({ id }) => id.index >= next && id.index <= to);
+      next = LogIndex(next + entries.length);
+      if (entries.length > 0) yield entries;
+    }
   }
   if (next <= to) throw new RaftError('EIO', `entry ${next} in ${directory} is missing or corrupt`);
 }
 
-function intactEntries(bytes: Uint8Array, first: LogIndex): LogEntry[] {
+function* intactBatches(bytes: Uint8Array, first: LogIndex): Generator<LogEntry[]> {
   const cursor = new RecordCursor(bytes);
-  const entries: LogEntry[] = [];
-  while (cursor.advance() === 'record' && cursor.payloadIsIntact()) {
-    entries.push(cursor.entry(LogIndex(first + entries.length), true));
+  let batch: LogEntry[] = [];
+  for (let at = 0; cursor.advance() === 'record' && cursor.payloadIsIntact(); at++) {
+    batch.push(cursor.entry(LogIndex(first + at), true));
+    if (batch.length < BATCH_ENTRIES) continue;
+    yield batch;
+    batch = [];
   }
-  return entries;
+  yield batch;
 }
 
 async function namesIn(fileSystem: FileSystem, directory: string): Promise<readonly string[]> {
