@@ -22,7 +22,7 @@ import {
   resetElectionDeadline,
   stallTimeoutMs,
 } from './state.ts';
-import type { Leader, PreCandidate, RaftState, RoleState, Tally } from './state.ts';
+import type { Candidate, Leader, PreCandidate, RaftState, RoleState, Tally } from './state.ts';
 import { becomeFollower, reasonOf, setRole } from './step-down.ts';
 
 /**
@@ -218,7 +218,7 @@ export function handleOwnVoteDurable(state: RaftState, out: Outbox): void {
     () => `the candidate of term ${hardState.term} voted for ${hardState.votedFor ?? 'no node'}`,
   );
   votes.granted.set(state.options.id, state.options.incarnation);
-  if (state.role.type === 'candidate') waitForSlowVoters(state, state.now - state.role.since);
+  if (state.role.type === 'candidate') waitForSlowVoters(state, state.role);
   concludeVote(state, out, votes);
 }
 
@@ -226,9 +226,24 @@ export function handleOwnVoteDurable(state: RaftState, out: Outbox): void {
  * Stretches a candidate's timeout if its own save was slow. The voters may need as long, and a rival
  * that retries must have time to save and send its requests before this node retries too (§5.6).
  */
-function waitForSlowVoters(state: RaftState, saveMs: number): void {
-  const timeoutMs = SAVES_PER_TIMEOUT * Math.min(saveMs, stallTimeoutMs(state));
-  if (timeoutMs > state.timing.electionTimeoutMs) setCandidateDeadline(state, timeoutMs);
+function waitForSlowVoters(state: RaftState, role: Candidate): void {
+  const timeoutMs = SAVES_PER_TIMEOUT * Math.min(state.now - role.since, stallTimeoutMs(state));
+  if (timeoutMs <= state.timing.electionTimeoutMs) return;
+  setCandidateDeadline(state, timeoutMs);
+  scheduleVoteRetry(state, role);
+}
+
+/**
+ * Repeats a slow candidate's requests. This replaces lost messages, and restarts the timers of its
+ * voters, which would otherwise begin a new term while it waits for the slowest vote.
+ */
+export function retryVotes(state: RaftState, out: Outbox, role: Candidate): void {
+  scheduleVoteRetry(state, role);
+  requestVotes(state, out, role);
+}
+
+function scheduleVoteRetry(state: RaftState, role: Candidate): void {
+  role.retryAt = MonotonicMs(state.now + state.timing.electionTimeoutMs / 2);
 }
 
 /** Retries a split vote after a random part of `timeoutMs` (§5.2). */
@@ -250,8 +265,12 @@ function becomeCandidate(state: RaftState, out: Outbox, disrupted?: DisruptedLea
   out.hardStateChanged();
   setCandidateDeadline(state, state.timing.electionTimeoutMs);
   const reason = reasonOf('ERAFTTIMEDOUT', `campaigning in term ${term}`);
-  const role = { type: 'candidate' as const, tally: emptyTally(), since: state.now };
+  const role: Candidate = { type: 'candidate', tally: emptyTally(), since: state.now, disrupted };
   setRole(state, out, { role, leader: undefined, reason });
+  requestVotes(state, out, role);
+}
+
+function requestVotes(state: RaftState, out: Outbox, { disrupted }: Candidate): void {
   for (const peer of votersToAsk(state)) {
     // Persist the term first: a candidate that lost it in a crash could lead the same term twice.
     out.sendDurably({

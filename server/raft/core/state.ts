@@ -53,6 +53,9 @@ export type Candidate = {
   readonly tally: Tally;
   /** When it began to save its term and its own vote. */
   readonly since: MonotonicMs;
+  readonly disrupted: DisruptedLeader | undefined;
+  /** When to resend its requests. Only a candidate whose save was slow does so. */
+  retryAt?: MonotonicMs;
 };
 
 /** A read that waits for its read index: a local request, or a request from another member. */

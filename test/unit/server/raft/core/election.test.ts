@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { isSavingHardState } from '../../../../../server/raft/core/state.ts';
-import { CoreCluster } from '../../../../support/raft/core-cluster.ts';
+import { CoreCluster, peer } from '../../../../support/raft/core-cluster.ts';
 
 const STEP_MS = 20;
 const SEEDS = 20;
@@ -43,4 +43,23 @@ it.each([
 ])('elects a leader among members whose saves take %j ms', (savesMs) => {
   const seeds = Array.from({ length: SEEDS }, (_, at) => at + 1);
   expect(seeds.filter((seed) => !elects(savesMs, seed))).toEqual([]);
+});
+
+it('repeats the vote request of a slow candidate, instead of waiting for its long timeout', () => {
+  const cluster = new CoreCluster('abc');
+  cluster.crash('c');
+  cluster.node('a').diskIsFast = false;
+  cluster.now += 2_000;
+  cluster.tick('a');
+  cluster.settle();
+  const { term } = cluster.state('a').hardState;
+  cluster.isolate('a');
+  cluster.run(3_000);
+  cluster.node('a').diskIsFast = true;
+  cluster.flushDisk('a');
+  cluster.settle();
+  // Only a can win, as if it had the longer log.
+  cluster.deliver = (message) => message.type !== 'voteRequest' || message.from === peer('a');
+  cluster.run(1_000);
+  expect(cluster.state('a')).toMatchObject({ role: { type: 'leader' }, hardState: { term } });
 });
