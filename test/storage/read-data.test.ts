@@ -58,9 +58,11 @@ describe('reading the data of a stopped member', () => {
     const entries = range(1, 3_000).map((index) => entryAt(index, 1));
     disk.plant(`${DATA}/log/${openName(LogIndex(1))}`, recordsOf(entries));
     const wanted = { from: LogIndex(1_500), to: LogIndex(3_000) };
-    const batches = await Array.fromAsync(readStoredEntries(disk, DATA, wanted));
-    expect(batches.map(({ length }) => length)).toEqual([501, 1_000]);
-    expect(batches.flat().map(({ id }) => id.index)).toEqual(range(1_500, 3_000));
+    const batches: number[][] = [];
+    for await (const batch of readStoredEntries(disk, DATA, wanted)) {
+      batches.push(batch.map(({ id }) => id.index));
+    }
+    expect(batches).toEqual([range(1_500, 2_000), range(2_001, 3_000)]);
   });
 
   it.each(['corrupt', 'missing'])('stops before a %s entry and names it', async (fault) => {

@@ -18,13 +18,12 @@ function elects(savesMs: readonly number[], seed: number): boolean {
     for (const [at, saveMs] of savesMs.entries()) {
       const letter = letters.charAt(at);
       cluster.tick(letter);
-      if (isSavingHardState(cluster.state(letter))) {
-        const dueAt = savedAt.get(letter) ?? cluster.now + saveMs;
-        savedAt.set(letter, dueAt);
-        if (cluster.now >= dueAt) {
-          savedAt.delete(letter);
-          cluster.flushDisk(letter);
-        }
+      const isSaving = isSavingHardState(cluster.state(letter));
+      const dueAt = savedAt.get(letter) ?? cluster.now + (isSaving ? saveMs : 0);
+      savedAt.set(letter, dueAt);
+      if (cluster.now >= dueAt) {
+        savedAt.delete(letter);
+        cluster.flushDisk(letter);
       }
       cluster.settle();
     }
