@@ -85,7 +85,8 @@ async function main(): Promise<number> {
   const stop = stopSignal();
   const report = await runGroup({ ...flags, isPrivate: flags.inside === 'private', stop, print });
   console.log(flags.json ? JSON.stringify(report) : reportText(report));
-  if (flags.record) record(report);
+  // A signal to the process group also stops the servers, which can look like a violation.
+  if (flags.record && !stop.aborted) record(report);
   const resultsFile = process.env['JEST_RESULTS_FILE'];
   if (resultsFile !== undefined) writeJestReport(resultsFile, report);
   if (report.violation !== '') return 1;
