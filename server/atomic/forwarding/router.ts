@@ -42,6 +42,8 @@ export type LeaderConnection = {
   stream(keyspace: string): LeaderStream;
   /** Returns for how many milliseconds a result has been outstanding without any arriving. */
   silentMs(): number;
+  /** Returns whether TCP has connected, but the other member has not responded yet. */
+  isQueued(): boolean;
   /** Fails the open calls with `reason`, and releases the connection. */
   close(reason: string): void;
 };
@@ -113,6 +115,8 @@ type KeyspaceRoute = {
 export const SENDERS_MAX = 2 * KEYSPACES_MAX;
 /** A connection is replaced if it is silent, or if all pings on it fail, for this long. */
 const SILENCE_MAX_MS = 3_000;
+/** The limit for a connection that waits at a slow leader, where a new one would wait just as long. */
+const QUEUED_SILENCE_MAX_MS = 12_000;
 /** Longer than the backoff, so that a batch that is still rejected renews it. */
 const BUSY_MS = 200;
 const MERGED_OPERATIONS_MAX = BATCH_PROCEDURES_MAX;
@@ -420,11 +424,19 @@ export class ForwardingRouter {
 
   #observe(): void {
     const failingMs = this.#options.clock.now() - this.#failingSince;
-    if (Math.max(this.#connection?.silentMs() ?? 0, failingMs) >= SILENCE_MAX_MS) {
+    if (failingMs >= SILENCE_MAX_MS || this.#isSilentForTooLong()) {
       this.#disconnect();
       this.#wasRejected = true;
     }
     this.#observeNode();
+  }
+
+  #isSilentForTooLong(): boolean {
+    const silentMs = this.#connection?.silentMs() ?? 0;
+    if (silentMs < SILENCE_MAX_MS) return false;
+    // A frozen process also accepts TCP connections, but Raft would not regard it as the leader.
+    const isAlive = this.#leader === this.#options.node.leaderId();
+    return !isAlive || this.#connection?.isQueued() !== true || silentMs >= QUEUED_SILENCE_MAX_MS;
   }
 
   /** Raft notices a lost leader within an election timeout, which is much sooner than TCP does. */

@@ -90,6 +90,11 @@ class SimulatedConnection implements LeaderConnection {
     return now - Math.max(dueAt, this.#receivedAt);
   }
 
+  /** The simulated network has no accept queues. */
+  isQueued(): boolean {
+    return false;
+  }
+
   /** Calls in flight may still arrive, as bytes in a socket's buffer do. */
   close(): void {
     const open = [...this.#open];

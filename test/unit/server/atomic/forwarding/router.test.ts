@@ -64,6 +64,7 @@ class Member {
   rejection: Failure | undefined;
   candidates: PeerId[] = [];
   isBehind = false;
+  isQueued = false;
   /** The keyspace of the next calls. */
   keyspace = 'shop';
 
@@ -150,6 +151,7 @@ class Member {
         return stream;
       },
       silentMs: () => this.clock.now() - Math.min(this.clock.now(), ...open.values()),
+      isQueued: () => this.isQueued,
       close: (message) => {
         this.closedLinks.push(leader);
         const failures = [...open.keys()];
@@ -612,6 +614,29 @@ describe('a ping', () => {
     member.rejection = STOPPING;
     ping(member);
     if (fault === 'fails') member.next('ping').failed(STOPPING);
+    await member.clock.advance(3_000, 1_000);
+    ping(member);
+    expect(member.closedLinks).toEqual([A]);
+  });
+
+  it('waits longer for a link that is queued at a slow leader', async () => {
+    const member = new Member();
+    member.isQueued = true;
+    ping(member);
+    await member.clock.advance(11_000, 1_000);
+    ping(member);
+    expect(member.closedLinks).toEqual([]);
+    await member.clock.advance(1_000, 1_000);
+    ping(member);
+    expect(member.closedLinks).toEqual([A]);
+  });
+
+  it('does not wait longer for a voter that may be frozen', async () => {
+    const member = new Member();
+    member.isQueued = true;
+    member.leader = undefined;
+    member.candidates = [A, B];
+    ping(member);
     await member.clock.advance(3_000, 1_000);
     ping(member);
     expect(member.closedLinks).toEqual([A]);

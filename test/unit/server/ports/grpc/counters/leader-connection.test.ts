@@ -20,6 +20,7 @@ import {
   STREAM_IDLE_MS,
   connectToLeader,
 } from '../../../../../../server/ports/grpc/counters/leader-connection.ts';
+import { until } from '../../../../../../scripts/until.ts';
 import { ManualClock } from '../../../../../support/manual-clock.ts';
 import { MemberChannels } from '../../../../../../server/raft/transport/member-channels.ts';
 
@@ -101,4 +102,13 @@ it('is not silent while only one keyspace waits for the leader', async () => {
   expect(connection.silentMs()).toBe(5_000);
   await ping(connection, 'default');
   expect(connection.silentMs()).toBe(0);
+});
+
+it('is queued from its TCP connection until the first response', async () => {
+  const { connection } = await connected();
+  void ping(connection, 'silent');
+  expect(connection.isQueued()).toBe(false);
+  await until(() => connection.isQueued());
+  await ping(connection, 'default');
+  expect(connection.isQueued()).toBe(false);
 });
