@@ -47,11 +47,6 @@ export class ConnectionPool extends ChannelPool<Connection> {
     return connects(this.to(address).atomic.getChannel(), timeoutMs);
   }
 
-  /** Returns whether a connection to the address is established. Does not start one. */
-  isConnected(address: string): boolean {
-    return this.stateOf(address) === connectivityState.READY;
-  }
-
   /**
    * Drops a connection whose last attempt failed. Until its next attempt, such a channel fails every
    * call at once, even if the server has started in the meantime.

@@ -96,10 +96,14 @@ export class ChannelPool<Clients> implements Disposable {
     return this.#pooled.get(address)?.channel.getConnectivityState(false);
   }
 
+  /** Returns whether a connection to an address is established. Does not start one. */
+  isConnected(address: string): boolean {
+    return this.stateOf(address) === connectivityState.READY;
+  }
+
   /** Returns whether a TCP connection to an address is open, even if the server has not responded. */
   hasSocket(address: string): boolean {
-    if (this.stateOf(address) === connectivityState.READY) return true;
-    return this.#pooled.get(address)?.credentials.hasSocket === true;
+    return this.isConnected(address) || this.#pooled.get(address)?.credentials.hasSocket === true;
   }
 
   /** Closes the connection once its calls have ended, and stops reconnecting. */

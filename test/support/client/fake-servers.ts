@@ -1,6 +1,7 @@
 import { afterEach } from '@jest/globals';
 import { AtomicError, connect, type ConnectOptions } from '../../../client/index.ts';
 import { leasePort } from '../network/port-lease.ts';
+import { TcpProxy } from '../network/tcp-proxy.ts';
 import { FakeAtomicServer, type FakeServerOptions, type Reply } from './fake-atomic-server.ts';
 
 /** Guards against hangs; far longer than any test takes. */
@@ -20,6 +21,11 @@ export function fakeServers(defaults: Partial<ConnectOptions> = {}) {
     own,
     serve: async (options: Partial<FakeServerOptions> = {}) =>
       own(await FakeAtomicServer.start({ port: leasePort(), ...options })),
+    proxyTo: async (target: FakeAtomicServer) => {
+      const port = leasePort();
+      const proxy = own(await TcpProxy.listen(port, () => target.port));
+      return { address: `127.0.0.1:${port}`, proxy };
+    },
     clientOf: (targets: readonly { address: string }[], options: Partial<ConnectOptions> = {}) => {
       const servers = targets.map(({ address }) => address).join(',');
       return own(connect({ servers, timeoutMs: HANG_MS, ...defaults, ...options }));

@@ -6,18 +6,13 @@ import { describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import type { AtomicClient } from '../../../client/index.ts';
 import { leasePort } from '../../support/network/port-lease.ts';
-import {
-  FakeState,
-  notProposed,
-  type FakeAtomicServer,
-} from '../../support/client/fake-atomic-server.ts';
+import { FakeState, notProposed } from '../../support/client/fake-atomic-server.ts';
 import { errorOf, fakeServers, script } from '../../support/client/fake-servers.ts';
-import { TcpProxy } from '../../support/network/tcp-proxy.ts';
 import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
 
 const ORIGIN = { lineage: 'a1' };
 
-const { serve, clientOf, own } = fakeServers();
+const { serve, clientOf, proxyTo } = fakeServers();
 
 /** Starts a follower that forwards calls and advertises the leader at `address`. */
 async function followerOf(address: string, state = new FakeState(), incarnation = address) {
@@ -26,11 +21,6 @@ async function followerOf(address: string, state = new FakeState(), incarnation 
   follower.peers = () => [leader];
   follower.incarnations.set(leader, incarnation);
   return follower;
-}
-
-async function proxyTo({ port: target }: FakeAtomicServer) {
-  const port = leasePort();
-  return { address: `127.0.0.1:${port}`, proxy: own(await TcpProxy.listen(port, () => target)) };
 }
 
 /** Adds to a counter until `condition` holds, and checks that every add is applied once. */

@@ -2,10 +2,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { until } from '../../../scripts/until.ts';
 import { errorOf, fakeServers, script } from '../../support/client/fake-servers.ts';
-import { leasePort } from '../../support/network/port-lease.ts';
-import { TcpProxy } from '../../support/network/tcp-proxy.ts';
 
-const { serve, clientOf, own } = fakeServers();
+const { serve, clientOf, proxyTo } = fakeServers();
 
 describe('a client whose stream is silent', () => {
   it.each([
@@ -49,9 +47,7 @@ describe('a client whose new connection is accepted but gets no response', () =>
   /** Returns how many connections a client opens during one call, which outlasts a failover. */
   async function connectionsTo(kind: 'member' | 'load balancer'): Promise<number> {
     const server = await serve();
-    const port = leasePort();
-    const proxy = own(await TcpProxy.listen(port, () => server.port));
-    const address = `127.0.0.1:${port}`;
+    const { address, proxy } = await proxyTo(server);
     if (kind === 'member') server.peers = () => [`${address}:0:0`];
     const client = clientOf([{ address }], { direct: false, timeoutMs: 6_500 });
     await client.add('a');
