@@ -169,7 +169,8 @@ export class AdminRelay {
     if (await connects(channel, CONNECT_TIMEOUT_MS)) return client;
     // The next call resolves the name again and does not wait for a backoff.
     const isReplaced = channel.getConnectivityState(false) === connectivityState.SHUTDOWN;
-    if (!isReplaced) this.#channels.drop(address);
+    // At a slow member, the next call continues to wait for this connection.
+    if (!isReplaced && !this.#channels.hasSocket(address)) this.#channels.drop(address);
     throw new RaftError('EHOSTDOWN', `${address} cannot be reached from the relaying member`);
   }
 }

@@ -113,10 +113,13 @@ type KeyspaceRoute = {
 
 /** Beyond this many senders, the idle ones are forgotten. A group has fewer keyspaces. */
 export const SENDERS_MAX = 2 * KEYSPACES_MAX;
-/** A connection is replaced if it is silent, or if all pings on it fail, for this long. */
+/** A connection is replaced if all pings on it fail for this long, or if it is silent and not queued. */
 const SILENCE_MAX_MS = 3_000;
-/** The limit for a connection that waits at a slow leader, where a new one would wait just as long. */
-const QUEUED_SILENCE_MAX_MS = 12_000;
+/**
+ * The limit for a connection that waits at a slow leader, where a new one would wait just as long.
+ * It doubles whenever it expires, until a ping succeeds.
+ */
+const QUEUED_MS = { first: 12_000, last: 48_000 };
 /** Longer than the backoff, so that a batch that is still rejected renews it. */
 const BUSY_MS = 200;
 const MERGED_OPERATIONS_MAX = BATCH_PROCEDURES_MAX;
@@ -149,6 +152,9 @@ export class ForwardingRouter {
   /** The newest position in a response, which can be ahead of this member's log. */
   #reportedEntry: EntryId | undefined;
   #connection: LeaderConnection | undefined;
+  /** The member to which `#connection` leads. */
+  #connectedTo: PeerId | undefined;
+  #queuedMsMax = QUEUED_MS.first;
   /** Since when all pings on the connection have failed. */
   #failingSince = Infinity;
   /** The member that was last tried as the leader has not served the calls. */
@@ -210,6 +216,7 @@ export class ForwardingRouter {
       ...caller,
       succeeded: (nothing, position) => {
         this.#failingSince = Infinity;
+        this.#queuedMsMax = QUEUED_MS.first;
         this.#observePosition(position);
         caller.succeeded(nothing, position);
       },
@@ -419,24 +426,29 @@ export class ForwardingRouter {
 
   #streamTo(leader: PeerId, keyspace: string): LeaderStream {
     this.#connection ??= this.#options.connect(leader, this.#origin);
+    this.#connectedTo = leader;
     return this.#connection.stream(keyspace);
   }
 
   #observe(): void {
     const failingMs = this.#options.clock.now() - this.#failingSince;
-    if (failingMs >= SILENCE_MAX_MS || this.#isSilentForTooLong()) {
+    const silentMs = this.#connection?.silentMs() ?? 0;
+    const isQueued = silentMs >= SILENCE_MAX_MS && this.#isQueued();
+    if (
+      failingMs >= SILENCE_MAX_MS ||
+      silentMs >= (isQueued ? this.#queuedMsMax : SILENCE_MAX_MS)
+    ) {
+      if (isQueued) this.#queuedMsMax = Math.min(2 * this.#queuedMsMax, QUEUED_MS.last);
       this.#disconnect();
       this.#wasRejected = true;
     }
     this.#observeNode();
   }
 
-  #isSilentForTooLong(): boolean {
-    const silentMs = this.#connection?.silentMs() ?? 0;
-    if (silentMs < SILENCE_MAX_MS) return false;
-    // A frozen process also accepts TCP connections, but Raft would not regard it as the leader.
-    const isAlive = this.#leader === this.#options.node.leaderId();
-    return !isAlive || this.#connection?.isQueued() !== true || silentMs >= QUEUED_SILENCE_MAX_MS;
+  /** Excludes the candidates of a search, which may be frozen and would still accept TCP connections. */
+  #isQueued(): boolean {
+    const candidates = this.#options.availability?.leaderCandidates() ?? [];
+    return candidates.length === 0 && this.#connection?.isQueued() === true;
   }
 
   /** Raft notices a lost leader within an election timeout, which is much sooner than TCP does. */
@@ -448,7 +460,9 @@ export class ForwardingRouter {
     const leader = candidate ?? node.leaderId();
     if (leader === this.#leader) return;
     this.#leader = leader;
-    this.#disconnect();
+    // A slow leader's heartbeats are often late, which must not cost the place in its queue.
+    const isKept = leader === undefined ? this.#isQueued() : leader === this.#connectedTo;
+    if (!isKept) this.#disconnect();
     if (candidate === undefined) for (const { sender } of this.#active) sender.resetBackoff();
   }
 
@@ -488,9 +502,11 @@ export class ForwardingRouter {
   #disconnect(): void {
     const connection = this.#connection;
     this.#connection = undefined;
+    this.#connectedTo = undefined;
     for (const route of this.#active) route.stream = undefined;
-    this.#failingSince = Infinity;
     connection?.close('the leader changed or did not respond');
+    // The pings that have just failed must not count against the next connection.
+    this.#failingSince = Infinity;
   }
 }
 

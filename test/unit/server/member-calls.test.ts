@@ -42,6 +42,23 @@ type Caller = {
 const maintenanceClient = ({ members }: NetworkTransport) =>
   new MaintenanceClient(group, members, new ClockSkews(clock));
 
+/** Returns a function that relays one call to the peer, and resolves with its error. */
+function relayTo({ transport: { members }, peer, owned }: Caller): () => Promise<unknown> {
+  const configuration = { voters: new Set([SELF, peer]), learners: new Set() };
+  const status = { peer: SELF, configuration: { configuration } } as unknown as NodeStatus;
+  const relay = new AdminRelay({ findNode: () => ({ status: () => status }), members });
+  owned.defer(() => {
+    relay.close();
+  });
+  const metadata = new Metadata();
+  metadata.set(RELAY_METADATA, peerAddress(peer));
+  const { getStatus = jest.fn() } = relay.wrap(CliServiceService, { getStatus: jest.fn() });
+  return () =>
+    new Promise((respond) => {
+      Reflect.apply(getStatus, undefined, [{ metadata, request: { groupId: group } }, respond]);
+    });
+}
+
 /** Each function starts one call, and does not wait for its result. */
 const KINDS: Record<string, (caller: Caller) => unknown> = {
   "Raft's stream": ({ transport, peer }) => {
@@ -62,18 +79,7 @@ const KINDS: Record<string, (caller: Caller) => unknown> = {
       connection.close('the leader did not respond');
     });
   },
-  'a relayed call': ({ transport: { members }, peer, owned }) => {
-    const configuration = { voters: new Set([SELF, peer]), learners: new Set() };
-    const status = { peer: SELF, configuration: { configuration } } as unknown as NodeStatus;
-    const relay = new AdminRelay({ findNode: () => ({ status: () => status }), members });
-    owned.defer(() => {
-      relay.close();
-    });
-    const metadata = new Metadata();
-    metadata.set(RELAY_METADATA, peerAddress(peer));
-    const { getStatus = jest.fn() } = relay.wrap(CliServiceService, { getStatus: jest.fn() });
-    Reflect.apply(getStatus, undefined, [{ metadata, request: { groupId: group } }, jest.fn()]);
-  },
+  'a relayed call': (caller) => relayTo(caller)(),
   'the self-check': ({ transport, peer }) => maintenanceClient(transport).fetchHash(peer, 1),
   'the query for settings': ({ transport, peer }) =>
     maintenanceClient(transport).fetchSettings(peer),
@@ -110,6 +116,17 @@ it('replaces a connection attempt that gets no response, and closes its socket',
     await transport.members.call(peer, CliServiceService.getStatus, request, 50).catch(() => 0);
     return member.sockets.length > 1 && member.sockets[0]?.closed === true;
   });
+});
+
+it('relays on the same connection while a slow member has not served it', async () => {
+  await using member = await SilentListener.start();
+  await using owned = new AsyncDisposableStack();
+  const transport = owned.use(new NetworkTransport({ clock, logger: silentLogger }));
+  const relay = relayTo({ transport, peer: toPeerId(`127.0.0.1:${member.port}`), owned });
+  for (let call = 0; call < 2; call++) {
+    expect(await relay()).toMatchObject({ code: Status.UNAVAILABLE });
+  }
+  expect(member.sockets).toHaveLength(1);
 });
 
 it('replaces a connection that has become silent, and keeps one that responds', async () => {

@@ -72,7 +72,8 @@ export class MemberStreams {
     if (++member.silentUpdates >= SILENT_UPDATES_MAX) member.reason ??= SILENT;
     if (member.silentUpdates % RECONNECT_UPDATES !== 0) return;
     member.stream?.cancel();
-    this.#options.channels.drop(address);
+    const { channels } = this.#options;
+    if (!channels.isQueued(address)) channels.drop(address);
   }
 
   #open(address: string, member: Member): ClientReadableStream<WatchCallsResponse> {

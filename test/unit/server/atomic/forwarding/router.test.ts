@@ -619,16 +619,37 @@ describe('a ping', () => {
     expect(member.closedLinks).toEqual([A]);
   });
 
-  it('waits longer for a link that is queued at a slow leader', async () => {
+  it('waits longer and longer for a link that is queued at a slow leader', async () => {
     const member = new Member();
     member.isQueued = true;
-    ping(member);
-    await member.clock.advance(11_000, 1_000);
-    ping(member);
-    expect(member.closedLinks).toEqual([]);
-    await member.clock.advance(1_000, 1_000);
-    ping(member);
-    expect(member.closedLinks).toEqual([A]);
+    const secondsUntilReplaced = async (): Promise<number> => {
+      const closed = member.closedLinks.length;
+      let seconds = 0;
+      for (ping(member); member.closedLinks.length === closed; seconds++) {
+        await member.clock.advance(1_000, 1_000);
+        ping(member);
+      }
+      return seconds;
+    };
+    const waits = [];
+    for (let link = 0; link < 4; link++) waits.push(await secondsUntilReplaced());
+    expect(waits).toEqual([12, 24, 48, 48]);
+    member.received.at(-1)?.succeed();
+    expect(await secondsUntilReplaced()).toBe(12);
+  });
+
+  it.each([
+    ['keeps a queued link if the same leader returns', A, []],
+    ['closes a queued link if another member becomes the leader', B, [A]],
+  ])('%s', async (_name, next, closedLinks) => {
+    const member = new Member();
+    member.isQueued = true;
+    for (const leader of [A, undefined, next]) {
+      member.leader = leader;
+      ping(member);
+      await member.clock.advance(4_000, 1_000);
+    }
+    expect(member.closedLinks).toEqual(closedLinks);
   });
 
   it('does not wait longer for a voter that may be frozen', async () => {

@@ -6,6 +6,8 @@ import {
   credentials,
   type ServerDuplexStream,
 } from '@grpc/grpc-js';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { promisify } from 'node:util';
 import {
   AtomicServiceService,
@@ -22,6 +24,7 @@ import {
 } from '../../../../../../server/ports/grpc/counters/leader-connection.ts';
 import { until } from '../../../../../../scripts/until.ts';
 import { ManualClock } from '../../../../../support/manual-clock.ts';
+import { leasePort } from '../../../../../support/network/port-lease.ts';
 import { MemberChannels } from '../../../../../../server/raft/transport/member-channels.ts';
 
 type Stream = { readonly keyspace: string; readonly peer: string; readonly ended: Promise<void> };
@@ -53,6 +56,10 @@ async function connected() {
   server.addService({ session: AtomicServiceService.session }, { session });
   const bind = promisify(server.bindAsync.bind(server));
   const port = await bind('127.0.0.1:0', ServerCredentials.createInsecure());
+  return { streams, ...connectionTo(port) };
+}
+
+function connectionTo(port: number) {
   const clock = new ManualClock();
   const connection = connectToLeader(
     toPeerId(`127.0.0.1:${port}`),
@@ -67,7 +74,7 @@ async function connected() {
   running.defer(() => {
     connection.close('the test has ended');
   });
-  return { streams, clock, connection };
+  return { clock, connection };
 }
 
 function ping(connection: LeaderConnection, keyspace: string): Promise<unknown> {
@@ -104,11 +111,19 @@ it('is not silent while only one keyspace waits for the leader', async () => {
   expect(connection.silentMs()).toBe(0);
 });
 
-it('is queued from its TCP connection until the first response', async () => {
-  const { connection } = await connected();
-  void ping(connection, 'silent');
+it('is queued once TCP has connected to a leader that does not respond', async () => {
+  const port = leasePort();
+  const silent = createServer((socket) => socket.on('error', () => undefined).resume());
+  running.defer(() => silent.close());
+  await once(silent.listen(port, '127.0.0.1'), 'listening');
+  const { connection } = connectionTo(port);
+  void ping(connection, 'default');
   expect(connection.isQueued()).toBe(false);
   await until(() => connection.isQueued());
+});
+
+it('is not queued after a response', async () => {
+  const { connection } = await connected();
   await ping(connection, 'default');
   expect(connection.isQueued()).toBe(false);
 });
