@@ -45,6 +45,8 @@ async function setUp(leader: number) {
     '--json',
     `--history=${history}`,
     '--duration=3600',
+    // The test can end within a warm-up, whose operations do not count.
+    '--warm_up=0',
     '--in_flight=32',
     // Enough to fill a segment in seconds, without taking all of the CPU.
     '--pace_ms=10',
