@@ -166,7 +166,7 @@ export class AdminRelay {
 
   /** Connects before the call is sent, so that an unreachable member is a definite failure. */
   async #connect(address: string): Promise<Client> {
-    const client = this.#channels.to(address);
+    const client = this.#channels.to(address, { isOneServer: true });
     if (await connects(client.getChannel(), CONNECT_TIMEOUT_MS)) return client;
     void this.#dropAttempt(address, client);
     throw new RaftError('EHOSTDOWN', `${address} cannot be reached from the relaying member`);

@@ -45,11 +45,6 @@ export class MemberChannels extends ChannelPool<Client> {
     this.#secret = secret;
   }
 
-  /** A member's address leads to no other server, so a connection keeps its place in that queue. */
-  override to(address: string): Client {
-    return super.to(address, { isOneServer: true });
-  }
-
   /** Returns the metadata that authenticates a call as this member's. */
   metadata(): Metadata {
     return metadataWith(this.#secret);

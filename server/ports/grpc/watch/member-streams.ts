@@ -84,7 +84,7 @@ export class MemberStreams {
     metadata.set(MEMBER_METADATA, 'true');
     metadata.set(KEYSPACE_METADATA, keyspace);
     return channels
-      .to(address)
+      .to(address, { isOneServer: true })
       .makeServerStreamRequest(path, requestSerialize, responseDeserialize, request, metadata)
       .on('data', (response: WatchCallsResponse) => {
         member.silentUpdates = 0;
