@@ -15,15 +15,18 @@ export function pageOf({
 }: Pick<BatchResult, 'page' | 'reservations'>): CounterPage {
   const token = (page ?? reservations)?.nextPageToken ?? '';
   return {
-    counters: (page?.counters ?? []).map(({ name, value, ttl, isHash, kind, database, bytes }) => ({
-      name,
-      value: value ?? 0n,
-      ...(value === undefined && { isText: true as const }),
-      ...(isHash === true && { isHash }),
-      ...(isKind(kind) && { kind }),
-      ...(bytes !== undefined && { database, bytes }),
-      ttlMs: ttl && millisecondsOf(ttl),
-    })),
+    counters: (page?.counters ?? []).map(
+      ({ name, value, ttl, isHash, kind, hasHolds, database, bytes }) => ({
+        name,
+        value: value ?? 0n,
+        ...(value === undefined && { isText: true as const }),
+        ...(isHash === true && { isHash }),
+        ...(isKind(kind) && { kind }),
+        ...(hasHolds !== undefined && { hasHolds }),
+        ...(bytes !== undefined && { database, bytes }),
+        ttlMs: ttl && millisecondsOf(ttl),
+      }),
+    ),
     ...(page?.usage && { usage: page.usage }),
     ...(reservations && { reservations: reservations.reservations.map(reservationOf) }),
     nextPosition: token === '' ? undefined : Number(token),

@@ -59,11 +59,13 @@ export function listCounters(
     const stored = kindOf(words, at, view.format);
     const value = HAS_NUMBER[stored] ? int64At(words, valueAt(words, at)) : 0n;
     const hasRule = sequences.some((rule) => rule.matches(words, at) && !rule.excludes(value));
+    const kind = publicKindOf(stored, isLock(words, at), hasRule);
     counters.push({
       name,
       value,
       ttlMs,
-      kind: publicKindOf(stored, isLock(words, at), hasRule),
+      kind,
+      ...(kind === 'counter' && { hasHolds: stored === 'held' }),
       ...(!HAS_NUMBER[stored] && { isText: true }),
       ...(stored === 'hash' && { isHash: true }),
       ...(query.withUsage === true && {

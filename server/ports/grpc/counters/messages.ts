@@ -63,13 +63,10 @@ export function responseOf(operation: Operation, result: Result): object {
 
 export function listResponseOf({ counters, nextPosition, usage }: CounterPage): api.ListResponse {
   return {
-    counters: counters.map(({ name, value, ttlMs, isText, isHash, kind, database, bytes }) => ({
+    counters: counters.map(({ name, value, ttlMs, isText, ...rest }) => ({
       name,
       value: isText ? undefined : value,
-      isHash,
-      kind,
-      database,
-      bytes,
+      ...rest,
       ttl: durationOf(ttlMs),
     })),
     usage,

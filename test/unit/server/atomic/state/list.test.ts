@@ -25,8 +25,8 @@ describe('list', () => {
       pageSize: 9,
     });
     expect(counters.toSorted((a, b) => (a.name < b.name ? -1 : 1))).toEqual([
-      { name: '-12', value: 1n, ttlMs: undefined, kind: 'counter' },
-      { name: '-1x', value: 1n, ttlMs: 7, kind: 'counter' },
+      { name: '-12', value: 1n, ttlMs: undefined, kind: 'counter', hasHolds: false },
+      { name: '-1x', value: 1n, ttlMs: 7, kind: 'counter', hasHolds: false },
     ]);
     expect(nextPosition).toBeUndefined();
   });

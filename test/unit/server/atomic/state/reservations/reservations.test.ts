@@ -183,6 +183,17 @@ describe('a reservation', () => {
     expect(group.valueAt(0)).toBe(5n);
   });
 
+  it('flags its counters in a list until it ends', () => {
+    const group = new Group();
+    const flagOf = (prefix: string) =>
+      defaultOf(group.state).list({ prefix, position: 0, pageSize: 9 }).counters[0]?.hasHolds;
+    group.write([increment('k'), increment('free')]);
+    group.reserve('a', [on('k'), on('new')]);
+    expect(['k', 'new', 'free'].map(flagOf)).toEqual([true, true, false]);
+    group.settle('a', 5n);
+    expect(['k', 'new'].map(flagOf)).toEqual([false, false]);
+  });
+
   it('is part of snapshots and of the list', async () => {
     const group = new Group();
     group.reserve('a', [on('k'), on(7n, 2n)], { keepOnExpiry: true });
