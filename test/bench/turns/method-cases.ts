@@ -5,6 +5,10 @@ import { TRANSACTION_OPERATIONS_MAX } from '../../../common/counters/operation.t
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import * as braft from '../../../proto/gen/example/atomic.ts';
 import { CliServiceService } from '../../../proto/gen/raft/v1/cli.ts';
+import {
+  MESSAGE_CALLS_MAX,
+  MESSAGE_NUMBERS_MAX,
+} from '../../../server/ports/grpc/counters/definition.ts';
 import { DEFAULT_GRPC_PORT_LIMITS } from '../../../server/ports/grpc/listener/port-limits.ts';
 import { grpcFrame } from '../../support/network/greedy-callers.ts';
 import type { Case, Setup } from './case.ts';
@@ -136,6 +140,28 @@ const COUNTER_CASES = [
     COUNTERS.sessionBatch,
     longestList((n) => ({ $case: 'get', get: api.GetRequest.create({ name: longKey(n) }) })),
     { ...LONG_KEYS, title: 'of reads' },
+  ),
+  method(
+    COUNTERS.sessionCalls,
+    () => {
+      const get = (n: number) => ({ request: { $case: 'get', get: { id: BigInt(n) } } }) as const;
+      const batch = { operations: times(MESSAGE_NUMBERS_MAX / MESSAGE_CALLS_MAX, get) };
+      const calls = times(
+        MESSAGE_CALLS_MAX,
+        () => ({ request: { $case: 'batch', batch } }) as const,
+      );
+      return api.SessionCallsRequest.create({ calls });
+    },
+    { title: 'of reads' },
+  ),
+  method(
+    COUNTERS.sessionFollowUps,
+    () => {
+      const request = { $case: 'unlock', unlock: { token: longKey(1) } } as const;
+      const calls = times(MESSAGE_CALLS_MAX, (n) => ({ sequence: 1 + 2 * n, request }));
+      return { calls, sessionId: 1, lowestPending: 1 };
+    },
+    { title: 'of an unknown session', result: /FAILED_PRECONDITION/ },
   ),
   method(COUNTERS.list, () => api.ListRequest.create({ pageSize: 1_000 }), LONG_KEYS),
   method(

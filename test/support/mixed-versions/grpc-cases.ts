@@ -20,6 +20,8 @@ import { OTHER_USER, type Target } from './target.ts';
 /** The version that added each method which the oldest peer release lacks, unless it is an operation. */
 export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
   '/atomic.v1.AtomicService/SessionBatch': '0.7.0',
+  '/atomic.v1.AtomicService/SessionCalls': '0.8.0',
+  '/atomic.v1.AtomicService/SessionFollowUps': '0.8.0',
 };
 
 const COUNTERS = api.AtomicServiceService;
@@ -53,6 +55,7 @@ export async function runGrpcCases(target: Target): Promise<void> {
   await watch(target);
   await batch(target);
   if (target.memberHas('0.7.0')) await sessionBatch(target);
+  if (target.memberHas('0.8.0')) await sessionCalls(target);
 }
 
 async function watch({ member, keyspace, reader }: Target): Promise<void> {
@@ -158,6 +161,42 @@ async function sessionBatch(target: Target): Promise<void> {
   const results = [{ response: { failure } }, { response: { add: { value: 1n } } }];
   await check(COUNTERS.sessionBatch, once, { results });
   await check(COUNTERS.sessionBatch, once, { results });
+}
+
+/** Only the called member must know the methods. */
+async function sessionCalls(target: Target): Promise<void> {
+  const check = checkerOf(target);
+  const { member, keyspace: user } = target;
+  const { sessionId } = await member.call(COUNTERS.registerSession, {}, { user });
+  const messageOf = (calls: api.DeepPartial<api.SessionCall>[]) =>
+    api.SessionCallsRequest.create({ calls, sessionId, lowestPending: 1 });
+  const reserve = {
+    reservationId: 'shared',
+    ttl,
+    holds: [{ name: 'shared', amount: 2n, max: 2n }],
+  };
+  const taking = messageOf([
+    { sequence: 1, request: { $case: 'reserve', reserve } },
+    { sequence: 3, request: { $case: 'lock', lock: { name: 'shared-lock', token: 'mine', ttl } } },
+  ]);
+  const ending = messageOf([
+    {
+      sequence: 5,
+      request: { $case: 'settle', settle: { reservationId: 'shared', amounts: [1n] } },
+    },
+    { sequence: 7, request: { $case: 'unlock', unlock: { token: 'mine' } } },
+  ]);
+  const taken = [{ reserve: { values: [2n] } }, { lock: { acquired: true } }];
+  const ended = [{ settle: { applied: true } }, { unlock: { applied: true } }];
+  for (let copies = 0; copies < 2; copies++) {
+    await check(COUNTERS.sessionCalls, taking, {
+      results: taken.map((response) => ({ response })),
+    });
+    await check(COUNTERS.sessionFollowUps, ending, {
+      results: ended.map((response) => ({ response })),
+    });
+  }
+  await check(COUNTERS.get, api.GetRequest.create({ name: 'shared' }), { value: 1n });
 }
 
 /** A write is repeated through another method, and applied once. */

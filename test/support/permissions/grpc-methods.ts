@@ -111,6 +111,14 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
     // The state machine finds no such session.
     codeIfPermitted: status.FAILED_PRECONDITION,
   },
+  ...[COUNTERS.sessionCalls, COUNTERS.sessionFollowUps].map((method) => ({
+    ...write(method, {
+      calls: [{ sequence: 1, request: { $case: 'unlock', unlock: { token: reservationId } } }],
+      sessionId: 1,
+      lowestPending: 1,
+    }),
+    codeIfPermitted: status.FAILED_PRECONDITION,
+  })),
   write(BRAFT.exchange, { id: ID, value: 1n }),
   write(BRAFT.compareExchange, { id: ID, expectedValue: VALUE, newValue: 1n }),
   read(COUNTERS.describe, api.DescribeRequest.create({ name }), ({ value }) => value === VALUE),
@@ -133,6 +141,14 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
     COUNTERS.sessionBatch,
     api.SessionBatchRequest.create({ operations: [READ] }),
     startsWithValue,
+  ),
+  read(
+    COUNTERS.sessionCalls,
+    api.SessionCallsRequest.create({
+      calls: [{ request: { $case: 'batch', batch: { operations: [READ] } } }],
+    }),
+    ({ results: [first] }) =>
+      first?.response?.$case === 'batch' && startsWithValue(first.response.batch),
   ),
   read(BRAFT.get, { id: ID }, ({ oldValue }) => oldValue === VALUE),
 ];

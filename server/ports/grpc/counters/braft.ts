@@ -54,7 +54,7 @@ function handlerOf<Request extends object>(
   operationOf: (request: Request) => BraftOperation | undefined,
 ) {
   return (call: UnaryCall<Request>, done: sendUnaryData<AtomicResponse>): void => {
-    groups.serve(call, done, ({ core }, reply, identity, report) => {
+    groups.serve(call, done, ({ core }, reply, identity) => {
       const operation = operationOf(call.request);
       if (operation === undefined) {
         reply.failed(invalid(`${requiredFields}: required`));
@@ -71,7 +71,7 @@ function handlerOf<Request extends object>(
         else reply.failed(failure);
       };
       const rows = encodeRows([operation]);
-      const { seen } = reply;
+      const { seen, report } = reply;
       const deadline = deadlineOf(call, core);
       const permitted = new PermittedService(core.serviceOf(identity.keyspace), identity);
       const service = new ReportedService(permitted, () => report);

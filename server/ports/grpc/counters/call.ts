@@ -1,9 +1,12 @@
 import type { ServerUnaryCall } from '@grpc/grpc-js';
 import { wordsOf } from '../../../../common/counters/operations/table.ts';
+import type { Failure } from '../../../../common/counters/failure.ts';
+import type { Call, CounterService } from '../../../../common/counters/service.ts';
+import type { CommitPosition } from '../../../../common/model/commit-position.ts';
 import { checkKey } from '../../../../common/counters/validation.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import type { Identity } from '../../access/identity.ts';
-import type { SingleCall } from '../../calls/call-report.ts';
+import type { CallReport, SingleCall } from '../../calls/call-report.ts';
 
 /** A unary call of grpc-js, with the fields that the listener adds. */
 export type UnaryCall<Request> = ServerUnaryCall<Request, unknown> & {
@@ -13,6 +16,29 @@ export type UnaryCall<Request> = ServerUnaryCall<Request, unknown> & {
   readonly host?: string;
   /** Runs code of this call in a later callback. An exception then ends only this call. */
   readonly guard?: (code: () => void) => void;
+};
+
+/** Ends a unary call. `failed` or the result of `succeededWith` must be called, exactly once. */
+export type Reply<Response> = Pick<Call<Response>, 'seen' | 'failed'> & {
+  /** Returns the `succeeded` callback of a service call. `convert` can still fail the call. */
+  readonly succeededWith: <Result>(
+    convert: (result: Result, at: number) => Response | Failure,
+  ) => (result: Result, position?: CommitPosition, at?: number) => void;
+  /** Runs code of this call in a later callback. An exception then ends only this call. */
+  readonly guard: (code: () => void) => void;
+  readonly report: CallReport;
+  /** Returns a further report, for one of several calls in a message. */
+  readonly startReport: () => CallReport;
+};
+
+/** What a method of atomic.v1.AtomicService gets with its request. */
+export type MethodCall<Response> = Reply<Response> & {
+  readonly core: AtomicServiceCore;
+  /** On the core's clock. */
+  readonly deadline: number;
+  readonly ended: () => AbortSignal;
+  /** The caller's service without reports, for a method that reports each of its calls. */
+  readonly permitted: CounterService;
 };
 
 /**

@@ -5,9 +5,9 @@ import {
   positionText,
   type CommitPosition,
 } from '../../../../common/model/commit-position.ts';
-import { singleCallOf, type UnaryCall } from './call.ts';
+import { singleCallOf, type Reply, type UnaryCall } from './call.ts';
 import type { RowSource } from '../../../../common/counters/rows.ts';
-import type { Call, CounterService } from '../../../../common/counters/service.ts';
+import type { CounterService } from '../../../../common/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { grpcErrorOf } from '../../../../common/grpc/failure.ts';
 import { isFailure, notProposed, type Failure } from '../../../../common/counters/failure.ts';
@@ -29,14 +29,6 @@ export type ServedGroup = {
   readonly calls: Calls;
   /** Called for each message that another member has forwarded. */
   readonly heardMember?: () => void;
-};
-
-/** Ends a unary call. `failed` or the result of `succeededWith` must be called, exactly once. */
-export type Reply<Response> = Pick<Call<Response>, 'seen' | 'failed'> & {
-  /** Returns the `succeeded` callback of a service call. `convert` can still fail the call. */
-  readonly succeededWith: <Result>(
-    convert: (result: Result, at: number) => Response | Failure,
-  ) => (result: Result, position?: CommitPosition, at?: number) => void;
 };
 
 /** The part of a streaming call needed to select its group, send metadata and reject it. */
@@ -72,12 +64,7 @@ export class ServedGroups {
   serve<Response extends object>(
     call: UnaryCall<object>,
     done: sendUnaryData<Response>,
-    handler: (
-      group: ServedGroup,
-      reply: Reply<Response>,
-      identity: Identity,
-      report: CallReport,
-    ) => void,
+    handler: (group: ServedGroup, reply: Reply<Response>, identity: Identity) => void,
   ): void {
     const group = this.#find(call.metadata);
     if (group === undefined) {
@@ -89,7 +76,9 @@ export class ServedGroups {
     const { host, guard } = call;
     if (host === undefined || guard === undefined)
       throw new TypeError('the listener has not admitted the call');
-    const report = new CallReport({ calls, clock: core.clock }, identity, host);
+    const startReport = (): CallReport =>
+      new CallReport({ calls, clock: core.clock }, identity, host);
+    const report = startReport();
     // The service completes many calls in one loop, which an exception must not interrupt.
     const succeededWith: Reply<Response>['succeededWith'] = (convert) => (result, position, at) => {
       guard(() => {
@@ -111,12 +100,13 @@ export class ServedGroups {
       });
     };
     const isNumbered = 'writeId' in call.request && call.request.writeId !== undefined;
-    const closesSession = 'sessionId' in call.request;
+    const namesSession = 'sessionId' in call.request && call.request.sessionId !== 0;
     const sent = String(call.metadata.get(POSITION_METADATA)[0] ?? '');
     const seen = sent === '' ? undefined : parsePosition(sent);
     const rejection =
-      origin.checkCaller(call.metadata, isNumbered || closesSession) ?? checkPosition(sent, seen);
-    if (rejection === undefined) handler(group, { seen, succeededWith, failed }, identity, report);
+      origin.checkCaller(call.metadata, isNumbered || namesSession) ?? checkPosition(sent, seen);
+    if (rejection === undefined)
+      handler(group, { seen, succeededWith, failed, guard, report, startReport }, identity);
     else failed(rejection);
   }
 

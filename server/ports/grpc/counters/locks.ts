@@ -4,25 +4,25 @@ import {
   lockFailureOf,
   lockRequestOf,
   unlockOperations,
+  type LockRequest,
   type LockResult,
 } from '../../../../common/counters/locks.ts';
 import type { RowOperation } from '../../../../common/counters/operation.ts';
 import { DONE } from '../../../../common/counters/results.ts';
 import type { CounterService } from '../../../../common/counters/service.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
-import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { LockWait } from '../../resources/lock-wait.ts';
-import type { Reply } from './groups.ts';
+import { ArgumentError } from './arguments.ts';
+import type { MethodCall } from './call.ts';
 import { DIALECT, checkedMilliseconds } from './messages.ts';
 import { ttlOf } from './reservations.ts';
 
-type Call = Reply<api.LockResponse> & {
-  readonly core: AtomicServiceCore;
-  readonly ended: () => AbortSignal;
-};
-
 /** @throws ArgumentError */
-export function lock(message: api.LockRequest, service: CounterService, call: Call): void {
+export function lock(
+  message: api.LockRequest,
+  service: CounterService,
+  call: MethodCall<api.LockResponse>,
+): void {
   const { core, seen } = call;
   const ttlMs = ttlOf(message);
   const waitMs = waitMsOf(message);
@@ -31,12 +31,9 @@ export function lock(message: api.LockRequest, service: CounterService, call: Ca
   // grpc-js also ends the call at its deadline, even if the caller is paused or cut off.
   call.ended().addEventListener('abort', wait.cancel);
   const unsubscribe = core.onClose(wait.stopWaiting);
-  const succeeded = call.succeededWith(
-    ({ status, value }: LockResult): api.LockResponse | Failure => {
-      if (status === DONE) return { acquired: true, fence: value };
-      // A retry policy continues the wait at another member.
-      return lockFailureOf(status) ?? (wait.isCutShort ? STOPPING : { acquired: false });
-    },
+  const succeeded = call.succeededWith((result: LockResult) =>
+    // A retry policy continues the wait at another member.
+    lockResponseOf(result, wait.isCutShort ? STOPPING : undefined),
   );
   const deadline = core.deadlineAfter(0) + waitMs;
   void wait.run(service, core.clock, { request, waitMs, deadline, seen }).then((result) => {
@@ -44,6 +41,23 @@ export function lock(message: api.LockRequest, service: CounterService, call: Ca
     if ('outcome' in result) call.failed(result);
     else succeeded(result, result.position);
   });
+}
+
+/** Validates a request that must not wait. @throws ArgumentError */
+export function lockTryOf(message: api.LockRequest): LockRequest {
+  if (waitMsOf(message) === 0) return lockRequestOf({ ...message, ttlMs: ttlOf(message) }, DIALECT);
+  throw new ArgumentError(
+    'wait: would delay the other calls of the message; wait with Lock instead',
+  );
+}
+
+/** @param denial - replaces the response if the lock is taken. */
+export function lockResponseOf(
+  { status, value }: LockResult,
+  denial?: Failure,
+): api.LockResponse | Failure {
+  if (status === DONE) return { acquired: true, fence: value };
+  return lockFailureOf(status) ?? denial ?? { acquired: false };
 }
 
 /** @throws ArgumentError */

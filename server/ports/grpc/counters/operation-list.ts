@@ -1,4 +1,4 @@
-// The messages of Transaction, Batch and SessionBatch, which each carry a list of operations.
+// The messages of transactions and batches, which each carry a list of operations.
 import { invalid, isFailure, type Failure } from '../../../../common/counters/failure.ts';
 import type { Operation } from '../../../../common/counters/operation.ts';
 import {

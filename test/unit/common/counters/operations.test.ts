@@ -156,10 +156,10 @@ it.each([
 });
 
 it('service-config.json retries the unary methods, and does not shorten the wait for a lock', () => {
-  // A retry policy hides earlier attempts, which the sender of a SessionBatch must know about.
-  const names = METHODS.filter((one) => !one.clientStreaming && one.name !== 'SessionBatch').map(
-    ({ name }) => ({ service: 'atomic.v1.AtomicService', method: name }),
-  );
+  // A retry policy hides earlier attempts, which a sender with a session must know about.
+  const names = METHODS.filter(
+    (one) => !one.clientStreaming && !one.name.startsWith('Session'),
+  ).map(({ name }) => ({ service: 'atomic.v1.AtomicService', method: name }));
   const policy = { waitForReady: true, retryPolicy: expect.any(Object) };
   expect(JSON.parse(readFileSync('proto/service-config.json', 'utf8'))).toEqual({
     methodConfig: [
