@@ -117,12 +117,10 @@ function membershipFailureOf(error: MembershipError, command: string): Failure {
 
 /** Returns commander's message without its prefix and final period. */
 export function usageText(error: CommanderError): string {
-  return (
-    error.message
-      .replace(/^error: (command-)?/, '')
-      // The value of a misspelled flag may be a password.
-      .replace(/^(unknown option '[^=]*)=.*'/s, "$1'")
-      .replace(/ is invalid( for argument '\w+')?\. /, ' is invalid$1: ')
-      .replace(/\.$/, '')
-  );
+  return error.message
+    .replace(/^error: (command-)?/, '')
+    // The value of a misspelled flag may be a password.
+    .replace(/^(unknown option '[^=]*)=.*'/s, "$1'")
+    .replace(/ is invalid( for argument '\w+')?\. /, ' is invalid$1: ')
+    .replace(/\.$/, '');
 }

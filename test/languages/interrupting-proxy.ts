@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { connect, createServer } from 'node:http2';
+import { connect, createServer, type ServerHttp2Stream } from 'node:http2';
 import { leasePort } from '../support/network/port-lease.ts';
 
 /**
@@ -11,7 +11,7 @@ export async function interruptingProxy(
 ): Promise<Disposable & { readonly address: string }> {
   const backend = connect(`http://${target}`).on('error', () => undefined);
   let calls = 0;
-  const server = createServer().on('stream', (stream, headers) => {
+  const server = createServer().on('stream', (stream: ServerHttp2Stream, headers) => {
     const isFirst = calls++ === 0;
     const forwarded = backend.request(headers);
     stream.on('error', () => undefined).pipe(forwarded);

@@ -147,7 +147,7 @@ export class TcpProxy implements AsyncDisposable {
     const [from, to] =
       direction === 'toTarget' ? [pair.client, pair.target] : [pair.target, pair.client];
     from.setNoDelay(true);
-    from.on('data', (bytes) => {
+    from.on('data', (bytes: Buffer) => {
       if (this.#blocked.has(direction) || this.#held.has(pair.target)) return;
       if (direction === 'toTarget' && this.#marker !== undefined && bytes.includes(this.#marker)) {
         this.#held.set(to, Buffer.from(bytes));

@@ -1,7 +1,8 @@
 // A name that an entry point exports is public API, so adding or removing one needs a changelog entry.
 import { expect, it } from '@jest/globals';
 import assert from 'node:assert/strict';
-import ts from 'typescript';
+import { resolve } from 'node:path';
+import { API } from 'typescript/sync';
 
 const APPLICATION = `
   AddOptions AddResult Allowance AllowanceOptions Amounts AtomicClient AtomicError

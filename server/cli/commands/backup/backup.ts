@@ -126,37 +126,35 @@ function withBackupFlags(command: Command): Command {
       wholeNumber(0, max),
     );
   const offline = new Option('--data-path <folder>', 'back up the directory of a stopped server');
-  return (
-    withOwnerFlags(withStorageFlags(withGroupFlags(command, 600_000)))
-      .option(
-        '--to <location>',
-        'where to save a single backup: a new or empty directory, or s3://BUCKET/PREFIX',
-      )
-      .addOption(into.conflicts('to'))
-      .addOption(clusterId.conflicts('to'))
-      // A backup that may lack acknowledged writes must not displace those that have them.
-      .addOption(keep.argParser(wholeNumber(1)).conflicts(['to', 'allowStale', 'dataPath']))
-      .addOption(periods('--keep-hourly <n>', 'hours', HOURLY_MAX).env('ATOMIC_KEEP_HOURLY'))
-      .addOption(periods('--keep-daily <n>', 'days (UTC)', DAILY_MAX).env('ATOMIC_KEEP_DAILY'))
-      .option('--peer <peer>', 'the member to back up; default: the leader')
-      .addOption(offline.conflicts('peer'))
-      .option(
-        '--allow-stale',
-        'accept a backup that may lack acknowledged writes, and mark it as stale',
-      )
-      .option(
-        '--max-retry <n>',
-        'maximum retries while the group is unavailable',
-        wholeNumber(0, 1_000),
-        3,
-      )
-      .option(
-        '--mib-per-second <n>',
-        'limit the speed of the download and of the verification',
-        wholeNumber(1),
-      )
-      .addOption(terminationLogOption())
-  );
+  return withOwnerFlags(withStorageFlags(withGroupFlags(command, 600_000)))
+    .option(
+      '--to <location>',
+      'where to save a single backup: a new or empty directory, or s3://BUCKET/PREFIX',
+    )
+    .addOption(into.conflicts('to'))
+    .addOption(clusterId.conflicts('to'))
+    // A backup that may lack acknowledged writes must not displace those that have them.
+    .addOption(keep.argParser(wholeNumber(1)).conflicts(['to', 'allowStale', 'dataPath']))
+    .addOption(periods('--keep-hourly <n>', 'hours', HOURLY_MAX).env('ATOMIC_KEEP_HOURLY'))
+    .addOption(periods('--keep-daily <n>', 'days (UTC)', DAILY_MAX).env('ATOMIC_KEEP_DAILY'))
+    .option('--peer <peer>', 'the member to back up; default: the leader')
+    .addOption(offline.conflicts('peer'))
+    .option(
+      '--allow-stale',
+      'accept a backup that may lack acknowledged writes, and mark it as stale',
+    )
+    .option(
+      '--max-retry <n>',
+      'maximum retries while the group is unavailable',
+      wholeNumber(0, 1_000),
+      3,
+    )
+    .option(
+      '--mib-per-second <n>',
+      'limit the speed of the download and of the verification',
+      wholeNumber(1),
+    )
+    .addOption(terminationLogOption());
 }
 
 /** Declares the `HistoryFlags`. The operator sets the variables. */

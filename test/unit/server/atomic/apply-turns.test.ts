@@ -16,7 +16,7 @@ import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { StateLog, increment } from '../../../support/counters/state-log.ts';
 
 const TURN_MS = 20;
-const nextTurn = (): Promise<void> => new Promise(setImmediate);
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Returns a clock on which each step of applying takes `step.ms`. */
 function steppingClock(step: { readonly ms: number }): Clock {
