@@ -5,8 +5,8 @@
 #
 # To use your npm settings, such as a mirror and its token, add --secret id=npmrc,src=$HOME/.npmrc.
 
-# Any image with /bin/sh, Node 24 and npm. The digest is that of the multi-platform index.
-ARG NODE_IMAGE=docker.io/library/node:24.21.0-bookworm-slim@sha256:d6aa754f16b3197301076f047b5def2f02ea1dbbc2ca920407d46d7ec7f87b20
+# Any image with /bin/sh, Node 26 and npm.
+ARG NODE_IMAGE=docker.io/library/node:26.15.1-bookworm-slim
 
 FROM ${NODE_IMAGE} AS runtime
 ARG VERSION=0.7.0

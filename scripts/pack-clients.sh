@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Writes the source archive of the Go module, and the wheel and the sdist of the Python package.
-# Requires Python 3.10 or newer with pip, but not Go.
+# Requires Python 3.15 or newer with pip, but not Go.
 #
 #   scripts/pack-clients.sh VERSION FOLDER
 set -euo pipefail

@@ -47,25 +47,19 @@ install_s3_server() {
     micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge seaweedfs=4.18
 }
 
-# Names a Python that verifies certificates strictly in STRICT_PYTHON, from conda-forge.
-install_strict_python() {
-  local prefix=$PWD/.cache/python-3.13
-  export STRICT_PYTHON=${STRICT_PYTHON:-$prefix/bin/python3}
-  command -v "$STRICT_PYTHON" >/dev/null ||
-    micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge python=3.13 pip
-}
-
-# Puts Go, Python, grpcurl and Traefik on the PATH, from conda-forge if the machine lacks them.
+# Puts Go, Java, Python, grpcurl and Traefik on the PATH, from conda-forge if the machine lacks them.
 install_language_tools() {
   local prefix=$PWD/.cache/language-tools packages=()
   PATH=$PATH:$prefix/bin
+  # Go downloads the toolchain that a module requires.
   command -v go >/dev/null || packages+=(go-nocgo=1.26)
   command -v grpcurl >/dev/null || packages+=(grpcurl=1.9.3)
   command -v traefik >/dev/null || packages+=(traefik=3.7.1)
-  scripts/install-packages.sh haproxy default-jdk-headless=javac maven=mvn || return
-  if ! python3 -c 'import ensurepip, pip' 2>/dev/null; then
+  scripts/install-packages.sh haproxy || return
+  command -v javac >/dev/null && command -v mvn >/dev/null || packages+=(openjdk=25 maven)
+  if ! python3 -c 'import ensurepip, pip, sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; then
     PATH=$prefix/bin:$PATH
-    [ -x "$prefix/bin/python3" ] || packages+=(python=3.12 pip)
+    [ -x "$prefix/bin/python3" ] || packages+=(python=3.15 pip)
   fi
   if [ ${#packages[@]} -eq 0 ]; then return 0; fi
   local action=create

@@ -22,7 +22,6 @@ readonly QUIET_TESTS=(
 readonly TIMEOUT=--testTimeout=1800000
 readonly SEEDS=25
 readonly LIBRARY_PACKAGES=(
-  default-jdk-headless=javac maven=mvn
   php-cli=php php-redis php-symfony-cache php-symfony-rate-limiter php-illuminate-cache php-illuminate-redis
   ruby ruby-activesupport ruby-rack-attack ruby-redis ruby-webrick
 )
@@ -58,7 +57,7 @@ install_program() {
 }
 
 install_suite_tools() {
-  install_test_tools && install_language_tools && install_strict_python
+  install_test_tools && install_language_tools
 }
 
 # Prints the test files that import budget.ts, directly or indirectly, except those that other

@@ -1,4 +1,4 @@
-const MAJOR_MIN = 24;
+const MAJOR_MIN = 26;
 
 /** Ends the process with `exitCode` if the running version of Node.js is too old for `program`. */
 export function checkNodeVersion(program: string, exitCode: number): void {

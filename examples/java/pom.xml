@@ -5,8 +5,7 @@
   <version>0</version>
   <properties>
     <grpc.version>1.85.1</grpc.version>
-    <maven.compiler.source>17</maven.compiler.source>
-    <maven.compiler.target>17</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <exec.mainClass>example.Main</exec.mainClass>
   </properties>

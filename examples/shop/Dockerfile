@@ -3,7 +3,7 @@
 #   npm pack ./client --pack-destination examples/shop
 #
 # To use your npm settings, such as a mirror, build with --secret id=npmrc,src=$HOME/.npmrc.
-ARG NODE_IMAGE=docker.io/library/node:24.21.0-bookworm-slim
+ARG NODE_IMAGE=docker.io/library/node:26.15.1-bookworm-slim
 FROM ${NODE_IMAGE}
 ENV NODE_ENV=production HOST=0.0.0.0
 WORKDIR /shop

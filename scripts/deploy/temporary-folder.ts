@@ -1,14 +1,8 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** Creates a folder that is deleted on disposal. `mkdtempDisposableSync` needs Node 24.4. */
+/** Creates a folder that is deleted on disposal. */
 export function temporaryFolder(): Disposable & { readonly path: string } {
-  const path = mkdtempSync(join(tmpdir(), 'atomicraft-deploy-'));
-  return {
-    path,
-    [Symbol.dispose]: () => {
-      rmSync(path, { recursive: true, force: true });
-    },
-  };
+  return mkdtempDisposableSync(join(tmpdir(), 'atomicraft-deploy-'));
 }

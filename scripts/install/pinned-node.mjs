@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { modules, pinnedNode } from './paths.mjs';
 
-const NODE_MAJOR_MIN = 24;
+const NODE_MAJOR_MIN = 26;
 /** The pinned binaries need this version of the GNU C library, which Alpine does not use. */
 const GLIBC_MIN = 2.28;
 /** npm scripts find this link before the installed Node. */

@@ -115,12 +115,14 @@ export async function copyBusybox(root: string): Promise<void> {
 /** Copies a program and its shared libraries. */
 async function copyProgram(program: string, to: string, root: string): Promise<void> {
   copyFileSync(program, to);
-  const linked = (await run('ldd', [program])).match(/\/lib\S+/g) ?? [];
-  const [first = ''] = linked;
-  const beside = NAME_SERVICE_LIBRARIES.map((name) => join(dirname(first), name));
-  for (const library of [...linked, ...beside]) {
-    mkdirSync(join(root, dirname(library)), { recursive: true });
-    if (existsSync(library)) copyFileSync(library, join(root, library));
+  const linked = (await run('ldd', [program])).match(/\/\S+(?= \()/g) ?? [];
+  const libc = linked.find((library) => basename(library).startsWith('libc.so')) ?? '';
+  const beside = NAME_SERVICE_LIBRARIES.map((name) => join(dirname(libc), name));
+  for (const library of [...linked, ...beside].filter((file) => existsSync(file))) {
+    // The image has no ld.so.cache, so the loader searches only its default folders, such as that of libc.
+    const folder = dirname(basename(library).startsWith('ld-') ? library : libc);
+    mkdirSync(join(root, folder), { recursive: true });
+    copyFileSync(library, join(root, folder, basename(library)));
   }
 }
 

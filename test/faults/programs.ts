@@ -20,7 +20,7 @@ export async function buildPrograms(): Promise<Programs> {
     for (const [name, build] of Object.entries(DRIVER_COMMANDS)) drivers[name] = await build();
     return { porcupine: await porcupineProgram(), drivers };
   } catch (cause) {
-    const remedy = 'install Go 1.26 and Python 3.10 or newer, with pip';
+    const remedy = 'install Go 1.27 and Python 3.15 or newer, with pip';
     throw new Error(`cannot build the clients and Porcupine; ${remedy}: ${String(cause)}`, {
       cause,
     });

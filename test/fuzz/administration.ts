@@ -1,6 +1,6 @@
 import { credentials } from '@grpc/grpc-js';
 import type { DescMethod } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CliServiceClient, type GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { Attacker, describeAttack, type Call } from './attacker.ts';
@@ -50,12 +50,12 @@ export async function fuzzAdministration({ servers, seed }: AdministrationOption
     await using server = await DisposableServer.start(start);
     const send = async (some: readonly DescMethod[], calls: typeof validCalls, count: number) => {
       const valid = validFields(await server.replica());
-      const batch = Array.from({ length: count }).flatMap(() => {
+      const samples = await Array.fromAsync({ length: count }, () => {
         const parameters = { seed: seed * 1e6 + tally.calls++, numRuns: 1 };
         const arbitrary = fc.constantFrom(...some).chain((one) => calls(server.port, one, valid));
         return fc.sample(arbitrary, parameters);
       });
-      for (const name of await server.send(batch)) tally.succeeded.add(name);
+      for (const name of await server.send(samples.flat())) tally.succeeded.add(name);
     };
     const callEveryMethod = async (): Promise<void> => {
       for (let at = 0; at < methods.length; at += BATCH / 2) {

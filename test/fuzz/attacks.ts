@@ -1,5 +1,5 @@
 import type { DescMethod } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ATOMIC_SERVICE } from '../../server/ports/grpc/counters/definition.ts';
 import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
 import type { Attack } from './attacker.ts';
@@ -7,8 +7,8 @@ import { awkwardCalls } from './awkward-calls.ts';
 import { awkwardCommands, awkwardHttpRequests } from './awkward-requests.ts';
 import { pathOf } from './described-methods.ts';
 import { METHODS } from './methods.ts';
-import { respInputs } from './resp-samples.ts';
-import { otherRequests, framesTo, sessionRequests, unaryRequests } from './sample-messages.ts';
+import { RESP_INPUTS } from './resp-samples.ts';
+import { otherRequests, framesTo, SESSION_REQUESTS, unaryRequests } from './sample-messages.ts';
 import type { Ports, Recordings } from './target-server.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
 import type { ValidFields } from './valid-fields.ts';
@@ -65,11 +65,11 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
     on(grpc, fc.oneof(talk, frames, handshakes)),
     on(health, fc.oneof(talk, frames)),
     on(http, mutated(HTTP_REQUESTS)),
-    { weight: 3, arbitrary: on(resp, respInputs()) },
+    { weight: 3, arbitrary: on(resp, RESP_INPUTS) },
     on(resp, fc.oneof(handshakes, mutated(HTTP_REQUESTS))),
     on(grpc, replays(recordings.peers)),
     { weight: 12, arbitrary: calls(grpc) },
-    call(grpc, ATOMIC_SERVICE.session.path, mutated(sessionRequests())),
+    call(grpc, ATOMIC_SERVICE.session.path, mutated(SESSION_REQUESTS)),
     call(grpc, ATOMIC_SERVICE.add.path, mutated([unary.add])),
     call(grpc, ATOMIC_SERVICE.transaction.path, mutated([unary.transaction])),
     // The two methods have the same request fields.

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { ScalarType, type DescField, type DescMessage, type DescMethod } from '@bufbuild/protobuf';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { framed } from '../../server/ports/grpc/listener/request-reader.ts';
 import type { Call } from './attacker.ts';
 import { awkwardBytes, awkwardInteger, awkwardText } from './awkward-values.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { COMMANDS } from '../../server/ports/resp/commands/table.ts';
 import { encodeRequest } from '../support/resp/raw-client.ts';
 import { awkwardBytes, awkwardInteger, awkwardText } from './awkward-values.ts';
@@ -12,6 +12,7 @@ const OPTIONS = (
 const OTHER_COMMANDS = ['multi', 'exec', 'discard', 'reset', 'client', 'eval'].map((name) => {
   return [name, { arity: -1 }] as const;
 });
+const VALID_COMMANDS = (await fc.sample(commandSequences, { seed: 1, numRuns: 50 })).flat();
 const PATHS = ['/', '/healthz', '/readyz', '/metrics', '/status.json', '/raft_stat/Atomic'];
 
 /** Generates well-formed Redis commands with awkward arguments. The last command is QUIT. */
@@ -25,9 +26,8 @@ export function awkwardCommands(): fc.Arbitrary<Uint8Array> {
     return fc.array(argument, { minLength, maxLength }).map((rest) => [...words, ...rest]);
   });
   // Random arguments seldom form a valid list of options, so also replace one word of a valid command.
-  const samples = fc.sample(commandSequences, { seed: 1, numRuns: 50 });
   const changed = fc
-    .tuple(fc.constantFrom(...samples.flat()), fc.nat(), awkward)
+    .tuple(fc.constantFrom(...VALID_COMMANDS), fc.nat(), awkward)
     .map(([words, at, word]) => words.toSpliced(at % (words.length + 1), 1, word));
   const commands = fc.array(fc.oneof(fc.oneof(...fromTable), changed), { minLength: 1 });
   const transaction = commands.map((all) => [['MULTI'], ...all.slice(0, 3), ['EXEC']]);

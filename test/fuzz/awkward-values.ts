@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TTL_MS_MAX } from '../../common/counters/operation.ts';
 
 const ASTRAL = '\u{1F600}';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Watchdog } from './watchdog.ts';
 
 /** A parser of untrusted or possibly corrupt bytes. */
@@ -20,7 +20,7 @@ export async function fuzzDecoder(
   const { name, decode, rejection } = decoder;
   await using watchdog = new Watchdog();
   let rejected = 0;
-  const property = fc.asyncProperty(decoder.inputs, async (bytes) => {
+  const property = fc.property(decoder.inputs, async (bytes) => {
     watchdog.begin(bytes);
     try {
       await decode(bytes);
@@ -31,11 +31,13 @@ export async function fuzzDecoder(
       watchdog.end();
     }
   });
-  const details = await fc.check(property, { numRuns: inputs, seed });
-  if (details.failed) {
+  const onAllRunsComplete = (details: fc.RunDetails<[Uint8Array]>): void => {
+    if (!details.failed) return;
     const input = Buffer.from(details.counterexample?.[0] ?? []).toString('hex');
     const options = { cause: details.errorInstance };
     throw new Error(`seed ${String(seed)}, ${name}: failed on input ${input}`, options);
-  }
+  };
+  const plugins = [() => ({ onAllRunsComplete })];
+  await fc.assert(property, { numRuns: inputs, seed, plugins, noDefaultPlugins: true });
   return { name, inputs, rejected };
 }

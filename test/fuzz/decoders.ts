@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import assert from 'node:assert/strict';
 import { NEWEST_FORMAT } from '../../common/counters/format.ts';
 import type { Operation } from '../../common/counters/operation.ts';
@@ -37,12 +37,14 @@ import { dataFolderDecoders } from './data-folder.ts';
 import { METHODS } from './methods.ts';
 import { safetyCopyDecoder } from './safety-copy.ts';
 import { snapshotDecoders } from './snapshots.ts';
-import { framesTo, SAMPLES, sessionRequests } from './sample-messages.ts';
+import { framesTo, SAMPLES, SESSION_REQUESTS } from './sample-messages.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
 import { encodeBraftCommand } from '../support/counters/braft-command.ts';
 import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
 import { inDefault } from '../support/counters/default-keyspace.ts';
 import { withoutPauses } from '../support/counters/without-pauses.ts';
+
+const CONFIGURATIONS = await fc.sample(configuration, SAMPLES);
 
 /** Returns all decoders of the server's files and messages. */
 export async function allDecoders(): Promise<readonly Decoder[]> {
@@ -81,7 +83,7 @@ function requests(): Decoder {
   const messages = randomMessage(['Atomic', peer('a')]);
   return {
     name: 'requests of every method',
-    inputs: fc.oneof(messages, mutated(sessionRequests())),
+    inputs: fc.oneof(messages, mutated(SESSION_REQUESTS)),
     // Choose the method deterministically from the input.
     decode: (bytes) => {
       try {
@@ -191,7 +193,7 @@ function assertValidOrRejected(operation: Operation): void {
 }
 
 function configurations(): Decoder {
-  const samples = fc.sample(configuration, SAMPLES).map(encodeConfiguration);
+  const samples = CONFIGURATIONS.map(encodeConfiguration);
   return {
     name: 'configurations in the log',
     inputs: fc.oneof(mutated(samples), randomMessage([peer('a'), peer('b')])),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Attacker, describeAttack, type Attack } from './attacker.ts';
 import { attacks, awkwardAttacks } from './attacks.ts';
 import { describedMethods } from './described-methods.ts';
@@ -41,7 +41,12 @@ export async function fuzzPorts(options: PortsOptions): Promise<readonly Footpri
     const end = Math.ceil((inputs * (round + 1)) / ROUNDS);
     for (let at = Math.ceil((inputs * round) / ROUNDS); at < end; at += BATCH) {
       const numRuns = Math.min(BATCH, end - at);
-      await sendAll(attacker, server, fc.sample(arbitrary, { seed: seed + at, numRuns }), seed);
+      await sendAll(
+        attacker,
+        server,
+        await fc.sample(arbitrary, { seed: seed + at, numRuns }),
+        seed,
+      );
       onSent?.(numRuns);
     }
     attacker[Symbol.dispose]();

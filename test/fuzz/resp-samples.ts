@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   hashSequences,
   increxSequences,
@@ -21,11 +21,13 @@ export const commandSequences: fc.Arbitrary<readonly (readonly string[])[]> = fc
 );
 
 /** Generates corrupted sequences of Redis commands. */
-export function respInputs(): fc.Arbitrary<Uint8Array> {
+export const RESP_INPUTS = await respInputs();
+
+async function respInputs(): Promise<fc.Arbitrary<Uint8Array>> {
   const encoded = fc
     .tuple(commandSequences, encodings)
     .map(([commands, inTurn]) =>
       Buffer.from(encodeAll(commands.slice(0, 12), inTurn).join(''), 'latin1'),
     );
-  return mutated(fc.sample(encoded, { seed: 1, numRuns: 200 }));
+  return mutated(await fc.sample(encoded, { seed: 1, numRuns: 200 }));
 }

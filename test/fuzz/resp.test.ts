@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TTL_MS_MAX } from '../../common/counters/operation.ts';
 import { ProtocolError } from '../../server/ports/resp/protocol/errors.ts';
 import { RequestParser } from '../../server/ports/resp/protocol/request-parser.ts';
@@ -7,12 +7,12 @@ import { budget } from '../support/budget.ts';
 import { MemorySession } from '../support/resp/memory-session.ts';
 import { chunkLengths, encodeAll, encodings, split } from '../support/resp/random-encoding.ts';
 import { elementsOf } from '../support/resp/raw-client.ts';
-import { commandSequences, respInputs } from './resp-samples.ts';
+import { commandSequences, RESP_INPUTS } from './resp-samples.ts';
 
 const RUNS = budget({ short: { seed: 1, numRuns: 150 }, long: { numRuns: 600 } });
 const LIMITS = { argumentsMax: 100, bytesMax: 100_000 };
 
-const corrupted = respInputs().map((bytes) => Buffer.from(bytes).toString('latin1'));
+const corrupted = RESP_INPUTS.map((bytes) => Buffer.from(bytes).toString('latin1'));
 
 /** Returns the requests, followed by the message of a protocol error if there is one. */
 function parse(chunks: readonly string[], limits = LIMITS): (string[] | string)[] {
@@ -35,7 +35,7 @@ function parse(chunks: readonly string[], limits = LIMITS): (string[] | string)[
 }
 
 describe('the parser', () => {
-  it('returns the commands that were encoded, wherever the input is split', () => {
+  it('returns the commands that were encoded, wherever the input is split', async () => {
     const property = fc.property(
       commandSequences,
       encodings,
@@ -44,10 +44,10 @@ describe('the parser', () => {
         expect(parse(split(encodeAll(commands, inTurn).join(''), lengths))).toEqual(commands);
       },
     );
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
-  it('treats malformed input the same, wherever it is split', () => {
+  it('treats malformed input the same, wherever it is split', async () => {
     const syntax = fc.constantFrom(
       '*1',
       '*2',
@@ -69,7 +69,7 @@ describe('the parser', () => {
     const property = fc.property(inputs, chunkLengths, limits, (input, lengths, limit) => {
       expect(parse(split(input, lengths), limit)).toEqual(parse([input], limit));
     });
-    fc.assert(property, { ...RUNS, numRuns: RUNS.numRuns * 10 });
+    await fc.assert(property, { ...RUNS, numRuns: RUNS.numRuns * 10 });
   });
 
   it.each([
@@ -100,7 +100,7 @@ describe('the parser', () => {
 
 // `MemorySession` throws if a command writes an invalid row, which would stop every member.
 describe('the commands', () => {
-  it('write only valid rows and give one reply each, whatever their arguments', () => {
+  it('write only valid rows and give one reply each, whatever their arguments', async () => {
     const limits = [TTL_MS_MAX, TTL_MS_MAX + 1, TTL_MS_MAX / 1_000, Date.UTC(2026, 0) + TTL_MS_MAX];
     const argument = fc.oneof(
       fc.constantFrom(
@@ -123,15 +123,15 @@ describe('the commands', () => {
       const output = new MemorySession().send(encodeAll(commands, ['array']).join('')).join('');
       expect(elementsOf(`*\r\n${output}`)).toHaveLength(commands.length);
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
-  it('give well-formed replies to corrupted input, and none after a protocol error', () => {
+  it('give well-formed replies to corrupted input, and none after a protocol error', async () => {
     const property = fc.property(corrupted, (input) => {
       const replies = new MemorySession().send(input);
       expect(elementsOf(`*\r\n${replies.join('')}`)).toEqual(replies);
       expect(replies.slice(0, -1).join('')).not.toContain('-ERR Protocol error');
     });
-    fc.assert(property, { ...RUNS, numRuns: RUNS.numRuns * 5 });
+    await fc.assert(property, { ...RUNS, numRuns: RUNS.numRuns * 5 });
   });
 });

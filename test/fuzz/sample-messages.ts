@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BATCHES } from './sample-operations.ts';
 import {
   AddRequest,
@@ -16,12 +16,13 @@ const GROUP = 'Atomic';
 export const SAMPLES = { seed: 1, numRuns: 200 };
 const OPERATIONS_MAX = 4;
 
+const ADDRESSED = await fc.sample(fc.array(anyAddressed, { minLength: 1, maxLength: 4 }), SAMPLES);
+
 /**
  * Returns frames from non-members to `to`. None carries the correct incarnation of the receiver.
  */
 export function framesTo(to: PeerId): readonly Uint8Array[] {
-  const several = fc.array(anyAddressed, { minLength: 1, maxLength: 4 });
-  return fc.sample(several, SAMPLES).map((all, index) => {
+  return ADDRESSED.map((all, index) => {
     const nodes = all.map(({ message: { from, fromIncarnation } }) => {
       return { group: GROUP, peer: from, incarnation: fromIncarnation };
     });
@@ -37,8 +38,10 @@ export function framesTo(to: PeerId): readonly Uint8Array[] {
   });
 }
 
-/** Returns valid session requests that read and write random counters. */
-export function sessionRequests(): readonly Uint8Array[] {
+/** Valid session requests that read and write random counters. */
+export const SESSION_REQUESTS = await sessionRequests();
+
+async function sessionRequests(): Promise<readonly Uint8Array[]> {
   const batch = fc.integer({ min: 1, max: OPERATIONS_MAX }).chain((length) => {
     const column = fc.uint8Array({ minLength: length * 8, maxLength: length * 8 });
     const kinds = fc.uint8Array({ minLength: length, maxLength: length, min: 1, max: 3 });
@@ -56,7 +59,7 @@ export function sessionRequests(): readonly Uint8Array[] {
       return { operations: rows.bytes, transaction, requestId };
     });
   const several = fc.array(fc.oneof(batch, asRows), { minLength: 1, maxLength: 3 });
-  return fc.sample(several, SAMPLES).map((batches) => {
+  return (await fc.sample(several, SAMPLES)).map((batches) => {
     return SessionRequest.encode(SessionRequest.fromPartial({ batches })).finish();
   });
 }

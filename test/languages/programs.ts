@@ -5,7 +5,6 @@ import { cpSync, globSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, delimiter, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { packageVersion } from '../../common/process/version.ts';
-import { strictPython } from '../support/processes/strict-python.ts';
 
 export const run = promisify(execFile);
 
@@ -65,11 +64,6 @@ export const goRedisDriver = cached(() =>
 /** Builds the program that calls go-redis over TLS and returns its path. */
 export const goTlsClient = cached(() =>
   buildGoModule('test/languages/redis/go-redis/tls', 'go-tls'),
-);
-
-/** Returns an interpreter of Python 3.13 or later with redis-py. */
-export const strictInterpreter = cached(() =>
-  installPackages('strict-venv', ['redis==8.2.1'], strictPython()),
 );
 
 /** Returns a Python interpreter with the packages of examples/django, which include redis-py. */
@@ -228,16 +222,12 @@ function java(...classPath: string[]): Command {
 }
 
 /** Installs Python packages in the virtual environment `name` and returns its interpreter. */
-async function installPackages(
-  name: string,
-  packages: readonly string[],
-  python = 'python3',
-): Promise<string> {
+async function installPackages(name: string, packages: readonly string[]): Promise<string> {
   const interpreter = join(FOLDER, name, 'bin/python');
   // Installing pip into each environment would take longer than most of their packages.
-  await run(python, ['-m', 'venv', '--without-pip', join(FOLDER, name)]);
+  await run('python3', ['-m', 'venv', '--without-pip', join(FOLDER, name)]);
   const pip = ['-m', 'pip', '--python', interpreter];
-  await run(python, [...pip, 'install', '--quiet', '--no-compile', ...packages]);
+  await run('python3', [...pip, 'install', '--quiet', '--no-compile', ...packages]);
   return interpreter;
 }
 
@@ -247,7 +237,7 @@ async function buildGo(): Promise<Programs> {
 }
 
 async function buildPython(): Promise<Programs> {
-  const packages = [(await clientArchives()).python, 'grpcio-reflection==1.86.0'];
+  const packages = [(await clientArchives()).python, 'grpcio-reflection==1.86.1'];
   const interpreter = await installPackages('venv', packages);
   const cwd = resolve('examples/python');
   return {

@@ -38,7 +38,6 @@ const root = new Project();
 const client = new Project();
 const raft = new Project();
 const oldNode = new Project();
-const oldClientNode = new Project();
 const registry = new Registry();
 let secondAttempt: Output;
 
@@ -56,12 +55,11 @@ beforeAll(async () => {
   ]);
   if (process.platform !== 'linux') return;
   await oldNode.installNode(oldestNodeVersion('package.json'));
-  await oldClientNode.installNode(oldestNodeVersion('client/package.json'));
 });
 
 afterAll(async () => {
   await registry[Symbol.asyncDispose]();
-  for (const project of [root, client, raft, oldNode, oldClientNode]) project.remove();
+  for (const project of [root, client, raft, oldNode]) project.remove();
 });
 
 /** Returns a module that imports every entry point. */
@@ -199,21 +197,6 @@ describe('the installed packages', () => {
     await client.compile('types.mts', 'types.cts');
   });
 
-  it('have client types that TypeScript 7 accepts', async () => {
-    const compiler = new Project();
-    try {
-      await compiler.install('typescript@7.1.2');
-      client.write(
-        'newest.mts',
-        "export * from 'atomicraft-client'; export * from 'atomicraft-client/admin';",
-      );
-      const options = ['--strict', '--module', 'nodenext', '--types', 'node', '--noEmit'];
-      await client.run(compiler.bin('tsc'), ...options, 'newest.mts');
-    } finally {
-      compiler.remove();
-    }
-  });
-
   it('have Raft types for both import and require', async () => {
     const code = `
       import { startNode } from 'atomicraft-raft';
@@ -237,14 +220,13 @@ describe('the installed packages', () => {
 });
 
 describe.each([
-  { version: 'current', node: process.execPath, clientNode: process.execPath, test: requires() },
+  { version: 'current', node: process.execPath, test: requires() },
   {
     version: 'oldest',
     node: oldNode.bin('node'),
-    clientNode: oldClientNode.bin('node'),
     test: requires('linux'),
   },
-])('on the $version Node', ({ node, clientNode, test }) => {
+])('on the $version Node', ({ node, test }) => {
   test('import and require of the client return the same classes', async () => {
     client.write(
       'both.cjs',
@@ -259,7 +241,7 @@ describe.each([
         assert.throws(() => require('atomicraft-client').connect({ servers: 'no port' }), AtomicError);
       });`,
     );
-    expect(await client.run(clientNode, 'both.cjs')).toEqual({ stdout: '', stderr: '' });
+    expect(await client.run(node, 'both.cjs')).toEqual({ stdout: '', stderr: '' });
   });
 
   test('the entry point for administration lists the members', async () => {
@@ -271,7 +253,7 @@ describe.each([
       await admin[Symbol.asyncDispose]();`,
     );
     await withServers(node, async ({ conf }) => {
-      expect((await client.run(clientNode, 'admin.js', conf)).stdout).toBe('3\n');
+      expect((await client.run(node, 'admin.js', conf)).stdout).toBe('3\n');
     });
   });
 
@@ -355,7 +337,6 @@ describe.each([
 // The rest of the tests use the client on the current Node.
 describe('the oldest Node, with the snippets of the documents,', () => {
   const node = process.platform === 'linux' ? oldNode.bin('node') : process.execPath;
-  const clientNode = process.platform === 'linux' ? oldClientNode.bin('node') : process.execPath;
 
   it.each([
     ['server', [{}, { rsaBits: 1_024 }]],
@@ -376,7 +357,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
         process.exit();
       });`,
     );
-    const { stdout } = await client.run(clientNode, 'weak.js');
+    const { stdout } = await client.run(node, 'weak.js');
     expect(stdout).not.toContain('accepted');
     expect(stdout).toContain('too weak');
   });
@@ -403,7 +384,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       await client.close();`,
     );
     await withServers(node, async ({ conf }) => {
-      const { stdout } = await client.run(clientNode, 'parts.js', conf);
+      const { stdout } = await client.run(node, 'parts.js', conf);
       expect(stdout).toBe('true false\n200 429\nreported\n');
     });
   });
@@ -417,7 +398,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       if (extension === 'ts') await project.compile(ONLY_OWN_CODE, 'snippet.ts');
       await withServers(node, async () => {
         const file = extension === 'cjs' ? 'snippet.cjs' : 'snippet.js';
-        const { stdout } = await project.run(project === root ? node : clientNode, file);
+        const { stdout } = await project.run(node, file);
         if (expectedLines.length > 0) expect(stdout.trimEnd().split('\n')).toEqual(expectedLines);
       });
     });

@@ -2,7 +2,6 @@ import { it } from '@jest/globals';
 import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { strictPython } from './processes/strict-python.ts';
 import { hasCpuCgroups } from './processes/cpu-quota.ts';
 import { hasMemoryCgroups } from './processes/memory-cgroup.ts';
 import { REFERENCES, referenceFolder, type Reference } from './resp/reference-programs.ts';
@@ -33,7 +32,6 @@ export type Facility =
   | 'root'
   | 'ruby'
   | 'strace'
-  | 'strictPython'
   | 'traefik'
   | 'trivy'
   | 'valkey'
@@ -63,7 +61,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     remedy: 'unset KUBECONFIG: only nodes of the test cluster may be crashed',
   },
   fish: { isMet: () => isOnPath('fish'), remedy: 'apt-get install fish' },
-  go: { isMet: () => isOnPath('go'), remedy: 'install Go 1.26 or newer' },
+  go: { isMet: () => isOnPath('go'), remedy: 'install Go 1.27 or newer' },
   grpcurl: {
     isMet: () => isOnPath('grpcurl'),
     remedy: 'install grpcurl, for example from conda-forge',
@@ -81,7 +79,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
   },
   java: {
     isMet: () => isOnPath('javac') && isOnPath('mvn'),
-    remedy: 'apt-get install default-jdk-headless maven; Java 17 or newer',
+    remedy: 'install Java 25 and Maven 3.10',
   },
   kvrocks: { isMet: () => isOnPath('kvrocks'), remedy: 'install kvrocks 2.14.0 from conda-forge' },
   linux: { isMet: () => process.platform === 'linux', remedy: 'run it on Linux' },
@@ -101,15 +99,11 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => isOnPath('promtool'),
     remedy: 'apt-get install prometheus, or put promtool of another package on the PATH',
   },
-  python3: { isMet: () => isOnPath('python3'), remedy: 'apt-get install python3-venv' },
+  python3: { isMet: () => isOnPath('python3'), remedy: 'install Python 3.15 or newer' },
   redis: referenceRequirement('redis'),
   root: { isMet: () => process.getuid?.() === 0, remedy: 'run it as root' },
   ruby: { isMet: () => isOnPath('ruby'), remedy: LIBRARIES_REMEDY },
   strace: { isMet: () => isOnPath('strace'), remedy: 'apt-get install strace' },
-  strictPython: {
-    isMet: () => strictPython() !== undefined,
-    remedy: 'install Python 3.13 or newer as python3, or name it in STRICT_PYTHON',
-  },
   traefik: { isMet: () => isOnPath('traefik'), remedy: 'install traefik 3.7.1 from conda-forge' },
   trivy: { isMet: () => isOnPath('trivy'), remedy: 'install trivy 0.70.0 from conda-forge' },
   valkey: referenceRequirement('valkey'),

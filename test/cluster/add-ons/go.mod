@@ -1,7 +1,7 @@
 // One module, so that both programs share the compiled Kubernetes libraries.
 module atomicraft.dev/test/add-ons
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/cert-manager/cert-manager v1.21.3

@@ -15,7 +15,7 @@ import {
   goTlsClient,
   javaWithLibraries,
   run,
-  strictInterpreter,
+  djangoInterpreter,
   type Command,
 } from '../programs.ts';
 import { guideBlock, runOpenSsl } from './guide-recipes.ts';
@@ -37,8 +37,8 @@ export const CLIENTS: readonly StockClient[] = [
   { name: 'ioredis', facilities: [], command: () => [process.execPath, `${HERE}/node/main.ts`] },
   {
     name: 'redis-py',
-    facilities: ['strictPython'],
-    command: async () => [await strictInterpreter(), `${HERE}/python/main.py`],
+    facilities: ['python3'],
+    command: async () => [await djangoInterpreter(), `${HERE}/python/main.py`],
     isStrict: true,
   },
   { name: 'go-redis', facilities: ['go'], command: async () => [await goTlsClient()] },

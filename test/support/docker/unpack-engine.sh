@@ -35,7 +35,7 @@ ln -s xtables-legacy-multi "$FOLDER/programs/usr/sbin/iptables"
 ln -s xtables-legacy-multi "$FOLDER/programs/usr/sbin/ip6tables"
 
 DEBOOTSTRAP_DIR=$FOLDER/programs/usr/share/debootstrap unshare --mount \
-  "$FOLDER/programs/usr/sbin/debootstrap" --variant=minbase bookworm "$work/root" "$MIRROR"
+  "$FOLDER/programs/usr/sbin/debootstrap" --variant=minbase --include=libatomic1 bookworm "$work/root" "$MIRROR"
 # The official Node image has this user, so `--user 1000` selects the group 1000 instead of 0.
 chroot "$work/root" useradd --uid 1000 --user-group --create-home node
 tar -cf "$work/debian.tar" -C "$work/root" --exclude=./var/cache/apt --exclude=./var/lib/apt/lists .

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { LogEntry } from '../../../server/raft/core/entry.ts';
 import {
   Incarnation,

@@ -1,6 +1,6 @@
 // Random Redis commands whose replies do not depend on timing. They avoid the documented limits, such
 // as long values, after which the data of two servers would differ.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createHash } from 'node:crypto';
 import { utf8Bytes } from '../../../server/ports/resp/protocol/reply.ts';
 import { scriptsCalling } from './random-lua.ts';

@@ -1,7 +1,7 @@
 // The Lua source of the scripts in random-commands.ts. A script's reply does not depend on timing or on
 // the processor, so these are left out: addresses, the order of `pairs`, the sign of NaN, and
 // conversions to an integer type that cannot hold the number.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 type Source = fc.Arbitrary<string>;
 

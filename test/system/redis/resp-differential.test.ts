@@ -1,6 +1,6 @@
 // Compares the replies of a follower of a real group with those of Valkey and Redis.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readFileSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect } from '../../../client/atomic-client.ts';
@@ -25,6 +25,10 @@ import { SLEEP, recordedSequences, type Step } from '../../support/resp/recorded
 import { ReferenceServer } from '../../support/resp/reference-server.ts';
 
 /** The long search uses a new seed each time, which fast-check prints after a failure. */
+const FULL_REPORT = {
+  noDefaultPlugins: true,
+  plugins: [fc.defaultReporter({ includeErrorInReport: true })],
+};
 const SEED = budget({ short: { seed: 1 }, long: {} });
 const ATTEMPTS_MAX = 3;
 
@@ -132,7 +136,7 @@ describe('random command sequences', () => {
     numRuns: number,
   ): Promise<void> {
     (await connectToEmpty(ourPort))[Symbol.dispose]();
-    const property = fc.asyncProperty(sequences, deliveries, async (sequence, delivery) => {
+    const property = fc.property(sequences, deliveries, async (sequence, delivery) => {
       const commands = [['HELLO', delivery.protocol], ...sequence, ...LAST];
       const requests = encodeAll(commands, delivery.inTurn);
       const groups = delivery.isPipelined ? [requests] : requests.map((request) => [request]);
@@ -145,7 +149,7 @@ describe('random command sequences', () => {
       }));
       expect(firstMismatch(exchanges)).toBeUndefined();
     });
-    await fc.assert(property, { ...SEED, numRuns, includeErrorInReport: true });
+    await fc.assert(property, { ...SEED, numRuns, ...FULL_REPORT });
   }
 
   requires('valkey')('get the replies of Valkey', async () => {
@@ -190,7 +194,7 @@ requires('valkey')('a full SCAN returns the same keys as in Valkey', async () =>
     members.map((text) => `[${text}]`),
   );
   const patterns = fc.array(unit, { maxLength: 4 }).map((units) => units.join(''));
-  const property = fc.asyncProperty(
+  const property = fc.property(
     patterns,
     fc.integer({ min: 20, max: 300 }),
     async (pattern, count) => {
@@ -203,7 +207,7 @@ requires('valkey')('a full SCAN returns the same keys as in Valkey', async () =>
   await fc.assert(property, {
     ...SEED,
     numRuns: budget({ short: 200, long: 2_000 }),
-    includeErrorInReport: true,
+    ...FULL_REPORT,
   });
 });
 

@@ -1,6 +1,6 @@
 // Allowances on the real state machine, behind a network and a clock that the test controls.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Allowance } from '../../../client/allowances/allowance.ts';
 import { Allowances } from '../../../client/allowances/allowances.ts';
 import type { Terms } from '../../../client/allowances/stock.ts';
@@ -238,7 +238,7 @@ describe('mixed amounts', () => {
       thenMs: fc.constantFrom(0, 0, 0, 1, 1, 3, 2_500),
       fault: fc.constantFrom(...Array<undefined>(8), 'unknown', 'notProposed'),
     });
-    const property = fc.asyncProperty(fc.array(step, { minLength: 40 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 40 }), async (steps) => {
       const network = new Network();
       network.timeoutMs = 3;
       const quotas = [0, 1, 2].map(() => network.allowance({ max }));

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
 import { AllocatorCache } from '../../../client/allocator-cache.ts';
 import { BlockAllocator } from '../../../client/block-allocator.ts';
@@ -90,7 +90,7 @@ describe('BlockAllocator', () => {
     const steps = fc.array(fc.constantFrom<0 | 1 | 'wait'>(0, 1, 'wait'), { size: 'medium' });
     const blockSizes = fc.option(fc.integer({ min: 1, max: 5 }), { nil: undefined, freq: 2 });
     await fc.assert(
-      fc.asyncProperty(faults, steps, blockSizes, async (failing, script, blockSize) => {
+      fc.property(faults, steps, blockSizes, async (failing, script, blockSize) => {
         const counter = new FaultyCounter();
         counter.faults = [...failing];
         // Small default blocks, so that the script reaches their ends.

@@ -21,13 +21,10 @@ const ADMINISTRATION = `
 
 /** Returns the names of the values and types that a file exports, in order. */
 function exportsOf(file: string): string[] {
-  const program = ts.createProgram([file], {
-    module: ts.ModuleKind.NodeNext,
-    noLib: true,
-    types: [],
-  });
-  const checker = program.getTypeChecker();
-  const source = program.getSourceFile(file) ?? assert.fail(`${file} is missing`);
+  using api = new API();
+  const program = api.createProgram([resolve(file)], { noLib: true, types: [] });
+  const { checker } = program.getProject();
+  const source = program.getSourceFile(resolve(file)) ?? assert.fail(`${file} is missing`);
   const module = checker.getSymbolAtLocation(source) ?? assert.fail(`${file} is not a module`);
   return checker
     .getExportsOfModule(module)

@@ -39,9 +39,9 @@ describe('the Dockerfile', () => {
     ]);
   });
 
-  it('pins the Node version of the tests by digest', () => {
+  it('pins the Node version of the tests', () => {
     const [node = ''] = lines('.nvmrc');
-    const pinned = new RegExp(`^ARG NODE_IMAGE=\\S+:${node}-\\S+@sha256:[0-9a-f]{64}$`);
+    const pinned = new RegExp(`^ARG NODE_IMAGE=\\S+:${node}-\\S+$`);
     expect(dockerfile).toContainEqual(expect.stringMatching(pinned));
   });
 

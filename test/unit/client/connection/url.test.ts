@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseUrl } from '../../../../client/connection/url.ts';
 import { MembershipClient } from '../../../../client/admin/index.ts';
 import { connect } from '../../../../client/index.ts';
@@ -19,8 +19,8 @@ describe('parseUrl', () => {
     expect(parseUrl(url)).toEqual({ servers, authorization: pair && basic(pair), tls: undefined });
   });
 
-  it('decodes any percent-encoded password', () => {
-    fc.assert(
+  it('decodes any percent-encoded password', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 1 }), (password) => {
         const url = `atomicraft://shop:${encodeURIComponent(password)}@a:1`;
         expect(parseUrl(url).authorization).toBe(basic(`shop:${password}`));

@@ -1,6 +1,6 @@
 import { Metadata } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ReportedOrigin } from '../../../../common/grpc/call-metadata.ts';
 import { LineageGuard, type LineageMismatch } from '../../../../client/routing/lineage-guard.ts';
 
@@ -36,7 +36,7 @@ const contains = (later: readonly string[], earlier: readonly string[]): boolean
   earlier.every((reset, at) => later[at] === reset);
 
 describe('a client that calls many servers', () => {
-  it('accepts a lineage only if it equals or descends from the newest one seen', () => {
+  it('accepts a lineage only if it equals or descends from the newest one seen', async () => {
     const rule = fc.property(fc.array(origin, { maxLength: 12 }), (servers) => {
       const guard = new LineageGuard(NOTHING);
       let newest: readonly string[] = [];
@@ -55,7 +55,7 @@ describe('a client that calls many servers', () => {
         expect(guard.seen).toEqual({ lineage: newest.join(''), clusterId: cluster });
       }
     });
-    fc.assert(rule, { numRuns: 500 });
+    await fc.assert(rule, { numRuns: 500 });
   });
 
   it('reports each lineage change once', () => {
@@ -124,7 +124,7 @@ describe('rollback of a recovery', () => {
     expect(guard.seen.lineage).toBe('a1.c1');
   });
 
-  it('lets clients return to the old lineage, but never leave an active one', () => {
+  it('lets clients return to the old lineage, but never leave an active one', async () => {
     let wentBack = 0;
     const rule = fc.property(fc.array(event, { minLength: 40, maxLength: 80 }), (events) => {
       const world = new Recoveries();
@@ -151,7 +151,7 @@ describe('rollback of a recovery', () => {
         }
       }
     });
-    fc.assert(rule, { numRuns: 2_000 });
+    await fc.assert(rule, { numRuns: 2_000 });
     expect(wentBack).toBeGreaterThan(0);
   });
 
@@ -233,7 +233,7 @@ describe('a client that has only reached servers without a leader', () => {
   ): LineageMismatch | undefined =>
     guard.beginCall('server')(metadataOf(reported), { hasLeader: false });
 
-  it('treats each server as if it had reached only the servers with the same root', () => {
+  it('treats each server as if it had reached only the servers with the same root', async () => {
     const report = fc.record({ path, disk: fc.constantFrom('', 'x', 'y'), isHeld: fc.boolean() });
     const rule = fc.property(fc.array(report, { maxLength: 16 }), (reports) => {
       const guard = new LineageGuard(NOTHING);
@@ -248,7 +248,7 @@ describe('a client that has only reached servers without a leader', () => {
         expect(check(guard, server)).toEqual(respond(reference, server));
       }
     });
-    fc.assert(rule, { numRuns: 2_000 });
+    await fc.assert(rule, { numRuns: 2_000 });
   });
 
   it('still rejects an old majority after another attempt at a recovery was rolled back', () => {

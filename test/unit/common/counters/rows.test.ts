@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   INT64_MAX,
   INT64_MIN,
@@ -58,8 +58,8 @@ describe('canonicalKey', () => {
 });
 
 describe('rows', () => {
-  it('decode to the operations that were encoded', () => {
-    fc.assert(
+  it('decode to the operations that were encoded', async () => {
+    await fc.assert(
       fc.property(fc.array(valid), (operations) => {
         const decoded = decodeRows(parseRows(encodeRows(operations).bytes, 'client'));
         expect(decoded).toEqual(
@@ -91,8 +91,8 @@ describe('rows', () => {
     expect(decodeRows(encodeRows(operations))).toEqual(operations);
   });
 
-  it('are rejected when truncated', () => {
-    fc.assert(
+  it('are rejected when truncated', async () => {
+    await fc.assert(
       fc.property(valid, fc.nat(), (each, cut) => {
         const { bytes } = encodeRows([each]);
         const truncated = bytes.subarray(0, 1 + (cut % (bytes.length - 1)));
@@ -158,7 +158,7 @@ describe('member-only rows', () => {
     expect(() => parseRows(bytes, 'client')).toThrow(RowError);
   });
 
-  it('are the only valid rows that a client cannot build, and all have one encoding', () => {
+  it('are the only valid rows that a client cannot build, and all have one encoding', async () => {
     const accepts = (bytes: Uint8Array, source: 'client' | 'member'): boolean => {
       try {
         return parseRows(bytes, source).count === 1;
@@ -186,7 +186,7 @@ describe('member-only rows', () => {
         }
       },
     );
-    fc.assert(property, { numRuns: 2_000 });
+    await fc.assert(property, { numRuns: 2_000 });
   });
 
   it.each([-1, TTL_MS_MAX + 1])('are rejected with a margin of %d ms', (marginMs) => {

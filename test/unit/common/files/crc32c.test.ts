@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { crc32c } from '../../../../common/files/crc32c.ts';
 
 const ascii = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -25,16 +25,16 @@ describe('crc32c', () => {
     expect(crc32c(bytes)).toBe(expected);
   });
 
-  it('crc32: equals its definition for every length and content', () => {
-    fc.assert(
+  it('crc32: equals its definition for every length and content', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         expect(crc32c(bytes)).toBe(bitwise(bytes));
       }),
     );
   });
 
-  it('can be computed incrementally', () => {
-    fc.assert(
+  it('can be computed incrementally', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), fc.uint8Array(), (head, tail) => {
         expect(crc32c(tail, crc32c(head))).toBe(crc32c(Uint8Array.from([...head, ...tail])));
       }),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   ANY_PEER,
   parsePeerId,
@@ -110,8 +110,8 @@ describe('parsePeerId', () => {
         : `${name}:${String(port)}:${String(index)}:${String(role)}`,
     );
 
-  it('leaves canonical text unchanged, and the fields reproduce it', () => {
-    fc.assert(
+  it('leaves canonical text unchanged, and the fields reproduce it', async () => {
+    await fc.assert(
       fc.property(texts, (text) => {
         const parsed = parsePeerId(text);
         if (!parsed.ok) throw new Error(parsed.reason);
@@ -126,9 +126,9 @@ describe('parsePeerId', () => {
     );
   });
 
-  it('formats IPv6 addresses as the URL standard does', () => {
+  it('formats IPv6 addresses as the URL standard does', async () => {
     const addresses = fc.array(sparse, { minLength: 8, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(addresses, (groups) => {
         const text = `[${groups.join(':')}]`;
         const parsed = parsePeerId(`${text}:8300`);
@@ -137,8 +137,8 @@ describe('parsePeerId', () => {
     );
   });
 
-  it('returns a peer or a reason for any text', () => {
-    fc.assert(
+  it('returns a peer or a reason for any text', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 60 }), (text) => {
         const parsed = parsePeerId(text);
         if (parsed.ok) expect(parsePeerId(parsed.peer)).toEqual(parsed);
@@ -171,9 +171,9 @@ describe('parsePeers', () => {
     expect('reason' in parsed && parsed.reason).toContain(why);
   });
 
-  it('peersText is independent of order and parses back to the same set', () => {
+  it('peersText is independent of order and parses back to the same set', async () => {
     const sets = fc.uniqueArray(fc.nat(99), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(sets, (ports) => {
         const text = (numbers: readonly number[]): string =>
           numbers.map((port) => `host:${String(port)}`).join(',');

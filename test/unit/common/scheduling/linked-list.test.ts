@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LinkedList, type Link } from '../../../../common/scheduling/linked-list.ts';
 
 describe('LinkedList', () => {
-  it('behaves like a Set, and a removed link refers to no other', () => {
+  it('behaves like a Set, and a removed link refers to no other', async () => {
     const steps = fc.array(fc.option(fc.nat(), { freq: 2 }), { maxLength: 40, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (removals) => {
         const list = new LinkedList<number>();
         const model = new Set<number>();

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeWrites, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
 import { Results } from '../../../../server/atomic/state/results.ts';
 import { INT64_MAX, INT64_MIN } from '../../../../common/counters/operation.ts';
@@ -118,11 +118,11 @@ describe('entries that stop the node', () => {
 });
 
 describe('determinism', () => {
-  it('gives equal hashes with different flags', () => {
+  it('gives equal hashes with different flags', async () => {
     const id = fc.bigInt({ min: 0n, max: 30n });
     const write = fc.tuple(fc.constantFrom('exchange' as const, 'cas' as const), id, id, id);
     const batch = fc.array(write, { minLength: 1, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(batch, { maxLength: 20 }), fc.nat(5), (batches, sessionsMax) => {
         const machines = [
           new AtomicStateMachine(),

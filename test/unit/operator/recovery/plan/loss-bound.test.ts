@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   recoverySpecSchema,
   type RecoveryPlan,
@@ -76,7 +76,7 @@ function missing({ members, committed }: RaftExecution, plan: RecoveryPlan['lead
 }
 
 describe('the data that a plan guarantees to keep', () => {
-  it('is in the kept log for any earlier Raft execution', () => {
+  it('is in the kept log for any earlier Raft execution', async () => {
     let plans = 0;
     let losses = 0;
     const property = fc.property(loss, ({ size, steps, available, chosen }) => {
@@ -94,7 +94,7 @@ describe('the data that a plan guarantees to keep', () => {
       if (kept.what === 'Everything') expect(gone).toEqual([]);
       if (kept.what === 'UpTo') expect(gone.filter((at) => at <= (kept.index ?? 0))).toEqual([]);
     });
-    fc.assert(property, { numRuns: 20_000, seed: 7 });
+    await fc.assert(property, { numRuns: 20_000, seed: 7 });
     // Guard against a vacuous property.
     expect(plans).toBeGreaterThan(5_000);
     expect(losses).toBeGreaterThan(200);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RowOperation } from '../../../../../common/counters/operation.ts';
 import { encodeRows } from '../../../../../common/counters/row-writer.ts';
 import { decodeRows } from '../../../../../common/counters/row-reader.ts';
@@ -132,13 +132,13 @@ describe('decodeCommand', () => {
     });
   });
 
-  it('finds the rows of every batch at any buffer offset', () => {
+  it('finds the rows of every batch at any buffer offset', async () => {
     const operation = fc.tuple(
       fc.constantFrom('exchange' as const, 'cas' as const),
       fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
     );
     const section = fc.array(operation, { minLength: 1, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(section, { maxLength: 4 }), fc.nat(9), (sections, shift) => {
         const encoded = encodeWrites(
           0,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../../common/counters/format.ts';
 import {
   INT64_MAX,
@@ -152,7 +152,7 @@ describe('the rows that only members may send', () => {
   it('match the model in each format, and give equal states whatever the snapshots and the table layout', async () => {
     const steps = fc.array(step, { minLength: 10, maxLength: 30 });
     const budgets = fc.constantFrom(150, 300, 600, 5_000);
-    const property = fc.asyncProperty(
+    const property = fc.property(
       steps,
       budgets,
       fc.nat(30),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   INT64_MAX,
   INT64_MIN,
@@ -70,7 +70,7 @@ const step = fc.record({
 describe('operations', () => {
   it('match the model, across snapshots and whatever the layout of the table', async () => {
     const steps = fc.array(step, { minLength: 10, maxLength: 30 });
-    const property = fc.asyncProperty(steps, fc.nat(30), async (plan, snapshotAt) => {
+    const property = fc.property(steps, fc.nat(30), async (plan, snapshotAt) => {
       const model = new KeysModel();
       const restarted = new StateLog().configure();
       const steady = new StateLog(new AtomicStateMachine({ mapCapacity: 6_000 })).configure();

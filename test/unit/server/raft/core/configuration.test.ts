@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   bindMembers,
   configurationOf,
@@ -127,8 +127,8 @@ function expectSame(manager: ConfigurationManager, naive: NaiveManager): void {
 }
 
 describe('ConfigurationManager', () => {
-  it('configurationManager, configurationChanges: tracks the active configuration through appends, truncations, compactions and snapshots', () => {
-    fc.assert(
+  it('configurationManager, configurationChanges: tracks the active configuration through appends, truncations, compactions and snapshots', async () => {
+    await fc.assert(
       fc.property(operations, (plan) => {
         const manager = new ConfigurationManager(at(0), []);
         const naive = new NaiveManager();

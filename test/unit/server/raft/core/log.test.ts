@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { entryBytes, type LogEntry } from '../../../../../server/raft/core/entry.ts';
 import { LogIndex, Term, type LogId } from '../../../../../common/model/ids.ts';
 import { RaftLog } from '../../../../../server/raft/core/log.ts';
@@ -149,8 +149,8 @@ function expectSameMemory(log: RaftLog, naive: NaiveLog): void {
 }
 
 describe('RaftLog', () => {
-  it('behaves like a plain list under appends, truncations, compactions, evictions and resets', () => {
-    fc.assert(
+  it('behaves like a plain list under appends, truncations, compactions, evictions and resets', async () => {
+    await fc.assert(
       fc.property(operations, (plan) => {
         const log = new RaftLog(EMPTY, undefined);
         const naive = new NaiveLog();
@@ -175,9 +175,9 @@ describe('RaftLog', () => {
     expect(log.termAt(LogIndex(1))).toBeUndefined();
   });
 
-  it('recovers the terms of all entries, with no entries in memory', () => {
+  it('recovers the terms of all entries, with no entries in memory', async () => {
     const runs = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(runs, fc.integer({ min: 1, max: 9 }), (lengths, firstIndex) => {
         const terms = lengths.flatMap((length, run) => Array<number>(length).fill(2 * run + 1));
         const starts = lengths.map((_, run) =>
@@ -206,9 +206,9 @@ describe('RaftLog', () => {
     expect(new RaftLog(recovered, idOf(4, 2)).termAt(LogIndex(4))).toBe(2);
   });
 
-  it('batchFrom returns as many entries as fit, at least one, and none beyond the limit', () => {
+  it('batchFrom returns as many entries as fit, at least one, and none beyond the limit', async () => {
     const sizes = fc.array(fc.nat(100), { minLength: 1, maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.nat(400), fc.nat(12), (bytes, bytesMax, end) => {
         const log = new RaftLog(EMPTY, undefined);
         const entries = bytes.map((size, i) => entryOf(i + 1, 1, size));

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LogIndex, MonotonicMs } from '../../../../../common/model/ids.ts';
 import {
   becomeProbe,
@@ -20,8 +20,8 @@ describe('InFlight', () => {
     { maxLength: 30 },
   );
 
-  it('counts exactly the requests above the highest acknowledgement, in any order of responses', () => {
-    fc.assert(
+  it('counts exactly the requests above the highest acknowledgement, in any order of responses', async () => {
+    await fc.assert(
       fc.property(requests, (plan) => {
         const inFlight = new InFlight();
         let last = 0;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PeerId } from '../../../../../common/model/ids.ts';
 import type { Configuration } from '../../../../../server/raft/core/membership.ts';
 import { hasQuorum, quorumValue } from '../../../../../server/raft/core/quorum.ts';
@@ -45,8 +45,8 @@ function quorumsOf({ voters, outgoing }: Configuration): PeerId[][] {
 }
 
 describe('quorumValue', () => {
-  it('ballotSanity, jointConsensusSameConf, jointConsensusDifferentConf: is the highest value that all members of some quorum have reached', () => {
-    fc.assert(
+  it('ballotSanity, jointConsensusSameConf, jointConsensusDifferentConf: is the highest value that all members of some quorum have reached', async () => {
+    await fc.assert(
       fc.property(groups, ({ configuration, valueOf }) => {
         const reached = quorumsOf(configuration).map((quorum) => Math.min(...quorum.map(valueOf)));
         expect(quorumValue(configuration, valueOf)).toBe(Math.max(...reached));
@@ -54,8 +54,8 @@ describe('quorumValue', () => {
     );
   });
 
-  it('ignores learners and non-members', () => {
-    fc.assert(
+  it('ignores learners and non-members', async () => {
+    await fc.assert(
       fc.property(groups, ({ configuration, valueOf }) => {
         const { voters, outgoing } = configuration;
         const counted = (id: PeerId): boolean => voters.has(id) || outgoing?.has(id) === true;
@@ -65,8 +65,8 @@ describe('quorumValue', () => {
     );
   });
 
-  it('never rises when a joint configuration adds a half', () => {
-    fc.assert(
+  it('never rises when a joint configuration adds a half', async () => {
+    await fc.assert(
       fc.property(groups, ({ configuration, valueOf }) => {
         const alone = quorumValue({ voters: configuration.voters }, valueOf);
         expect(quorumValue(configuration, valueOf)).toBeLessThanOrEqual(alone);
@@ -93,8 +93,8 @@ describe('quorumValue', () => {
 });
 
 describe('hasQuorum', () => {
-  it('holds exactly when the peers that agree include a quorum', () => {
-    fc.assert(
+  it('holds exactly when the peers that agree include a quorum', async () => {
+    await fc.assert(
       fc.property(groups, fc.subarray(LETTERS), ({ configuration }, agreeing) => {
         const agree = new Set(agreeing.map(peer));
         const expected = quorumsOf(configuration).some((quorum) =>
@@ -105,9 +105,9 @@ describe('hasQuorum', () => {
     );
   });
 
-  it('two quorums of one configuration share a voter of each half', () => {
+  it('two quorums of one configuration share a voter of each half', async () => {
     const sets = fc.tuple(groups, fc.subarray(LETTERS), fc.subarray(LETTERS));
-    fc.assert(
+    await fc.assert(
       fc.property(sets, ([{ configuration }, left, right]) => {
         const [one, other] = [new Set(left.map(peer)), new Set(right.map(peer))];
         const both = [one, other].every((set) => hasQuorum(configuration, (id) => set.has(id)));

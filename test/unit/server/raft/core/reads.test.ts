@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RequestId } from '../../../../../server/raft/core/event.ts';
 import type { Message } from '../../../../../server/raft/core/message.ts';
 import { CoreCluster, letterOf, peer } from '../../../../support/raft/core-cluster.ts';
@@ -105,8 +105,8 @@ class ReadRun {
 }
 
 describe('reads', () => {
-  it('are confirmed by a round that started after them, despite lost, duplicated or late messages', () => {
-    fc.assert(
+  it('are confirmed by a round that started after them, despite lost, duplicated or late messages', async () => {
+    await fc.assert(
       fc.property(steps, (plan) => {
         const run = new ReadRun();
         for (const step of plan) run.perform(step);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { LogEntry } from '../../../../../server/raft/core/entry.ts';
 import { Incarnation, LogIndex, Term } from '../../../../../common/model/ids.ts';
 import type { ConfigurationRecord } from '../../../../../server/raft/core/membership.ts';
@@ -167,8 +167,8 @@ describe('decodeRecords', () => {
     expect(() => decodeRecords(bytes, LogIndex(1))).toThrow(message);
   });
 
-  it('logEntry: returns what was written', () => {
-    fc.assert(
+  it('logEntry: returns what was written', async () => {
+    await fc.assert(
       fc.property(fc.array(anEntry), (entries) => {
         const decoded = decodeRecords(concatenated(...entries.map(recordOf)), LogIndex(1));
         expect(decoded).toEqual(
@@ -178,8 +178,8 @@ describe('decodeRecords', () => {
     );
   });
 
-  it('rejects every flipped bit and every truncation', () => {
-    fc.assert(
+  it('rejects every flipped bit and every truncation', async () => {
+    await fc.assert(
       fc.property(anEntry, fc.nat(), (entry, random) => {
         const record = recordOf(entry);
         const flipped = record.slice();

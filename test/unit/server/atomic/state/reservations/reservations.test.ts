@@ -1,5 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { INT64_MAX, type RowOperation } from '../../../../../../common/counters/operation.ts';
 import {
   extendOperations,
@@ -298,7 +298,7 @@ describe('many extends in one batch', () => {
     expect([0, 1, 2].map((nowMs) => group.valueAt(nowMs))).toEqual([600n, 300n, undefined]);
   });
 
-  it('have the results and the effect that they have in separate batches', () => {
+  it('have the results and the effect that they have in separate batches', async () => {
     const id = fc.constantFrom('a', 'b', '7');
     const extend = fc
       .tuple(id, fc.integer({ min: 1, max: 200 }))
@@ -311,7 +311,7 @@ describe('many extends in one batch', () => {
       // This run is undone, because its reservation exceeds the budget.
       extend.map((rows) => [...rows.map((row) => ({ ...row, modifiers: LINKED })), ...tooLarge]),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(unit, { minLength: 1, maxLength: 20, size: 'max' }), (units) => {
         const [together, apart] = [new Group(), new Group()];
         for (const group of [together, apart]) group.configure({ memoryBudgetBytes: 2_000 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FIXED_BYTES } from '../../../../../../common/model/memory-plan.ts';
 import type { Operation } from '../../../../../../common/counters/operation.ts';
 import {
@@ -152,7 +152,7 @@ describe('a numbered write', () => {
     });
     const start = fc.constantFrom(1, 2 ** 31 - 50, 2 ** 32 - 50, 2 ** 53 - 10_000);
     const steps = fc.array(step, { minLength: 30, maxLength: 120 });
-    const property = fc.asyncProperty(start, steps, async (first, plan) => {
+    const property = fc.property(start, steps, async (first, plan) => {
       const log = newLog();
       const sender = new Sender(log);
       const pending: { sequence: number; count: number; values?: unknown }[] = [];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KeyedHashing, type Hashing } from '../../../../../../server/atomic/state/table/hashing.ts';
 import { NO_RECORD } from '../../../../../../server/atomic/state/table/key-chunk.ts';
 import { ViewMemory } from '../../../../../../server/atomic/state/table/chunk-view.ts';
@@ -90,7 +90,7 @@ describe('KeyTable', () => {
   it.each([
     ['spread', KEYED],
     ['clustered', CLUSTERED],
-  ])('behaves like a Map and keeps frozen views unchanged: %s hashes', (_, hashing) => {
+  ])('behaves like a Map and keeps frozen views unchanged: %s hashes', async (_, hashing) => {
     const changes = fc.array(change, { minLength: 6, maxLength: 10 });
     const property = fc.property(changes, (plan) => {
       const table = new KeyTable(hashing);
@@ -119,34 +119,39 @@ describe('KeyTable', () => {
         other.digest.hash.value(),
       ]);
     });
-    fc.assert(property, { numRuns: 8 });
+    await fc.assert(property, { numRuns: 8 });
   });
 
   it.each([
     ['spread', KEYED],
     ['clustered', CLUSTERED],
-  ])('finds exactly the expired records between writes and removals: %s hashes', (_, hashing) => {
-    const table = new KeyTable(hashing);
-    const model = new Map<string, number>();
-    const draws = fc.sample(fc.noBias(fc.tuple(fc.nat(4_000), fc.nat(100))), 20_000);
-    for (const [step, [number, ttlMs]] of draws.entries()) {
-      const timeMs = 1 + Math.floor(step / 100);
-      const name = `key${number}`;
-      table.set(recordOf(name, 0, timeMs + ttlMs));
-      model.set(name, timeMs + ttlMs);
-      if (step % 100 !== 99) continue;
-      const due = [...model].filter(([, at]) => at <= timeMs).map(([key]) => key);
-      expect(table.hasExpired(timeMs)).toBe(due.length > 0);
-      const expired = [...table.expired(timeMs)];
-      expect(expired.map((record) => keyText(record, 0)).sort()).toEqual(due.sort());
-      for (const record of expired) {
-        table.find(record);
-        table.remove();
-        model.delete(keyText(record, 0));
+  ])(
+    'finds exactly the expired records between writes and removals: %s hashes',
+    async (_, hashing) => {
+      const table = new KeyTable(hashing);
+      const model = new Map<string, number>();
+      const draws = await fc.sample(fc.noBias(fc.tuple(fc.nat(4_000), fc.nat(100))), {
+        numRuns: 20_000,
+      });
+      for (const [step, [number, ttlMs]] of draws.entries()) {
+        const timeMs = 1 + Math.floor(step / 100);
+        const name = `key${number}`;
+        table.set(recordOf(name, 0, timeMs + ttlMs));
+        model.set(name, timeMs + ttlMs);
+        if (step % 100 !== 99) continue;
+        const due = [...model].filter(([, at]) => at <= timeMs).map(([key]) => key);
+        expect(table.hasExpired(timeMs)).toBe(due.length > 0);
+        const expired = [...table.expired(timeMs)];
+        expect(expired.map((record) => keyText(record, 0)).sort()).toEqual(due.sort());
+        for (const record of expired) {
+          table.find(record);
+          table.remove();
+          model.delete(keyText(record, 0));
+        }
+        expect(table.hasExpired(timeMs)).toBe(false);
       }
-      expect(table.hasExpired(timeMs)).toBe(false);
-    }
-  });
+    },
+  );
 
   it('reuses the space of a key that is stored and removed again and again', () => {
     const table = new KeyTable(KEYED, 100);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   INT64_MAX,
   INT64_MIN,
@@ -100,7 +100,7 @@ describe('throttle', () => {
     expect(defaultOf(log.state).counters.get('quota')).toBe(2n);
   });
 
-  it('admits only what an exact bucket holds, and exactly that up to a million tokens a period', () => {
+  it('admits only what an exact bucket holds, and exactly that up to a million tokens a period', async () => {
     const rates = fc
       .record({
         periodMs: fc.constantFrom(1_000, 7_777, 60_000, DAY_MS),
@@ -112,7 +112,7 @@ describe('throttle', () => {
       fc.tuple(fc.double({ min: 0, max: 3, noNaN: true }), fc.bigInt(0n, 900n)),
       { size: 'large' },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(rates, calls, (rate, steps) => {
         const log = new StateLog().configure();
         const exact = new ExactBucket(rate);
@@ -241,13 +241,13 @@ describe('a changed rate', () => {
     expect(take(log, per(1_000n, 1_000), 1n)).toMatchObject([{ remaining: 994n }]);
   });
 
-  it('admits a rejected call within a millisecond of its retryAfterMs', () => {
+  it('admits a rejected call within a millisecond of its retryAfterMs', async () => {
     const rates = fc.record({
       periodMs: fc.constantFrom(1, 1_000, 7_777, DAY_MS),
       count: fc.bigInt(1n, 100_000n),
       burst: fc.bigInt(1n, 50n),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(rates, rates, fc.bigInt(1n, 99n), (first, second, extra) => {
         const log = newLog();
         take(log, { ...first, allowDebt: true }, second.burst + extra);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as wire from '../../../../../../proto/gen/raft/v1/raft.ts';
 import { Lineage } from '../../../../../../common/model/ids.ts';
 import { LINEAGE_LENGTH_MAX } from '../../../../../../common/model/lineage-path.ts';
@@ -38,8 +38,8 @@ function plain({ message, ...address }: AddressedMessage): unknown {
 }
 
 describe('a message on the wire', () => {
-  it.each(Object.entries(messagesByType))('survives a round trip: %s', (_, arbitrary) => {
-    fc.assert(
+  it.each(Object.entries(messagesByType))('survives a round trip: %s', async (_, arbitrary) => {
+    await fc.assert(
       fc.property(arbitrary as fc.Arbitrary<Message>, (message) => {
         const sent = { group: 'g', clusterId: 'c', lineage: Lineage('l'), message };
         const { messages, malformed } = received(encodeFrame({ messages: [sent] }));
@@ -50,7 +50,7 @@ describe('a message on the wire', () => {
     );
   });
 
-  it('shares a frame with messages of any group, type and direction', () => {
+  it('shares a frame with messages of any group, type and direction', async () => {
     const byPair = (list: readonly AddressedMessage[]): Map<string, unknown[]> => {
       const pairs = new Map<string, unknown[]>();
       for (const each of list) {
@@ -59,7 +59,7 @@ describe('a message on the wire', () => {
       }
       return pairs;
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyAddressed, { maxLength: 12 }), (sent) => {
         const { messages, malformed } = received(encodeFrame({ messages: sent }));
         expect(malformed).toEqual([]);
@@ -155,11 +155,11 @@ describe('an envelope on a stream', () => {
     wire.PeerFrame.encode({ hello: undefined, batches, rejections: [] }).finish();
   const omitted = wire.PeerBatch.create({ messages: batchWith({}).messages });
 
-  it('is restored for any sequence of frames, groups and nodes', () => {
+  it('is restored for any sequence of frames, groups and nodes', async () => {
     const streams = fc
       .array(anyAddressed, { minLength: 1, maxLength: 3 })
       .chain((pool) => fc.array(fc.array(fc.constantFrom(...pool), { maxLength: 4 })));
-    fc.assert(
+    await fc.assert(
       fc.property(streams, (frames) => {
         const [sender, receiver] = [{}, {}];
         for (const messages of frames) {
@@ -376,9 +376,9 @@ describe('an invalid message', () => {
     expect(received(frameWith(heartbeatBody, { lineage })).malformed).toEqual([]);
   });
 
-  it('never makes the decoder throw', () => {
+  it('never makes the decoder throw', async () => {
     const good = encodeFrame({ messages: [addressed(append(A, B, 7, 40))] });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(good.length - 1), fc.nat(255), fc.nat(good.length), (at, byte, length) => {
         const bytes = Buffer.from(good.subarray(0, length));
         if (at < bytes.length) bytes[at] = byte;
@@ -386,7 +386,7 @@ describe('an invalid message', () => {
       }),
       { numRuns: 2_000 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(() => decodeFrame(bytes)).not.toThrow();
       }),
