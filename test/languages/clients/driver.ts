@@ -18,9 +18,16 @@ type AddOptions = {
   readonly requestId?: string;
 };
 
+export type Terms = { key: string; amount: number; max: number; ttlMs: number };
+
 export type Request =
   | ({ op: 'add'; key: string; delta: number; timeoutMs: number } & AddOptions)
   | { op: 'get'; key: string; timeoutMs: number }
+  /** Adds 1 to the key, whose value it reports, and to `KEY/twin`. */
+  | { op: 'transaction'; key: string; timeoutMs: number }
+  | ({ op: 'reserve' } & Terms)
+  | { op: 'settle'; reservation: number; amount: number }
+  | { op: 'release'; reservation: number }
   | { op: 'lock'; name: string; ttlMs: number; waitMs: number }
   | { op: 'unlock'; lock: number };
 
@@ -29,7 +36,7 @@ export type Failure = { code: string; mayBeApplied: boolean; message: string };
 
 export type Reply = {
   value?: number;
-  /** An add was outside its bounds. */
+  /** An add was outside its bounds, a reservation was denied, or a settlement came too late. */
   rejected?: true;
   fence?: number;
   acquired?: false;
@@ -43,6 +50,12 @@ export type HeldLock = {
   /** Whether the client has told the holder that the lock is lost. */
   readonly isLost: () => boolean;
   readonly unlock: () => Promise<Reply>;
+};
+
+export type Reserved = {
+  readonly reply: Reply;
+  readonly settle: (amount: number) => Promise<Reply>;
+  readonly release: () => Promise<Reply>;
 };
 
 /** A running driver. */
@@ -78,6 +91,21 @@ export class Driver implements AsyncDisposable {
 
   get(key: string, timeoutMs = PATIENT_MS): Promise<Reply> {
     return this.#send({ op: 'get', key, timeoutMs });
+  }
+
+  transaction(key: string, timeoutMs = PATIENT_MS): Promise<Reply> {
+    return this.#send({ op: 'transaction', key, timeoutMs });
+  }
+
+  /** Unless the reply has an error, the driver keeps the reservation until `release`. */
+  async reserve(terms: Terms): Promise<Reserved> {
+    const replied = this.#send({ op: 'reserve', ...terms });
+    const reservation = this.#lastId;
+    return {
+      reply: await replied,
+      settle: (amount) => this.#send({ op: 'settle', reservation, amount }),
+      release: () => this.#send({ op: 'release', reservation }),
+    };
   }
 
   /** Returns undefined if the lock is not granted within `waitMs`. @throws Error if the call fails. */

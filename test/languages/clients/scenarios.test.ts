@@ -15,9 +15,9 @@ import { buildCommit } from '../../support/releases/commit-build.ts';
 import { requires } from '../../support/requires.ts';
 import { PATIENT_MS, type Driver, type HeldLock } from './driver.ts';
 import { each, evictSessions, makeLeader, Stage } from './stage.ts';
-import { Adds, LockTurns } from './workloads.ts';
+import { LockTurns, MixedCalls } from './workloads.ts';
 
-const VERSION_0_6_0 = '98ff0b67';
+const VERSION_0_7_0 = 'e8a5b636';
 /** After the long one, gRPC's default delay between connection attempts is over a minute. */
 const OUTAGE_MS = budget({ short: 10_000, long: 200_000 });
 /** The clients promise to serve this long after the group's return. */
@@ -27,6 +27,8 @@ const CALL_MS = 10_000;
 /** The timeout of a call that is expected to fail. */
 const DOOMED_MS = 3_000;
 const TTL_MS = 10_000;
+/** Long enough for the requests in flight to reach the server. */
+const LOSS_MS = 100;
 
 const it = requires('go', 'python3');
 let stage: Stage;
@@ -43,15 +45,17 @@ async function start(size: number): Promise<{ group: ClusterProcess; drivers: Dr
   return { group, drivers };
 }
 
-/** Starts adds in each driver, and returns what a scenario does with all of them. */
-function startAdds(drivers: readonly Driver[], timeoutMs?: number) {
-  const all = new Map(drivers.map((driver) => [driver, stage.use(new Adds(driver, timeoutMs))]));
-  const addsOf = (driver: Driver) => all.get(driver) ?? assert.fail();
+/** Starts calls of every kind in each driver, and returns what a scenario does with all of them. */
+function startCalls(drivers: readonly Driver[], timeoutMs?: number) {
+  const all = new Map(
+    drivers.map((driver) => [driver, stage.use(new MixedCalls(driver, timeoutMs))]),
+  );
+  const callsOf = (driver: Driver) => all.get(driver) ?? assert.fail();
   return {
-    untilProgress: () => each(drivers, (driver) => addsOf(driver).untilProgress()),
-    expectExactCounts: () => each(drivers, (driver) => addsOf(driver).expectExactCount()),
+    untilProgress: () => each(drivers, (driver) => callsOf(driver).untilProgress()),
+    expectExactCounts: () => each(drivers, (driver) => callsOf(driver).expectExactCount()),
     failures: () =>
-      drivers.flatMap((driver) => addsOf(driver).failures.map((one) => [driver.name, one])),
+      drivers.flatMap((driver) => callsOf(driver).failures.map((one) => [driver.name, one])),
   };
 }
 
@@ -88,9 +92,9 @@ describe('concurrent calls', () => {
 describe('a failover', () => {
   it('after a kill fails no call, counts exactly, and never gives a lock two holders', async () => {
     const { group, drivers } = await start(3);
-    const adds = startAdds(drivers);
+    const calls = startCalls(drivers);
     const turns = stage.use(new LockTurns(drivers));
-    const untilProgress = () => Promise.all([adds.untilProgress(), turns.untilProgress()]);
+    const untilProgress = () => Promise.all([calls.untilProgress(), turns.untilProgress()]);
     for (let round = 0; round < budget({ short: 1, long: 4 }); round++) {
       for (const server of group.servers) {
         await makeLeader(group, server);
@@ -102,25 +106,25 @@ describe('a failover', () => {
         await group.serving(server);
       }
     }
-    await Promise.all([adds.expectExactCounts(), turns.expectOneHolder()]);
-    expect(adds.failures()).toEqual([]);
+    await Promise.all([calls.expectExactCounts(), turns.expectOneHolder()]);
+    expect(calls.failures()).toEqual([]);
     await each(drivers, (driver) => driver.close());
   });
 
   it('from a frozen leader fails no call, counts exactly, and loses no lock', async () => {
     const { group, drivers } = await start(3);
     const locks = await each(drivers, (driver) => holdLock(driver, 45_000));
-    const adds = startAdds(drivers);
+    const calls = startCalls(drivers);
     for (const server of group.servers) {
       await makeLeader(group, server);
-      await adds.untilProgress();
+      await calls.untilProgress();
       server.child.kill('SIGSTOP');
-      await adds.untilProgress();
+      await calls.untilProgress();
       server.child.kill('SIGCONT');
       await group.serving(server);
     }
-    await adds.expectExactCounts();
-    expect(adds.failures()).toEqual([]);
+    await calls.expectExactCounts();
+    expect(calls.failures()).toEqual([]);
     expect(drivers.filter((_, at) => locks[at]?.isLost()).map(({ name }) => name)).toEqual([]);
   });
 });
@@ -128,8 +132,8 @@ describe('a failover', () => {
 describe('an outage of all members', () => {
   it(`for ${OUTAGE_MS / 1_000} s fails calls only while it lasts, and counts exactly`, async () => {
     const { group, drivers } = await start(3);
-    const adds = startAdds(drivers, DOOMED_MS);
-    await adds.untilProgress();
+    const calls = startCalls(drivers, DOOMED_MS);
+    await calls.untilProgress();
     await Promise.all(group.servers.map((server) => group.kill(server)));
     await pause(OUTAGE_MS);
     await each(drivers, async (driver) => {
@@ -142,8 +146,8 @@ describe('an outage of all members', () => {
     await each(drivers, async (driver) => {
       expect(await driver.get('unsent', CALL_MS)).toEqual({ value: 0 });
     });
-    await adds.untilProgress();
-    await adds.expectExactCounts();
+    await calls.untilProgress();
+    await calls.expectExactCounts();
   });
 });
 
@@ -177,6 +181,24 @@ describe('a session', () => {
     await expectAdd(drivers, 3);
   });
 
+  it('counts calls of every kind exactly through lost responses and an eviction', async () => {
+    const { group, proxy, url } = await stage.behindProxy();
+    const calls = startCalls(await stage.drivers(url));
+    async function loseSome(meanwhile?: () => Promise<void>): Promise<void> {
+      await calls.untilProgress();
+      proxy.block('toClient');
+      await pause(LOSS_MS);
+      proxy.cut();
+      await meanwhile?.();
+      proxy.restore();
+      await calls.untilProgress();
+    }
+    for (let round = 0; round < budget({ short: 4, long: 40 }); round++) await loseSome();
+    expect(calls.failures()).toEqual([]);
+    await loseSome(() => evictSessions(group.conf));
+    await calls.expectExactCounts();
+  });
+
   it('that is evicted while idle is replaced without an error', async () => {
     const { group, drivers } = await start(1);
     await expectAdd(drivers, 1);
@@ -204,8 +226,8 @@ describe('a new lineage', () => {
     const majority = group.servers.slice(1);
     // As the leader, the survivor has every acknowledged write.
     await makeLeader(group, survivor);
-    const adds = startAdds(drivers);
-    await adds.untilProgress();
+    const calls = startCalls(drivers);
+    await calls.untilProgress();
     await Promise.all(majority.map((server) => group.kill(server)));
     const { peer } = survivor;
     const reset = ['reset_peers', `--peer=${peer}`, `--new-peers=${peer}`, `--conf=${peer}`];
@@ -213,8 +235,8 @@ describe('a new lineage', () => {
       'it is reset',
       async () => (await group.atomic('admin', ...reset)).code === 0,
     );
-    await adds.untilProgress();
-    await adds.expectExactCounts();
+    await calls.untilProgress();
+    await calls.expectExactCounts();
     const recovered = await each(drivers, (driver) => driver.get(driver.name));
 
     await group.kill(survivor);
@@ -340,6 +362,40 @@ describe('a lock', () => {
     });
   });
 
+  it('whose grant is replayed after the expiry is not given to a second holder', async () => {
+    const { group, proxy, url } = await stage.behindProxy();
+    const drivers = await stage.drivers(url);
+    const observer = stage.observer(group.conf);
+    await each(drivers, async (driver) => (await holdLock(driver, TTL_MS)).unlock());
+    proxy.block('toClient');
+    const granted: string[] = [];
+    const late = each(drivers, async (driver) => {
+      const lock = await holdLock(driver, DOOMED_MS);
+      granted.push(driver.name);
+      return lock;
+    });
+    await each(drivers, ({ name }) =>
+      group.until('the grant is in the log', async () => {
+        return (await observer.describe(`lock:${name}`)).kind === 'lock';
+      }),
+    );
+    proxy.cut();
+    const others = await each(drivers, ({ name }) =>
+      observer.lock(`lock:${name}`, { waitMs: PATIENT_MS }),
+    );
+    proxy.restore();
+    await each(drivers, ({ name }) =>
+      group.until('the client waits, or has returned', async () => {
+        return granted.includes(name) || (await observer.describe(`lock:${name}`)).waiterCount > 0;
+      }),
+    );
+    expect(granted).toEqual([]);
+    await Promise.all(others.map((lock) => lock.release()));
+    for (const [at, { fence }] of (await late).entries()) {
+      expect(fence).toBeGreaterThan(others[at]?.fence ?? Infinity);
+    }
+  });
+
   it('that is broken tells its holder, whose unlock leaves the next holder alone', async () => {
     const { group, drivers } = await start(1);
     const observer = stage.observer(group.conf);
@@ -357,30 +413,43 @@ describe('a lock', () => {
   });
 });
 
-describe('a member of 0.6.0', () => {
-  it('is passed over by the new clients, which otherwise name the version they need', async () => {
-    const { server: oldServer } = await buildCommit(VERSION_0_6_0);
+describe('a member of 0.7.0', () => {
+  it('serves calls of every kind through a newer member, and the new clients otherwise name the version they need', async () => {
+    const { server: oldServer } = await buildCommit(VERSION_0_7_0);
     const group = stage.group({
       size: 3,
       programOf: (number) => (number < 2 ? oldServer : programFile('server/main.ts')),
     });
     await group.start();
     await makeLeader(group, group.server(0));
-    await expectAdd(await stage.drivers(`atomicraft://${group.conf}`), 1);
+    const calls = startCalls(await stage.drivers(`atomicraft://${group.conf}`));
+    await calls.untilProgress();
+    group.server(0).child.kill('SIGSTOP');
+    await calls.untilProgress();
+    group.server(0).child.kill('SIGCONT');
+    await group.serving(group.server(0));
+    await makeLeader(group, group.server(1));
+    await group.kill(group.server(1));
+    await calls.untilProgress();
+    group.restart(group.server(1));
+    await group.serving(group.server(1));
+    await calls.expectExactCounts();
+    expect(calls.failures()).toEqual([]);
 
     const oldMembers = group.conf.split(',').slice(0, 2).join(',');
     const observer = stage.observer(group.conf);
     await each(await stage.drivers(`atomicraft://${oldMembers}`), async (driver) => {
       const { name } = driver;
-      const error = { mayBeApplied: false, message: expect.stringContaining('0.7.0') };
-      // The JavaScript client does not use SessionBatch.
-      expect(await driver.add(name)).toMatchObject(name === 'node' ? { value: 2 } : { error });
-      expect(await observer.get(name)).toBe(name === 'node' ? 2n : 1n);
+      const key = `${name}/old`;
+      const error = { mayBeApplied: false, message: expect.stringContaining('0.8.0') };
+      // The JavaScript client does not use SessionCalls.
+      expect(await driver.add(key)).toMatchObject(name === 'node' ? { value: 1 } : { error });
+      expect(await observer.get(key)).toBe(name === 'node' ? 1n : 0n);
     });
   });
 
   it('stops running Go and Python clients if it replaces a newer one, until the next upgrade', async () => {
-    const { server: oldServer } = await buildCommit(VERSION_0_6_0);
+    const { server: oldServer } = await buildCommit(VERSION_0_7_0);
     const newServer = programFile('server/main.ts');
     let program = newServer;
     const group = stage.group({ size: 1, programOf: () => program });
@@ -400,7 +469,7 @@ describe('a member of 0.6.0', () => {
     await each(drivers, (driver) =>
       group.until(`${driver.name} names the version that it needs`, async () => {
         const { error } = await driver.add('refused', { timeoutMs: DOOMED_MS });
-        return (error ?? assert.fail('the add has succeeded')).message.includes('0.7.0');
+        return (error ?? assert.fail('the add has succeeded')).message.includes('0.8.0');
       }),
     );
 

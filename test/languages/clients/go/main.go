@@ -17,18 +17,19 @@ import (
 )
 
 type request struct {
-	ID, Lock                 int64
-	Op, Key, Name, RequestID string
-	Delta, Min, Max          *int64
-	TimeoutMs, TTLMs, WaitMs *int64
+	ID, Lock, Reservation, Amount int64
+	Op, Key, Name, RequestID      string
+	Delta, Min, Max               *int64
+	TimeoutMs, TTLMs, WaitMs      *int64
 }
 
 type reply = map[string]any
 
 var (
-	client *atomicraft.Client
-	locks  sync.Map // By the ID of their request.
-	output sync.Mutex
+	client       *atomicraft.Client
+	locks        sync.Map // By the ID of their request.
+	reservations sync.Map // The same.
+	output       sync.Mutex
 )
 
 func main() {
@@ -101,6 +102,16 @@ func handle(ctx context.Context, r request) (reply, *atomicraft.Lock, error) {
 	case "get":
 		value, err := client.Get(ctx, r.Key)
 		return reply{"value": value}, nil, err
+	case "transaction":
+		adds := []atomicraft.Op{atomicraft.OpAdd(r.Key, 1), atomicraft.OpAdd(r.Key+"/twin", 1)}
+		result, err := client.Transaction(ctx, adds)
+		if err != nil {
+			return nil, nil, err
+		}
+		return reply{"value": result.Results[0].(atomicraft.AddResult).Value}, nil, nil
+	case "reserve", "settle", "release":
+		result, err := handleReservation(ctx, r)
+		return result, nil, err
 	case "lock":
 		lock, err := client.Lock(ctx, r.Name, options...)
 		if errors.Is(err, atomicraft.ErrLockNotGranted) {

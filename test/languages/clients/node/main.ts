@@ -1,29 +1,61 @@
 // The driver of the JavaScript client; ../driver.ts describes the protocol.
+import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
-import { AtomicError, connect, type Lock } from '../../../../client/index.ts';
+import { AtomicError, connect, type Lock, type Reservation } from '../../../../client/index.ts';
 import type { Reply, Request } from '../driver.ts';
 
 const client = connect(process.argv.at(-1) ?? '');
 const locks = new Map<number, Lock>();
+const reservations = new Map<number, Reservation>();
 
 function print(line: object): void {
   console.log(JSON.stringify(line));
 }
 
+async function add(request: Request & { op: 'add' }): Promise<Reply> {
+  const { key, delta, timeoutMs, requestId, min, max } = request;
+  const { value, applied } = await client.add(key, delta, {
+    timeoutMs,
+    ...(requestId !== undefined && { requestId }),
+    ...(min !== undefined && { min }),
+    ...(max !== undefined && { max }),
+  });
+  return { value: Number(value), ...(!applied && { rejected: true }) };
+}
+
+function reservationOf(id: number): Reservation {
+  return reservations.get(id) ?? assert.fail(`there is no reservation ${id}`);
+}
+
 async function execute(id: number, request: Request): Promise<Reply> {
   switch (request.op) {
-    case 'add': {
-      const { key, delta, timeoutMs, requestId, min, max } = request;
-      const { value, applied } = await client.add(key, delta, {
-        timeoutMs,
-        ...(requestId !== undefined && { requestId }),
-        ...(min !== undefined && { min }),
-        ...(max !== undefined && { max }),
-      });
-      return { value: Number(value), ...(!applied && { rejected: true }) };
-    }
+    case 'add':
+      return add(request);
     case 'get':
       return { value: Number(await client.get(request.key, { timeoutMs: request.timeoutMs })) };
+    case 'transaction': {
+      const { key, timeoutMs } = request;
+      const adds = [
+        { type: 'add', key, delta: 1n },
+        { type: 'add', key: `${key}/twin`, delta: 1n },
+      ] as const;
+      const { results } = await client.transaction(adds, { timeoutMs });
+      return { value: Number(results[0].value) };
+    }
+    case 'reserve': {
+      const { key, amount, max, ttlMs } = request;
+      const reservation = await client.reserve([{ key, amount, max }], { ttlMs });
+      reservations.set(id, reservation);
+      return reservation.applied ? {} : { rejected: true };
+    }
+    case 'settle':
+      return (await reservationOf(request.reservation).settle(request.amount))
+        ? {}
+        : { rejected: true };
+    case 'release':
+      await reservationOf(request.reservation).release();
+      reservations.delete(request.reservation);
+      return {};
     case 'lock': {
       const lock = await client.lock(request.name, {
         ttlMs: request.ttlMs,

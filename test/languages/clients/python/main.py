@@ -6,7 +6,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
-from atomicraft import AsyncClient, AtomicError, Client
+from atomicraft import Add, AsyncClient, AtomicError, Client, Hold
 
 THREADS_MAX = 2_048
 
@@ -24,6 +24,7 @@ class Driver:
         self.is_blocking = mode == "blocking"
         self.client = Client(url) if self.is_blocking else AsyncClient(url)
         self.locks = {}
+        self.reservations = {}
         self.tasks = set()
         self.is_closing = False
 
@@ -41,6 +42,10 @@ class Driver:
         if await self.call(lock.wait_lost) and not self.is_closing:
             write({"lost": number})
 
+    async def reserve(self, request):
+        holds = [Hold(request["key"], request["amount"], max=request["max"])]
+        return await self.call(self.client.reserve, holds, ttl=time_of(request, "ttlMs"))
+
     async def result_of(self, request):
         client, timeout = self.client, time_of(request, "timeoutMs")
         match request["op"]:
@@ -51,6 +56,20 @@ class Driver:
                 return {"value": result.value} | ({} if result.applied else {"rejected": True})
             case "get":
                 return {"value": await self.call(client.get, request["key"], timeout=timeout)}
+            case "transaction":
+                adds = [Add(request["key"]), Add(request["key"] + "/twin")]
+                result = await self.call(client.transaction, adds, timeout=timeout)
+                return {"value": result.results[0].value}
+            case "reserve":
+                reservation = await self.reserve(request)
+                self.reservations[request["id"]] = reservation
+                return {} if reservation.applied else {"rejected": True}
+            case "settle":
+                settle = self.reservations[request["reservation"]].settle
+                return {} if await self.call(settle, request["amount"]) else {"rejected": True}
+            case "release":
+                await self.call(self.reservations.pop(request["reservation"]).release)
+                return {}
             case "lock":
                 options = {"ttl": time_of(request, "ttlMs")} if "ttlMs" in request else {}
                 lock = client.lock(request["name"], wait=time_of(request, "waitMs"), **options)

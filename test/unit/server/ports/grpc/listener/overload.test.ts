@@ -23,7 +23,7 @@ import { systemClock } from '../../../../../../server/raft/clock/clock.ts';
 
 /** Longer than a turn. */
 const REQUEST_MS = 25;
-const EXEMPT = ['extend', 'settle', 'unlock'];
+const EXEMPT = ['extend', 'settle', 'unlock', 'sessionFollowUps', 'registerSession'];
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const methodOf = (name: string): MethodDefinition<string, string> => ({
