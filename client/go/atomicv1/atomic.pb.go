@@ -199,7 +199,7 @@ func (x OperationBatch_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OperationBatch_Kind.Descriptor instead.
 func (OperationBatch_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 0}
 }
 
 type OutcomeDetail_Outcome int32
@@ -251,7 +251,7 @@ func (x OutcomeDetail_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeDetail_Outcome.Descriptor instead.
 func (OutcomeDetail_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58, 0}
 }
 
 // Makes a write exactly-once: a retry with the same sequence number returns the stored result.
@@ -2948,6 +2948,612 @@ func (x *SessionBatchResponse) GetResults() []*OperationResult {
 	return nil
 }
 
+type SessionCallsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The 1 to 128 calls, which run in any order. Together they use at most 1,024 sequence numbers,
+	// counting those that reads would use, and the message has at most 128 KiB.
+	Calls []*SessionCall `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	// The ID that RegisterSession returned. Required unless all calls only read.
+	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// As in `WriteId`. It must not be above the `sequence` of a call that writes.
+	LowestPending uint64 `protobuf:"varint,3,opt,name=lowest_pending,json=lowestPending,proto3" json:"lowest_pending,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionCallsRequest) Reset() {
+	*x = SessionCallsRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionCallsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionCallsRequest) ProtoMessage() {}
+
+func (x *SessionCallsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionCallsRequest.ProtoReflect.Descriptor instead.
+func (*SessionCallsRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *SessionCallsRequest) GetCalls() []*SessionCall {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+func (x *SessionCallsRequest) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
+func (x *SessionCallsRequest) GetLowestPending() uint64 {
+	if x != nil {
+		return x.LowestPending
+	}
+	return 0
+}
+
+type SessionCallsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One result for each call, in order.
+	Results       []*SessionCallResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionCallsResponse) Reset() {
+	*x = SessionCallsResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionCallsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionCallsResponse) ProtoMessage() {}
+
+func (x *SessionCallsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionCallsResponse.ProtoReflect.Descriptor instead.
+func (*SessionCallsResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *SessionCallsResponse) GetResults() []*SessionCallResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+type SessionFollowUpsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in `SessionCallsRequest`.
+	Calls []*SessionCall `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	// Required. The ID that RegisterSession returned.
+	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// As in `SessionCallsRequest`.
+	LowestPending uint64 `protobuf:"varint,3,opt,name=lowest_pending,json=lowestPending,proto3" json:"lowest_pending,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionFollowUpsRequest) Reset() {
+	*x = SessionFollowUpsRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionFollowUpsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionFollowUpsRequest) ProtoMessage() {}
+
+func (x *SessionFollowUpsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionFollowUpsRequest.ProtoReflect.Descriptor instead.
+func (*SessionFollowUpsRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *SessionFollowUpsRequest) GetCalls() []*SessionCall {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+func (x *SessionFollowUpsRequest) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
+func (x *SessionFollowUpsRequest) GetLowestPending() uint64 {
+	if x != nil {
+		return x.LowestPending
+	}
+	return 0
+}
+
+type SessionFollowUpsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One result for each call, in order.
+	Results       []*SessionCallResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionFollowUpsResponse) Reset() {
+	*x = SessionFollowUpsResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionFollowUpsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionFollowUpsResponse) ProtoMessage() {}
+
+func (x *SessionFollowUpsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionFollowUpsResponse.ProtoReflect.Descriptor instead.
+func (*SessionFollowUpsResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *SessionFollowUpsResponse) GetResults() []*SessionCallResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+// One batch of the log. Resend it unchanged and with the same `sequence`, alone or with any other
+// calls of its session. If it was executed, the resend returns the stored result, and changes nothing.
+// A resent `lock`, `reserve` or `extend` thus does not restart the TTL: count it from the first attempt.
+type SessionCall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first of the call's sequence numbers; see `WriteId`. Each kind of call says how many it uses,
+	// even if it is malformed. 0 is only for a `batch` or `transaction` of gets without a request ID.
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// Types that are valid to be assigned to Request:
+	//
+	//	*SessionCall_Batch
+	//	*SessionCall_Transaction
+	//	*SessionCall_Reserve
+	//	*SessionCall_Settle
+	//	*SessionCall_Extend
+	//	*SessionCall_Lock
+	//	*SessionCall_Unlock
+	Request       isSessionCall_Request `protobuf_oneof:"request"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionCall) Reset() {
+	*x = SessionCall{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionCall) ProtoMessage() {}
+
+func (x *SessionCall) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionCall.ProtoReflect.Descriptor instead.
+func (*SessionCall) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *SessionCall) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *SessionCall) GetRequest() isSessionCall_Request {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *SessionCall) GetBatch() *BatchRequest {
+	if x != nil {
+		if x, ok := x.Request.(*SessionCall_Batch); ok {
+			return x.Batch
+		}
+	}
+	return nil
+}
+
+func (x *SessionCall) GetTransaction() *TransactionRequest {
+	if x != nil {
+		if x, ok := x.Request.(*SessionCall_Transaction); ok {
+			return x.Transaction
+		}
+	}
+	return nil
+}
+
+func (x *SessionCall) GetReserve() *ReserveRequest {
+	if x != nil {
+		if x, ok := x.Request.(*SessionCall_Reserve); ok {
+			return x.Reserve
+		}
+	}
+	return nil
+}
+
+func (x *SessionCall) GetSettle() *SettleRequest {
+	if x != nil {
+		if x, ok := x.Request.(*SessionCall_Settle); ok {
+			return x.Settle
+		}
+	}
+	return nil
+}
+
+func (x *SessionCall) GetExtend() *ExtendRequest {
+	if x != nil {
+		if x, ok := x.Request.(*SessionCall_Extend); ok {
+			return x.Extend
+		}
+	}
+	return nil
+}
+
+func (x *SessionCall) GetLock() *LockRequest {
+	if x != nil {
+		if x, ok := x.Request.(*SessionCall_Lock); ok {
+			return x.Lock
+		}
+	}
+	return nil
+}
+
+func (x *SessionCall) GetUnlock() *UnlockRequest {
+	if x != nil {
+		if x, ok := x.Request.(*SessionCall_Unlock); ok {
+			return x.Unlock
+		}
+	}
+	return nil
+}
+
+type isSessionCall_Request interface {
+	isSessionCall_Request()
+}
+
+type SessionCall_Batch struct {
+	// One number for each operation. A malformed operation fails alone. To send a single write with a
+	// request ID, make it the only operation, and set the `request_id` of the batch.
+	Batch *BatchRequest `protobuf:"bytes,2,opt,name=batch,proto3,oneof"`
+}
+
+type SessionCall_Transaction struct {
+	// One number for each operation.
+	Transaction *TransactionRequest `protobuf:"bytes,3,opt,name=transaction,proto3,oneof"`
+}
+
+type SessionCall_Reserve struct {
+	// One number, and one more for each hold.
+	Reserve *ReserveRequest `protobuf:"bytes,4,opt,name=reserve,proto3,oneof"`
+}
+
+type SessionCall_Settle struct {
+	// One number, and one more for each amount.
+	Settle *SettleRequest `protobuf:"bytes,5,opt,name=settle,proto3,oneof"`
+}
+
+type SessionCall_Extend struct {
+	// One number.
+	Extend *ExtendRequest `protobuf:"bytes,6,opt,name=extend,proto3,oneof"`
+}
+
+type SessionCall_Lock struct {
+	// Two numbers. It tries once, so `wait` must be absent. To wait after a denial, call Lock with the
+	// same token.
+	Lock *LockRequest `protobuf:"bytes,7,opt,name=lock,proto3,oneof"`
+}
+
+type SessionCall_Unlock struct {
+	// Two numbers.
+	Unlock *UnlockRequest `protobuf:"bytes,8,opt,name=unlock,proto3,oneof"`
+}
+
+func (*SessionCall_Batch) isSessionCall_Request() {}
+
+func (*SessionCall_Transaction) isSessionCall_Request() {}
+
+func (*SessionCall_Reserve) isSessionCall_Request() {}
+
+func (*SessionCall_Settle) isSessionCall_Request() {}
+
+func (*SessionCall_Extend) isSessionCall_Request() {}
+
+func (*SessionCall_Lock) isSessionCall_Request() {}
+
+func (*SessionCall_Unlock) isSessionCall_Request() {}
+
+type SessionCallResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Response:
+	//
+	//	*SessionCallResult_Batch
+	//	*SessionCallResult_Transaction
+	//	*SessionCallResult_Reserve
+	//	*SessionCallResult_Settle
+	//	*SessionCallResult_Extend
+	//	*SessionCallResult_Lock
+	//	*SessionCallResult_Unlock
+	//	*SessionCallResult_Rejection
+	//	*SessionCallResult_Failure
+	Response      isSessionCallResult_Response `protobuf_oneof:"response"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionCallResult) Reset() {
+	*x = SessionCallResult{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionCallResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionCallResult) ProtoMessage() {}
+
+func (x *SessionCallResult) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionCallResult.ProtoReflect.Descriptor instead.
+func (*SessionCallResult) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *SessionCallResult) GetResponse() isSessionCallResult_Response {
+	if x != nil {
+		return x.Response
+	}
+	return nil
+}
+
+func (x *SessionCallResult) GetBatch() *BatchResponse {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_Batch); ok {
+			return x.Batch
+		}
+	}
+	return nil
+}
+
+func (x *SessionCallResult) GetTransaction() *TransactionResponse {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_Transaction); ok {
+			return x.Transaction
+		}
+	}
+	return nil
+}
+
+func (x *SessionCallResult) GetReserve() *ReserveResponse {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_Reserve); ok {
+			return x.Reserve
+		}
+	}
+	return nil
+}
+
+func (x *SessionCallResult) GetSettle() *SettleResponse {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_Settle); ok {
+			return x.Settle
+		}
+	}
+	return nil
+}
+
+func (x *SessionCallResult) GetExtend() *ExtendResponse {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_Extend); ok {
+			return x.Extend
+		}
+	}
+	return nil
+}
+
+func (x *SessionCallResult) GetLock() *LockResponse {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_Lock); ok {
+			return x.Lock
+		}
+	}
+	return nil
+}
+
+func (x *SessionCallResult) GetUnlock() *UnlockResponse {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_Unlock); ok {
+			return x.Unlock
+		}
+	}
+	return nil
+}
+
+func (x *SessionCallResult) GetRejection() *OutcomeDetail {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_Rejection); ok {
+			return x.Rejection
+		}
+	}
+	return nil
+}
+
+func (x *SessionCallResult) GetFailure() *OutcomeDetail {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_Failure); ok {
+			return x.Failure
+		}
+	}
+	return nil
+}
+
+type isSessionCallResult_Response interface {
+	isSessionCallResult_Response()
+}
+
+type SessionCallResult_Batch struct {
+	// The result of a `batch` call.
+	Batch *BatchResponse `protobuf:"bytes,1,opt,name=batch,proto3,oneof"`
+}
+
+type SessionCallResult_Transaction struct {
+	// The result of a `transaction` call.
+	Transaction *TransactionResponse `protobuf:"bytes,2,opt,name=transaction,proto3,oneof"`
+}
+
+type SessionCallResult_Reserve struct {
+	// The result of a `reserve` call.
+	Reserve *ReserveResponse `protobuf:"bytes,3,opt,name=reserve,proto3,oneof"`
+}
+
+type SessionCallResult_Settle struct {
+	// The result of a `settle` call.
+	Settle *SettleResponse `protobuf:"bytes,4,opt,name=settle,proto3,oneof"`
+}
+
+type SessionCallResult_Extend struct {
+	// The result of an `extend` call.
+	Extend *ExtendResponse `protobuf:"bytes,5,opt,name=extend,proto3,oneof"`
+}
+
+type SessionCallResult_Lock struct {
+	// The result of a `lock` call.
+	Lock *LockResponse `protobuf:"bytes,6,opt,name=lock,proto3,oneof"`
+}
+
+type SessionCallResult_Unlock struct {
+	// The result of an `unlock` call.
+	Unlock *UnlockResponse `protobuf:"bytes,7,opt,name=unlock,proto3,oneof"`
+}
+
+type SessionCallResult_Rejection struct {
+	// The final result of a call that is malformed, or that the group has executed and rejected, for
+	// example because its memory is full. No attempt with these numbers has changed anything.
+	Rejection *OutcomeDetail `protobuf:"bytes,8,opt,name=rejection,proto3,oneof"`
+}
+
+type SessionCallResult_Failure struct {
+	// This attempt has failed, as it could have failed as a gRPC call of its own. It says nothing
+	// about earlier attempts.
+	Failure *OutcomeDetail `protobuf:"bytes,9,opt,name=failure,proto3,oneof"`
+}
+
+func (*SessionCallResult_Batch) isSessionCallResult_Response() {}
+
+func (*SessionCallResult_Transaction) isSessionCallResult_Response() {}
+
+func (*SessionCallResult_Reserve) isSessionCallResult_Response() {}
+
+func (*SessionCallResult_Settle) isSessionCallResult_Response() {}
+
+func (*SessionCallResult_Extend) isSessionCallResult_Response() {}
+
+func (*SessionCallResult_Lock) isSessionCallResult_Response() {}
+
+func (*SessionCallResult_Unlock) isSessionCallResult_Response() {}
+
+func (*SessionCallResult_Rejection) isSessionCallResult_Response() {}
+
+func (*SessionCallResult_Failure) isSessionCallResult_Response() {}
+
 type BatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One result or failure for each operation, in order.
@@ -2958,7 +3564,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2970,7 +3576,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2983,7 +3589,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{36}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *BatchResponse) GetResults() []*OperationResult {
@@ -3010,7 +3616,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3022,7 +3628,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3035,7 +3641,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{37}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -3081,7 +3687,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3093,7 +3699,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3106,7 +3712,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{38}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListResponse) GetCounters() []*Counter {
@@ -3160,7 +3766,7 @@ type MemoryUsage struct {
 
 func (x *MemoryUsage) Reset() {
 	*x = MemoryUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3172,7 +3778,7 @@ func (x *MemoryUsage) String() string {
 func (*MemoryUsage) ProtoMessage() {}
 
 func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3185,7 +3791,7 @@ func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUsage.ProtoReflect.Descriptor instead.
 func (*MemoryUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{39}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MemoryUsage) GetKeys() uint64 {
@@ -3274,14 +3880,17 @@ type Counter struct {
 	// The key's database on the Redis protocol port, from 0 to 15. Set only with `with_usage`.
 	Database *uint32 `protobuf:"varint,6,opt,name=database,proto3,oneof" json:"database,omitempty"`
 	// The bytes that the key counts towards the memory budget. Set only with `with_usage`.
-	Bytes         *uint32 `protobuf:"varint,7,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
+	Bytes *uint32 `protobuf:"varint,7,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
+	// Whether reservations may hold a part of `value`, which Describe then reports. Set for every
+	// counter, except by a member before version 0.8.0.
+	HasHolds      *bool `protobuf:"varint,8,opt,name=has_holds,json=hasHolds,proto3,oneof" json:"has_holds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Counter) Reset() {
 	*x = Counter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3293,7 +3902,7 @@ func (x *Counter) String() string {
 func (*Counter) ProtoMessage() {}
 
 func (x *Counter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3306,7 +3915,7 @@ func (x *Counter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counter.ProtoReflect.Descriptor instead.
 func (*Counter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{40}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Counter) GetName() string {
@@ -3358,6 +3967,13 @@ func (x *Counter) GetBytes() uint32 {
 	return 0
 }
 
+func (x *Counter) GetHasHolds() bool {
+	if x != nil && x.HasHolds != nil {
+		return *x.HasHolds
+	}
+	return false
+}
+
 type DescribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key as a number. Set either `id` or `name`.
@@ -3372,7 +3988,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3384,7 +4000,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3397,7 +4013,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{41}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DescribeRequest) GetId() int64 {
@@ -3460,7 +4076,7 @@ type DescribeResponse struct {
 
 func (x *DescribeResponse) Reset() {
 	*x = DescribeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3472,7 +4088,7 @@ func (x *DescribeResponse) String() string {
 func (*DescribeResponse) ProtoMessage() {}
 
 func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3485,7 +4101,7 @@ func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DescribeResponse) GetKind() string {
@@ -3594,7 +4210,7 @@ type RegisterSessionRequest struct {
 
 func (x *RegisterSessionRequest) Reset() {
 	*x = RegisterSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3606,7 +4222,7 @@ func (x *RegisterSessionRequest) String() string {
 func (*RegisterSessionRequest) ProtoMessage() {}
 
 func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3619,7 +4235,7 @@ func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionRequest.ProtoReflect.Descriptor instead.
 func (*RegisterSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
 }
 
 type RegisterSessionResponse struct {
@@ -3632,7 +4248,7 @@ type RegisterSessionResponse struct {
 
 func (x *RegisterSessionResponse) Reset() {
 	*x = RegisterSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +4260,7 @@ func (x *RegisterSessionResponse) String() string {
 func (*RegisterSessionResponse) ProtoMessage() {}
 
 func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3657,7 +4273,7 @@ func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionResponse.ProtoReflect.Descriptor instead.
 func (*RegisterSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RegisterSessionResponse) GetSessionId() uint64 {
@@ -3677,7 +4293,7 @@ type CloseSessionRequest struct {
 
 func (x *CloseSessionRequest) Reset() {
 	*x = CloseSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3689,7 +4305,7 @@ func (x *CloseSessionRequest) String() string {
 func (*CloseSessionRequest) ProtoMessage() {}
 
 func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3702,7 +4318,7 @@ func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionRequest.ProtoReflect.Descriptor instead.
 func (*CloseSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CloseSessionRequest) GetSessionId() uint64 {
@@ -3720,7 +4336,7 @@ type CloseSessionResponse struct {
 
 func (x *CloseSessionResponse) Reset() {
 	*x = CloseSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3732,7 +4348,7 @@ func (x *CloseSessionResponse) String() string {
 func (*CloseSessionResponse) ProtoMessage() {}
 
 func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3745,7 +4361,7 @@ func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionResponse.ProtoReflect.Descriptor instead.
 func (*CloseSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
 }
 
 type SessionRequest struct {
@@ -3764,7 +4380,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3776,7 +4392,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3789,7 +4405,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SessionRequest) GetBatches() []*OperationBatch {
@@ -3835,7 +4451,7 @@ type FollowerEvidence struct {
 
 func (x *FollowerEvidence) Reset() {
 	*x = FollowerEvidence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3847,7 +4463,7 @@ func (x *FollowerEvidence) String() string {
 func (*FollowerEvidence) ProtoMessage() {}
 
 func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3860,7 +4476,7 @@ func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerEvidence.ProtoReflect.Descriptor instead.
 func (*FollowerEvidence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *FollowerEvidence) GetTerm() uint64 {
@@ -3936,7 +4552,7 @@ type OperationBatch struct {
 
 func (x *OperationBatch) Reset() {
 	*x = OperationBatch{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4564,7 @@ func (x *OperationBatch) String() string {
 func (*OperationBatch) ProtoMessage() {}
 
 func (x *OperationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4577,7 @@ func (x *OperationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch.ProtoReflect.Descriptor instead.
 func (*OperationBatch) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *OperationBatch) GetNumber() uint32 {
@@ -4105,7 +4721,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4117,7 +4733,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4130,7 +4746,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SessionResponse) GetResults() []*BatchResult {
@@ -4190,7 +4806,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4202,7 +4818,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4215,7 +4831,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *BatchResult) GetNumber() uint32 {
@@ -4324,7 +4940,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4336,7 +4952,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4349,7 +4965,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *OutcomeDetail) GetOutcome() OutcomeDetail_Outcome {
@@ -4399,7 +5015,7 @@ type GetStateHashRequest struct {
 
 func (x *GetStateHashRequest) Reset() {
 	*x = GetStateHashRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4411,7 +5027,7 @@ func (x *GetStateHashRequest) String() string {
 func (*GetStateHashRequest) ProtoMessage() {}
 
 func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4424,7 +5040,7 @@ func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashRequest.ProtoReflect.Descriptor instead.
 func (*GetStateHashRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GetStateHashRequest) GetGroup() string {
@@ -4455,7 +5071,7 @@ type GetStateHashResponse struct {
 
 func (x *GetStateHashResponse) Reset() {
 	*x = GetStateHashResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4467,7 +5083,7 @@ func (x *GetStateHashResponse) String() string {
 func (*GetStateHashResponse) ProtoMessage() {}
 
 func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4480,7 +5096,7 @@ func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashResponse.ProtoReflect.Descriptor instead.
 func (*GetStateHashResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetStateHashResponse) GetFound() bool {
@@ -4516,7 +5132,7 @@ type GetDesiredSettingsRequest struct {
 
 func (x *GetDesiredSettingsRequest) Reset() {
 	*x = GetDesiredSettingsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4528,7 +5144,7 @@ func (x *GetDesiredSettingsRequest) String() string {
 func (*GetDesiredSettingsRequest) ProtoMessage() {}
 
 func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4541,7 +5157,7 @@ func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GetDesiredSettingsRequest) GetGroup() string {
@@ -4578,7 +5194,7 @@ type GetDesiredSettingsResponse struct {
 
 func (x *GetDesiredSettingsResponse) Reset() {
 	*x = GetDesiredSettingsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4590,7 +5206,7 @@ func (x *GetDesiredSettingsResponse) String() string {
 func (*GetDesiredSettingsResponse) ProtoMessage() {}
 
 func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4603,7 +5219,7 @@ func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GetDesiredSettingsResponse) GetMemoryBudgetBytes() uint64 {
@@ -4658,7 +5274,7 @@ type GetContinuityRequest struct {
 
 func (x *GetContinuityRequest) Reset() {
 	*x = GetContinuityRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4670,7 +5286,7 @@ func (x *GetContinuityRequest) String() string {
 func (*GetContinuityRequest) ProtoMessage() {}
 
 func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4683,7 +5299,7 @@ func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityRequest.ProtoReflect.Descriptor instead.
 func (*GetContinuityRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *GetContinuityRequest) GetGroup() string {
@@ -4712,7 +5328,7 @@ type GetContinuityResponse struct {
 
 func (x *GetContinuityResponse) Reset() {
 	*x = GetContinuityResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4724,7 +5340,7 @@ func (x *GetContinuityResponse) String() string {
 func (*GetContinuityResponse) ProtoMessage() {}
 
 func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4737,7 +5353,7 @@ func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityResponse.ProtoReflect.Descriptor instead.
 func (*GetContinuityResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GetContinuityResponse) GetTerm() uint64 {
@@ -4785,7 +5401,7 @@ type ListKeyspacesRequest struct {
 
 func (x *ListKeyspacesRequest) Reset() {
 	*x = ListKeyspacesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4797,7 +5413,7 @@ func (x *ListKeyspacesRequest) String() string {
 func (*ListKeyspacesRequest) ProtoMessage() {}
 
 func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4810,7 +5426,7 @@ func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListKeyspacesRequest) GetGroup() string {
@@ -4830,7 +5446,7 @@ type ListKeyspacesResponse struct {
 
 func (x *ListKeyspacesResponse) Reset() {
 	*x = ListKeyspacesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +5458,7 @@ func (x *ListKeyspacesResponse) String() string {
 func (*ListKeyspacesResponse) ProtoMessage() {}
 
 func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +5471,7 @@ func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListKeyspacesResponse) GetKeyspaces() []*KeyspaceUsage {
@@ -4885,7 +5501,7 @@ type KeyspaceUsage struct {
 
 func (x *KeyspaceUsage) Reset() {
 	*x = KeyspaceUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +5513,7 @@ func (x *KeyspaceUsage) String() string {
 func (*KeyspaceUsage) ProtoMessage() {}
 
 func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +5526,7 @@ func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceUsage.ProtoReflect.Descriptor instead.
 func (*KeyspaceUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *KeyspaceUsage) GetName() string {
@@ -4960,7 +5576,7 @@ type DeleteKeyspaceRequest struct {
 
 func (x *DeleteKeyspaceRequest) Reset() {
 	*x = DeleteKeyspaceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4972,7 +5588,7 @@ func (x *DeleteKeyspaceRequest) String() string {
 func (*DeleteKeyspaceRequest) ProtoMessage() {}
 
 func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4985,7 +5601,7 @@ func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DeleteKeyspaceRequest) GetGroup() string {
@@ -5012,7 +5628,7 @@ type DeleteKeyspaceResponse struct {
 
 func (x *DeleteKeyspaceResponse) Reset() {
 	*x = DeleteKeyspaceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5024,7 +5640,7 @@ func (x *DeleteKeyspaceResponse) String() string {
 func (*DeleteKeyspaceResponse) ProtoMessage() {}
 
 func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5037,7 +5653,7 @@ func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DeleteKeyspaceResponse) GetExisted() bool {
@@ -5062,7 +5678,7 @@ type SequenceRule struct {
 
 func (x *SequenceRule) Reset() {
 	*x = SequenceRule{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5690,7 @@ func (x *SequenceRule) String() string {
 func (*SequenceRule) ProtoMessage() {}
 
 func (x *SequenceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5703,7 @@ func (x *SequenceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceRule.ProtoReflect.Descriptor instead.
 func (*SequenceRule) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SequenceRule) GetKeyspace() string {
@@ -5143,7 +5759,7 @@ type SequenceStatus struct {
 
 func (x *SequenceStatus) Reset() {
 	*x = SequenceStatus{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5155,7 +5771,7 @@ func (x *SequenceStatus) String() string {
 func (*SequenceStatus) ProtoMessage() {}
 
 func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5168,7 +5784,7 @@ func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceStatus.ProtoReflect.Descriptor instead.
 func (*SequenceStatus) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SequenceStatus) GetKeyspace() string {
@@ -5251,7 +5867,7 @@ type ListSequencesRequest struct {
 
 func (x *ListSequencesRequest) Reset() {
 	*x = ListSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5263,7 +5879,7 @@ func (x *ListSequencesRequest) String() string {
 func (*ListSequencesRequest) ProtoMessage() {}
 
 func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5276,7 +5892,7 @@ func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesRequest.ProtoReflect.Descriptor instead.
 func (*ListSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListSequencesRequest) GetGroup() string {
@@ -5296,7 +5912,7 @@ type ListSequencesResponse struct {
 
 func (x *ListSequencesResponse) Reset() {
 	*x = ListSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5308,7 +5924,7 @@ func (x *ListSequencesResponse) String() string {
 func (*ListSequencesResponse) ProtoMessage() {}
 
 func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5321,7 +5937,7 @@ func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesResponse.ProtoReflect.Descriptor instead.
 func (*ListSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListSequencesResponse) GetSequences() []*SequenceStatus {
@@ -5353,7 +5969,7 @@ type GrantRangeRequest struct {
 
 func (x *GrantRangeRequest) Reset() {
 	*x = GrantRangeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5365,7 +5981,7 @@ func (x *GrantRangeRequest) String() string {
 func (*GrantRangeRequest) ProtoMessage() {}
 
 func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5378,7 +5994,7 @@ func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeRequest.ProtoReflect.Descriptor instead.
 func (*GrantRangeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *GrantRangeRequest) GetGroup() string {
@@ -5440,7 +6056,7 @@ type GrantRangeResponse struct {
 
 func (x *GrantRangeResponse) Reset() {
 	*x = GrantRangeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5452,7 +6068,7 @@ func (x *GrantRangeResponse) String() string {
 func (*GrantRangeResponse) ProtoMessage() {}
 
 func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5465,7 +6081,7 @@ func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeResponse.ProtoReflect.Descriptor instead.
 func (*GrantRangeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *GrantRangeResponse) GetApplied() bool {
@@ -5485,7 +6101,7 @@ type CloseSequencesRequest struct {
 
 func (x *CloseSequencesRequest) Reset() {
 	*x = CloseSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5497,7 +6113,7 @@ func (x *CloseSequencesRequest) String() string {
 func (*CloseSequencesRequest) ProtoMessage() {}
 
 func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5510,7 +6126,7 @@ func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesRequest.ProtoReflect.Descriptor instead.
 func (*CloseSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *CloseSequencesRequest) GetGroup() string {
@@ -5528,7 +6144,7 @@ type CloseSequencesResponse struct {
 
 func (x *CloseSequencesResponse) Reset() {
 	*x = CloseSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5540,7 +6156,7 @@ func (x *CloseSequencesResponse) String() string {
 func (*CloseSequencesResponse) ProtoMessage() {}
 
 func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5553,7 +6169,7 @@ func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesResponse.ProtoReflect.Descriptor instead.
 func (*CloseSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
 }
 
 type DeleteSequenceRequest struct {
@@ -5572,7 +6188,7 @@ type DeleteSequenceRequest struct {
 
 func (x *DeleteSequenceRequest) Reset() {
 	*x = DeleteSequenceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5584,7 +6200,7 @@ func (x *DeleteSequenceRequest) String() string {
 func (*DeleteSequenceRequest) ProtoMessage() {}
 
 func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5597,7 +6213,7 @@ func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DeleteSequenceRequest) GetGroup() string {
@@ -5638,7 +6254,7 @@ type DeleteSequenceResponse struct {
 
 func (x *DeleteSequenceResponse) Reset() {
 	*x = DeleteSequenceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5650,7 +6266,7 @@ func (x *DeleteSequenceResponse) String() string {
 func (*DeleteSequenceResponse) ProtoMessage() {}
 
 func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5663,7 +6279,7 @@ func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DeleteSequenceResponse) GetExisted() bool {
@@ -5689,7 +6305,7 @@ type SetSequencesRequest struct {
 
 func (x *SetSequencesRequest) Reset() {
 	*x = SetSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5701,7 +6317,7 @@ func (x *SetSequencesRequest) String() string {
 func (*SetSequencesRequest) ProtoMessage() {}
 
 func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5714,7 +6330,7 @@ func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesRequest.ProtoReflect.Descriptor instead.
 func (*SetSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SetSequencesRequest) GetGroup() string {
@@ -5757,7 +6373,7 @@ type SequenceValue struct {
 
 func (x *SequenceValue) Reset() {
 	*x = SequenceValue{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +6385,7 @@ func (x *SequenceValue) String() string {
 func (*SequenceValue) ProtoMessage() {}
 
 func (x *SequenceValue) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +6398,7 @@ func (x *SequenceValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceValue.ProtoReflect.Descriptor instead.
 func (*SequenceValue) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SequenceValue) GetKey() string {
@@ -5809,7 +6425,7 @@ type SetSequencesResponse struct {
 
 func (x *SetSequencesResponse) Reset() {
 	*x = SetSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5821,7 +6437,7 @@ func (x *SetSequencesResponse) String() string {
 func (*SetSequencesResponse) ProtoMessage() {}
 
 func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5834,7 +6450,7 @@ func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesResponse.ProtoReflect.Descriptor instead.
 func (*SetSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SetSequencesResponse) GetResults() []*SetSequenceResult {
@@ -5857,7 +6473,7 @@ type SetSequenceResult struct {
 
 func (x *SetSequenceResult) Reset() {
 	*x = SetSequenceResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5869,7 +6485,7 @@ func (x *SetSequenceResult) String() string {
 func (*SetSequenceResult) ProtoMessage() {}
 
 func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5882,7 +6498,7 @@ func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequenceResult.ProtoReflect.Descriptor instead.
 func (*SetSequenceResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetSequenceResult) GetOutcome() string {
@@ -5915,7 +6531,7 @@ type PrepareReopeningRequest struct {
 
 func (x *PrepareReopeningRequest) Reset() {
 	*x = PrepareReopeningRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5927,7 +6543,7 @@ func (x *PrepareReopeningRequest) String() string {
 func (*PrepareReopeningRequest) ProtoMessage() {}
 
 func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5940,7 +6556,7 @@ func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PrepareReopeningRequest) GetGroup() string {
@@ -5986,7 +6602,7 @@ type CounterRaise struct {
 
 func (x *CounterRaise) Reset() {
 	*x = CounterRaise{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5998,7 +6614,7 @@ func (x *CounterRaise) String() string {
 func (*CounterRaise) ProtoMessage() {}
 
 func (x *CounterRaise) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6011,7 +6627,7 @@ func (x *CounterRaise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterRaise.ProtoReflect.Descriptor instead.
 func (*CounterRaise) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CounterRaise) GetKeyspace() string {
@@ -6043,7 +6659,7 @@ type PrepareReopeningResponse struct {
 
 func (x *PrepareReopeningResponse) Reset() {
 	*x = PrepareReopeningResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6055,7 +6671,7 @@ func (x *PrepareReopeningResponse) String() string {
 func (*PrepareReopeningResponse) ProtoMessage() {}
 
 func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6068,7 +6684,7 @@ func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{86}
 }
 
 type StageBackupRequest struct {
@@ -6087,7 +6703,7 @@ type StageBackupRequest struct {
 
 func (x *StageBackupRequest) Reset() {
 	*x = StageBackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6099,7 +6715,7 @@ func (x *StageBackupRequest) String() string {
 func (*StageBackupRequest) ProtoMessage() {}
 
 func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6112,7 +6728,7 @@ func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupRequest.ProtoReflect.Descriptor instead.
 func (*StageBackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *StageBackupRequest) GetGroup() string {
@@ -6151,7 +6767,7 @@ type StageBackupResponse struct {
 
 func (x *StageBackupResponse) Reset() {
 	*x = StageBackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6163,7 +6779,7 @@ func (x *StageBackupResponse) String() string {
 func (*StageBackupResponse) ProtoMessage() {}
 
 func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6176,7 +6792,7 @@ func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupResponse.ProtoReflect.Descriptor instead.
 func (*StageBackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{88}
 }
 
 type BackupRequest struct {
@@ -6191,7 +6807,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6203,7 +6819,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6216,7 +6832,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *BackupRequest) GetGroup() string {
@@ -6268,7 +6884,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6280,7 +6896,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6293,7 +6909,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *BackupResponse) GetFile() string {
@@ -6394,7 +7010,7 @@ type BackupElection struct {
 
 func (x *BackupElection) Reset() {
 	*x = BackupElection{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6406,7 +7022,7 @@ func (x *BackupElection) String() string {
 func (*BackupElection) ProtoMessage() {}
 
 func (x *BackupElection) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6419,7 +7035,7 @@ func (x *BackupElection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupElection.ProtoReflect.Descriptor instead.
 func (*BackupElection) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *BackupElection) GetTerm() int64 {
@@ -6456,7 +7072,7 @@ type Reservation_HeldAmount struct {
 
 func (x *Reservation_HeldAmount) Reset() {
 	*x = Reservation_HeldAmount{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6468,7 +7084,7 @@ func (x *Reservation_HeldAmount) String() string {
 func (*Reservation_HeldAmount) ProtoMessage() {}
 
 func (x *Reservation_HeldAmount) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6510,7 +7126,7 @@ type DescribeResponse_Field struct {
 
 func (x *DescribeResponse_Field) Reset() {
 	*x = DescribeResponse_Field{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6522,7 +7138,7 @@ func (x *DescribeResponse_Field) String() string {
 func (*DescribeResponse_Field) ProtoMessage() {}
 
 func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6535,7 +7151,7 @@ func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Field.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Field) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 0}
 }
 
 func (x *DescribeResponse_Field) GetName() []byte {
@@ -6568,7 +7184,7 @@ type DescribeResponse_Rate struct {
 
 func (x *DescribeResponse_Rate) Reset() {
 	*x = DescribeResponse_Rate{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6580,7 +7196,7 @@ func (x *DescribeResponse_Rate) String() string {
 func (*DescribeResponse_Rate) ProtoMessage() {}
 
 func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6593,7 +7209,7 @@ func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Rate.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Rate) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 1}
 }
 
 func (x *DescribeResponse_Rate) GetUsedTokens() int64 {
@@ -6634,7 +7250,7 @@ type DescribeResponse_Sequence struct {
 
 func (x *DescribeResponse_Sequence) Reset() {
 	*x = DescribeResponse_Sequence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6646,7 +7262,7 @@ func (x *DescribeResponse_Sequence) String() string {
 func (*DescribeResponse_Sequence) ProtoMessage() {}
 
 func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6659,7 +7275,7 @@ func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Sequence.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Sequence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42, 2}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 2}
 }
 
 func (x *DescribeResponse_Sequence) GetPrefix() string {
@@ -6706,7 +7322,7 @@ type DescribeResponse_Holder struct {
 
 func (x *DescribeResponse_Holder) Reset() {
 	*x = DescribeResponse_Holder{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6718,7 +7334,7 @@ func (x *DescribeResponse_Holder) String() string {
 func (*DescribeResponse_Holder) ProtoMessage() {}
 
 func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6731,7 +7347,7 @@ func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Holder.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Holder) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42, 3}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 3}
 }
 
 func (x *DescribeResponse_Holder) GetId() string {
@@ -6775,7 +7391,7 @@ type DescribeResponse_Waiter struct {
 
 func (x *DescribeResponse_Waiter) Reset() {
 	*x = DescribeResponse_Waiter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6787,7 +7403,7 @@ func (x *DescribeResponse_Waiter) String() string {
 func (*DescribeResponse_Waiter) ProtoMessage() {}
 
 func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6800,7 +7416,7 @@ func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Waiter.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Waiter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42, 4}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 4}
 }
 
 func (x *DescribeResponse_Waiter) GetToken() string {
@@ -6839,7 +7455,7 @@ type OperationBatch_Lock struct {
 
 func (x *OperationBatch_Lock) Reset() {
 	*x = OperationBatch_Lock{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6851,7 +7467,7 @@ func (x *OperationBatch_Lock) String() string {
 func (*OperationBatch_Lock) ProtoMessage() {}
 
 func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6864,7 +7480,7 @@ func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Lock.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Lock) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 0}
 }
 
 func (x *OperationBatch_Lock) GetName() string {
@@ -6924,7 +7540,7 @@ type OperationBatch_Arrival struct {
 
 func (x *OperationBatch_Arrival) Reset() {
 	*x = OperationBatch_Arrival{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6936,7 +7552,7 @@ func (x *OperationBatch_Arrival) String() string {
 func (*OperationBatch_Arrival) ProtoMessage() {}
 
 func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6949,7 +7565,7 @@ func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Arrival.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Arrival) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 1}
 }
 
 func (x *OperationBatch_Arrival) GetFirst() uint32 {
@@ -7250,7 +7866,43 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"operations\x12-\n" +
 	"\bwrite_id\x18\x02 \x01(\v2\x12.atomic.v1.WriteIdR\awriteId\"L\n" +
 	"\x14SessionBatchResponse\x124\n" +
-	"\aresults\x18\x01 \x03(\v2\x1a.atomic.v1.OperationResultR\aresults\"E\n" +
+	"\aresults\x18\x01 \x03(\v2\x1a.atomic.v1.OperationResultR\aresults\"\x91\x01\n" +
+	"\x13SessionCallsRequest\x12,\n" +
+	"\x05calls\x18\x01 \x03(\v2\x16.atomic.v1.SessionCallR\x05calls\x12!\n" +
+	"\n" +
+	"session_id\x18\x02 \x01(\x04B\x020\x02R\tsessionId\x12)\n" +
+	"\x0elowest_pending\x18\x03 \x01(\x04B\x020\x02R\rlowestPending\"N\n" +
+	"\x14SessionCallsResponse\x126\n" +
+	"\aresults\x18\x01 \x03(\v2\x1c.atomic.v1.SessionCallResultR\aresults\"\x95\x01\n" +
+	"\x17SessionFollowUpsRequest\x12,\n" +
+	"\x05calls\x18\x01 \x03(\v2\x16.atomic.v1.SessionCallR\x05calls\x12!\n" +
+	"\n" +
+	"session_id\x18\x02 \x01(\x04B\x020\x02R\tsessionId\x12)\n" +
+	"\x0elowest_pending\x18\x03 \x01(\x04B\x020\x02R\rlowestPending\"R\n" +
+	"\x18SessionFollowUpsResponse\x126\n" +
+	"\aresults\x18\x01 \x03(\v2\x1c.atomic.v1.SessionCallResultR\aresults\"\xad\x03\n" +
+	"\vSessionCall\x12\x1e\n" +
+	"\bsequence\x18\x01 \x01(\x04B\x020\x02R\bsequence\x12/\n" +
+	"\x05batch\x18\x02 \x01(\v2\x17.atomic.v1.BatchRequestH\x00R\x05batch\x12A\n" +
+	"\vtransaction\x18\x03 \x01(\v2\x1d.atomic.v1.TransactionRequestH\x00R\vtransaction\x125\n" +
+	"\areserve\x18\x04 \x01(\v2\x19.atomic.v1.ReserveRequestH\x00R\areserve\x122\n" +
+	"\x06settle\x18\x05 \x01(\v2\x18.atomic.v1.SettleRequestH\x00R\x06settle\x122\n" +
+	"\x06extend\x18\x06 \x01(\v2\x18.atomic.v1.ExtendRequestH\x00R\x06extend\x12,\n" +
+	"\x04lock\x18\a \x01(\v2\x16.atomic.v1.LockRequestH\x00R\x04lock\x122\n" +
+	"\x06unlock\x18\b \x01(\v2\x18.atomic.v1.UnlockRequestH\x00R\x06unlockB\t\n" +
+	"\arequest\"\x8b\x04\n" +
+	"\x11SessionCallResult\x120\n" +
+	"\x05batch\x18\x01 \x01(\v2\x18.atomic.v1.BatchResponseH\x00R\x05batch\x12B\n" +
+	"\vtransaction\x18\x02 \x01(\v2\x1e.atomic.v1.TransactionResponseH\x00R\vtransaction\x126\n" +
+	"\areserve\x18\x03 \x01(\v2\x1a.atomic.v1.ReserveResponseH\x00R\areserve\x123\n" +
+	"\x06settle\x18\x04 \x01(\v2\x19.atomic.v1.SettleResponseH\x00R\x06settle\x123\n" +
+	"\x06extend\x18\x05 \x01(\v2\x19.atomic.v1.ExtendResponseH\x00R\x06extend\x12-\n" +
+	"\x04lock\x18\x06 \x01(\v2\x17.atomic.v1.LockResponseH\x00R\x04lock\x123\n" +
+	"\x06unlock\x18\a \x01(\v2\x19.atomic.v1.UnlockResponseH\x00R\x06unlock\x128\n" +
+	"\trejection\x18\b \x01(\v2\x18.atomic.v1.OutcomeDetailH\x00R\trejection\x124\n" +
+	"\afailure\x18\t \x01(\v2\x18.atomic.v1.OutcomeDetailH\x00R\afailureB\n" +
+	"\n" +
+	"\bresponse\"E\n" +
 	"\rBatchResponse\x124\n" +
 	"\aresults\x18\x01 \x03(\v2\x1a.atomic.v1.OperationResultR\aresults\"\x94\x01\n" +
 	"\vListRequest\x12\x16\n" +
@@ -7281,7 +7933,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"free_bytes\x18\n" +
 	" \x01(\x01H\x01R\tfreeBytes\x88\x01\x01B\x0e\n" +
 	"\f_limit_bytesB\r\n" +
-	"\v_free_bytes\"\x8e\x02\n" +
+	"\v_free_bytes\"\xbe\x02\n" +
 	"\aCounter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\x03H\x00R\x05value\x88\x01\x01\x12+\n" +
@@ -7289,13 +7941,16 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\ais_hash\x18\x04 \x01(\bH\x01R\x06isHash\x88\x01\x01\x12\x17\n" +
 	"\x04kind\x18\x05 \x01(\tH\x02R\x04kind\x88\x01\x01\x12\x1f\n" +
 	"\bdatabase\x18\x06 \x01(\rH\x03R\bdatabase\x88\x01\x01\x12\x19\n" +
-	"\x05bytes\x18\a \x01(\rH\x04R\x05bytes\x88\x01\x01B\b\n" +
+	"\x05bytes\x18\a \x01(\rH\x04R\x05bytes\x88\x01\x01\x12 \n" +
+	"\thas_holds\x18\b \x01(\bH\x05R\bhasHolds\x88\x01\x01B\b\n" +
 	"\x06_valueB\n" +
 	"\n" +
 	"\b_is_hashB\a\n" +
 	"\x05_kindB\v\n" +
 	"\t_databaseB\b\n" +
-	"\x06_bytes\"]\n" +
+	"\x06_bytesB\f\n" +
+	"\n" +
+	"_has_holds\"]\n" +
 	"\x0fDescribeRequest\x12\x13\n" +
 	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -7606,7 +8261,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x17CONSISTENCY_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18CONSISTENCY_LINEARIZABLE\x10\x01\x12\x15\n" +
 	"\x11CONSISTENCY_LEASE\x10\x02\x12\x16\n" +
-	"\x12CONSISTENCY_MEMBER\x10\x032\xbc\v\n" +
+	"\x12CONSISTENCY_MEMBER\x10\x032\xea\f\n" +
 	"\rAtomicService\x124\n" +
 	"\x03Add\x12\x15.atomic.v1.AddRequest\x1a\x16.atomic.v1.AddResponse\x124\n" +
 	"\x03Get\x12\x15.atomic.v1.GetRequest\x1a\x16.atomic.v1.GetResponse\x12C\n" +
@@ -7623,7 +8278,9 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x10ListReservations\x12\".atomic.v1.ListReservationsRequest\x1a#.atomic.v1.ListReservationsResponse\x12L\n" +
 	"\vTransaction\x12\x1d.atomic.v1.TransactionRequest\x1a\x1e.atomic.v1.TransactionResponse\x12:\n" +
 	"\x05Batch\x12\x17.atomic.v1.BatchRequest\x1a\x18.atomic.v1.BatchResponse\x12O\n" +
-	"\fSessionBatch\x12\x1e.atomic.v1.SessionBatchRequest\x1a\x1f.atomic.v1.SessionBatchResponse\x127\n" +
+	"\fSessionBatch\x12\x1e.atomic.v1.SessionBatchRequest\x1a\x1f.atomic.v1.SessionBatchResponse\x12O\n" +
+	"\fSessionCalls\x12\x1e.atomic.v1.SessionCallsRequest\x1a\x1f.atomic.v1.SessionCallsResponse\x12[\n" +
+	"\x10SessionFollowUps\x12\".atomic.v1.SessionFollowUpsRequest\x1a#.atomic.v1.SessionFollowUpsResponse\x127\n" +
 	"\x04List\x12\x16.atomic.v1.ListRequest\x1a\x17.atomic.v1.ListResponse\x12C\n" +
 	"\bDescribe\x12\x1a.atomic.v1.DescribeRequest\x1a\x1b.atomic.v1.DescribeResponse\x12D\n" +
 	"\aSession\x12\x19.atomic.v1.SessionRequest\x1a\x1a.atomic.v1.SessionResponse(\x010\x01\x12X\n" +
@@ -7659,7 +8316,7 @@ func file_atomic_v1_atomic_proto_rawDescGZIP() []byte {
 }
 
 var file_atomic_v1_atomic_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
 var file_atomic_v1_atomic_proto_goTypes = []any{
 	(Consistency)(0),                   // 0: atomic.v1.Consistency
 	(OperationBatch_Kind)(0),           // 1: atomic.v1.OperationBatch.Kind
@@ -7700,88 +8357,94 @@ var file_atomic_v1_atomic_proto_goTypes = []any{
 	(*BatchRequest)(nil),               // 36: atomic.v1.BatchRequest
 	(*SessionBatchRequest)(nil),        // 37: atomic.v1.SessionBatchRequest
 	(*SessionBatchResponse)(nil),       // 38: atomic.v1.SessionBatchResponse
-	(*BatchResponse)(nil),              // 39: atomic.v1.BatchResponse
-	(*ListRequest)(nil),                // 40: atomic.v1.ListRequest
-	(*ListResponse)(nil),               // 41: atomic.v1.ListResponse
-	(*MemoryUsage)(nil),                // 42: atomic.v1.MemoryUsage
-	(*Counter)(nil),                    // 43: atomic.v1.Counter
-	(*DescribeRequest)(nil),            // 44: atomic.v1.DescribeRequest
-	(*DescribeResponse)(nil),           // 45: atomic.v1.DescribeResponse
-	(*RegisterSessionRequest)(nil),     // 46: atomic.v1.RegisterSessionRequest
-	(*RegisterSessionResponse)(nil),    // 47: atomic.v1.RegisterSessionResponse
-	(*CloseSessionRequest)(nil),        // 48: atomic.v1.CloseSessionRequest
-	(*CloseSessionResponse)(nil),       // 49: atomic.v1.CloseSessionResponse
-	(*SessionRequest)(nil),             // 50: atomic.v1.SessionRequest
-	(*FollowerEvidence)(nil),           // 51: atomic.v1.FollowerEvidence
-	(*OperationBatch)(nil),             // 52: atomic.v1.OperationBatch
-	(*SessionResponse)(nil),            // 53: atomic.v1.SessionResponse
-	(*BatchResult)(nil),                // 54: atomic.v1.BatchResult
-	(*OutcomeDetail)(nil),              // 55: atomic.v1.OutcomeDetail
-	(*GetStateHashRequest)(nil),        // 56: atomic.v1.GetStateHashRequest
-	(*GetStateHashResponse)(nil),       // 57: atomic.v1.GetStateHashResponse
-	(*GetDesiredSettingsRequest)(nil),  // 58: atomic.v1.GetDesiredSettingsRequest
-	(*GetDesiredSettingsResponse)(nil), // 59: atomic.v1.GetDesiredSettingsResponse
-	(*GetContinuityRequest)(nil),       // 60: atomic.v1.GetContinuityRequest
-	(*GetContinuityResponse)(nil),      // 61: atomic.v1.GetContinuityResponse
-	(*ListKeyspacesRequest)(nil),       // 62: atomic.v1.ListKeyspacesRequest
-	(*ListKeyspacesResponse)(nil),      // 63: atomic.v1.ListKeyspacesResponse
-	(*KeyspaceUsage)(nil),              // 64: atomic.v1.KeyspaceUsage
-	(*DeleteKeyspaceRequest)(nil),      // 65: atomic.v1.DeleteKeyspaceRequest
-	(*DeleteKeyspaceResponse)(nil),     // 66: atomic.v1.DeleteKeyspaceResponse
-	(*SequenceRule)(nil),               // 67: atomic.v1.SequenceRule
-	(*SequenceStatus)(nil),             // 68: atomic.v1.SequenceStatus
-	(*ListSequencesRequest)(nil),       // 69: atomic.v1.ListSequencesRequest
-	(*ListSequencesResponse)(nil),      // 70: atomic.v1.ListSequencesResponse
-	(*GrantRangeRequest)(nil),          // 71: atomic.v1.GrantRangeRequest
-	(*GrantRangeResponse)(nil),         // 72: atomic.v1.GrantRangeResponse
-	(*CloseSequencesRequest)(nil),      // 73: atomic.v1.CloseSequencesRequest
-	(*CloseSequencesResponse)(nil),     // 74: atomic.v1.CloseSequencesResponse
-	(*DeleteSequenceRequest)(nil),      // 75: atomic.v1.DeleteSequenceRequest
-	(*DeleteSequenceResponse)(nil),     // 76: atomic.v1.DeleteSequenceResponse
-	(*SetSequencesRequest)(nil),        // 77: atomic.v1.SetSequencesRequest
-	(*SequenceValue)(nil),              // 78: atomic.v1.SequenceValue
-	(*SetSequencesResponse)(nil),       // 79: atomic.v1.SetSequencesResponse
-	(*SetSequenceResult)(nil),          // 80: atomic.v1.SetSequenceResult
-	(*PrepareReopeningRequest)(nil),    // 81: atomic.v1.PrepareReopeningRequest
-	(*CounterRaise)(nil),               // 82: atomic.v1.CounterRaise
-	(*PrepareReopeningResponse)(nil),   // 83: atomic.v1.PrepareReopeningResponse
-	(*StageBackupRequest)(nil),         // 84: atomic.v1.StageBackupRequest
-	(*StageBackupResponse)(nil),        // 85: atomic.v1.StageBackupResponse
-	(*BackupRequest)(nil),              // 86: atomic.v1.BackupRequest
-	(*BackupResponse)(nil),             // 87: atomic.v1.BackupResponse
-	(*BackupElection)(nil),             // 88: atomic.v1.BackupElection
-	(*Reservation_HeldAmount)(nil),     // 89: atomic.v1.Reservation.HeldAmount
-	(*DescribeResponse_Field)(nil),     // 90: atomic.v1.DescribeResponse.Field
-	(*DescribeResponse_Rate)(nil),      // 91: atomic.v1.DescribeResponse.Rate
-	(*DescribeResponse_Sequence)(nil),  // 92: atomic.v1.DescribeResponse.Sequence
-	(*DescribeResponse_Holder)(nil),    // 93: atomic.v1.DescribeResponse.Holder
-	(*DescribeResponse_Waiter)(nil),    // 94: atomic.v1.DescribeResponse.Waiter
-	(*OperationBatch_Lock)(nil),        // 95: atomic.v1.OperationBatch.Lock
-	(*OperationBatch_Arrival)(nil),     // 96: atomic.v1.OperationBatch.Arrival
-	(*durationpb.Duration)(nil),        // 97: google.protobuf.Duration
+	(*SessionCallsRequest)(nil),        // 39: atomic.v1.SessionCallsRequest
+	(*SessionCallsResponse)(nil),       // 40: atomic.v1.SessionCallsResponse
+	(*SessionFollowUpsRequest)(nil),    // 41: atomic.v1.SessionFollowUpsRequest
+	(*SessionFollowUpsResponse)(nil),   // 42: atomic.v1.SessionFollowUpsResponse
+	(*SessionCall)(nil),                // 43: atomic.v1.SessionCall
+	(*SessionCallResult)(nil),          // 44: atomic.v1.SessionCallResult
+	(*BatchResponse)(nil),              // 45: atomic.v1.BatchResponse
+	(*ListRequest)(nil),                // 46: atomic.v1.ListRequest
+	(*ListResponse)(nil),               // 47: atomic.v1.ListResponse
+	(*MemoryUsage)(nil),                // 48: atomic.v1.MemoryUsage
+	(*Counter)(nil),                    // 49: atomic.v1.Counter
+	(*DescribeRequest)(nil),            // 50: atomic.v1.DescribeRequest
+	(*DescribeResponse)(nil),           // 51: atomic.v1.DescribeResponse
+	(*RegisterSessionRequest)(nil),     // 52: atomic.v1.RegisterSessionRequest
+	(*RegisterSessionResponse)(nil),    // 53: atomic.v1.RegisterSessionResponse
+	(*CloseSessionRequest)(nil),        // 54: atomic.v1.CloseSessionRequest
+	(*CloseSessionResponse)(nil),       // 55: atomic.v1.CloseSessionResponse
+	(*SessionRequest)(nil),             // 56: atomic.v1.SessionRequest
+	(*FollowerEvidence)(nil),           // 57: atomic.v1.FollowerEvidence
+	(*OperationBatch)(nil),             // 58: atomic.v1.OperationBatch
+	(*SessionResponse)(nil),            // 59: atomic.v1.SessionResponse
+	(*BatchResult)(nil),                // 60: atomic.v1.BatchResult
+	(*OutcomeDetail)(nil),              // 61: atomic.v1.OutcomeDetail
+	(*GetStateHashRequest)(nil),        // 62: atomic.v1.GetStateHashRequest
+	(*GetStateHashResponse)(nil),       // 63: atomic.v1.GetStateHashResponse
+	(*GetDesiredSettingsRequest)(nil),  // 64: atomic.v1.GetDesiredSettingsRequest
+	(*GetDesiredSettingsResponse)(nil), // 65: atomic.v1.GetDesiredSettingsResponse
+	(*GetContinuityRequest)(nil),       // 66: atomic.v1.GetContinuityRequest
+	(*GetContinuityResponse)(nil),      // 67: atomic.v1.GetContinuityResponse
+	(*ListKeyspacesRequest)(nil),       // 68: atomic.v1.ListKeyspacesRequest
+	(*ListKeyspacesResponse)(nil),      // 69: atomic.v1.ListKeyspacesResponse
+	(*KeyspaceUsage)(nil),              // 70: atomic.v1.KeyspaceUsage
+	(*DeleteKeyspaceRequest)(nil),      // 71: atomic.v1.DeleteKeyspaceRequest
+	(*DeleteKeyspaceResponse)(nil),     // 72: atomic.v1.DeleteKeyspaceResponse
+	(*SequenceRule)(nil),               // 73: atomic.v1.SequenceRule
+	(*SequenceStatus)(nil),             // 74: atomic.v1.SequenceStatus
+	(*ListSequencesRequest)(nil),       // 75: atomic.v1.ListSequencesRequest
+	(*ListSequencesResponse)(nil),      // 76: atomic.v1.ListSequencesResponse
+	(*GrantRangeRequest)(nil),          // 77: atomic.v1.GrantRangeRequest
+	(*GrantRangeResponse)(nil),         // 78: atomic.v1.GrantRangeResponse
+	(*CloseSequencesRequest)(nil),      // 79: atomic.v1.CloseSequencesRequest
+	(*CloseSequencesResponse)(nil),     // 80: atomic.v1.CloseSequencesResponse
+	(*DeleteSequenceRequest)(nil),      // 81: atomic.v1.DeleteSequenceRequest
+	(*DeleteSequenceResponse)(nil),     // 82: atomic.v1.DeleteSequenceResponse
+	(*SetSequencesRequest)(nil),        // 83: atomic.v1.SetSequencesRequest
+	(*SequenceValue)(nil),              // 84: atomic.v1.SequenceValue
+	(*SetSequencesResponse)(nil),       // 85: atomic.v1.SetSequencesResponse
+	(*SetSequenceResult)(nil),          // 86: atomic.v1.SetSequenceResult
+	(*PrepareReopeningRequest)(nil),    // 87: atomic.v1.PrepareReopeningRequest
+	(*CounterRaise)(nil),               // 88: atomic.v1.CounterRaise
+	(*PrepareReopeningResponse)(nil),   // 89: atomic.v1.PrepareReopeningResponse
+	(*StageBackupRequest)(nil),         // 90: atomic.v1.StageBackupRequest
+	(*StageBackupResponse)(nil),        // 91: atomic.v1.StageBackupResponse
+	(*BackupRequest)(nil),              // 92: atomic.v1.BackupRequest
+	(*BackupResponse)(nil),             // 93: atomic.v1.BackupResponse
+	(*BackupElection)(nil),             // 94: atomic.v1.BackupElection
+	(*Reservation_HeldAmount)(nil),     // 95: atomic.v1.Reservation.HeldAmount
+	(*DescribeResponse_Field)(nil),     // 96: atomic.v1.DescribeResponse.Field
+	(*DescribeResponse_Rate)(nil),      // 97: atomic.v1.DescribeResponse.Rate
+	(*DescribeResponse_Sequence)(nil),  // 98: atomic.v1.DescribeResponse.Sequence
+	(*DescribeResponse_Holder)(nil),    // 99: atomic.v1.DescribeResponse.Holder
+	(*DescribeResponse_Waiter)(nil),    // 100: atomic.v1.DescribeResponse.Waiter
+	(*OperationBatch_Lock)(nil),        // 101: atomic.v1.OperationBatch.Lock
+	(*OperationBatch_Arrival)(nil),     // 102: atomic.v1.OperationBatch.Arrival
+	(*durationpb.Duration)(nil),        // 103: google.protobuf.Duration
 }
 var file_atomic_v1_atomic_proto_depIdxs = []int32{
-	97,  // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
-	97,  // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
+	103, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
+	103, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
 	0,   // 2: atomic.v1.GetRequest.consistency:type_name -> atomic.v1.Consistency
-	97,  // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
+	103, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
 	3,   // 4: atomic.v1.ExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	97,  // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
+	103, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
 	3,   // 6: atomic.v1.CompareExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	97,  // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
-	97,  // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
-	97,  // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
-	97,  // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
-	97,  // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
-	97,  // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
+	103, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
+	103, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
+	103, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
+	103, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
+	103, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
+	103, // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
 	19,  // 13: atomic.v1.ReserveRequest.holds:type_name -> atomic.v1.Hold
-	97,  // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
-	97,  // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
-	97,  // 16: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
-	97,  // 17: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
+	103, // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
+	103, // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
+	103, // 16: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
+	103, // 17: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
 	31,  // 18: atomic.v1.ListReservationsResponse.reservations:type_name -> atomic.v1.Reservation
-	97,  // 19: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
-	89,  // 20: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
+	103, // 19: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
+	95,  // 20: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
 	33,  // 21: atomic.v1.TransactionRequest.operations:type_name -> atomic.v1.Operation
 	4,   // 22: atomic.v1.Operation.add:type_name -> atomic.v1.AddRequest
 	6,   // 23: atomic.v1.Operation.get:type_name -> atomic.v1.GetRequest
@@ -7798,119 +8461,143 @@ var file_atomic_v1_atomic_proto_depIdxs = []int32{
 	13,  // 34: atomic.v1.OperationResult.delete:type_name -> atomic.v1.DeleteResponse
 	15,  // 35: atomic.v1.OperationResult.expire:type_name -> atomic.v1.ExpireResponse
 	17,  // 36: atomic.v1.OperationResult.throttle:type_name -> atomic.v1.ThrottleResponse
-	55,  // 37: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
+	61,  // 37: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
 	33,  // 38: atomic.v1.BatchRequest.operations:type_name -> atomic.v1.Operation
 	33,  // 39: atomic.v1.SessionBatchRequest.operations:type_name -> atomic.v1.Operation
 	3,   // 40: atomic.v1.SessionBatchRequest.write_id:type_name -> atomic.v1.WriteId
 	35,  // 41: atomic.v1.SessionBatchResponse.results:type_name -> atomic.v1.OperationResult
-	35,  // 42: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
-	43,  // 43: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
-	42,  // 44: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
-	97,  // 45: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
-	90,  // 46: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
-	97,  // 47: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
-	91,  // 48: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
-	92,  // 49: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
-	93,  // 50: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
-	94,  // 51: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
-	52,  // 52: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
-	51,  // 53: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
-	0,   // 54: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
-	3,   // 55: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
-	1,   // 56: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
-	40,  // 57: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
-	29,  // 58: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
-	95,  // 59: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
-	96,  // 60: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
-	44,  // 61: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
-	54,  // 62: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
-	55,  // 63: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
-	41,  // 64: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
-	30,  // 65: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
-	45,  // 66: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
-	2,   // 67: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
-	67,  // 68: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
-	64,  // 69: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
-	68,  // 70: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
-	78,  // 71: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
-	80,  // 72: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
-	82,  // 73: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
-	88,  // 74: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
-	97,  // 75: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
-	97,  // 76: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
-	4,   // 77: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
-	6,   // 78: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
-	8,   // 79: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
-	10,  // 80: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
-	12,  // 81: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
-	14,  // 82: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
-	16,  // 83: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
-	18,  // 84: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
-	21,  // 85: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
-	23,  // 86: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
-	25,  // 87: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
-	27,  // 88: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
-	29,  // 89: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
-	32,  // 90: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
-	36,  // 91: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
-	37,  // 92: atomic.v1.AtomicService.SessionBatch:input_type -> atomic.v1.SessionBatchRequest
-	40,  // 93: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
-	44,  // 94: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
-	50,  // 95: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
-	46,  // 96: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
-	48,  // 97: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
-	56,  // 98: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
-	58,  // 99: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
-	60,  // 100: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
-	86,  // 101: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
-	62,  // 102: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
-	65,  // 103: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
-	69,  // 104: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
-	71,  // 105: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
-	73,  // 106: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
-	75,  // 107: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
-	77,  // 108: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
-	81,  // 109: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
-	84,  // 110: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
-	5,   // 111: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
-	7,   // 112: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
-	9,   // 113: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
-	11,  // 114: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
-	13,  // 115: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
-	15,  // 116: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
-	17,  // 117: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
-	20,  // 118: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
-	22,  // 119: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
-	24,  // 120: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
-	26,  // 121: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
-	28,  // 122: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
-	30,  // 123: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
-	34,  // 124: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
-	39,  // 125: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
-	38,  // 126: atomic.v1.AtomicService.SessionBatch:output_type -> atomic.v1.SessionBatchResponse
-	41,  // 127: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
-	45,  // 128: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
-	53,  // 129: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
-	47,  // 130: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
-	49,  // 131: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
-	57,  // 132: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
-	59,  // 133: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
-	61,  // 134: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
-	87,  // 135: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
-	63,  // 136: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
-	66,  // 137: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
-	70,  // 138: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
-	72,  // 139: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
-	74,  // 140: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
-	76,  // 141: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
-	79,  // 142: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
-	83,  // 143: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
-	85,  // 144: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
-	111, // [111:145] is the sub-list for method output_type
-	77,  // [77:111] is the sub-list for method input_type
-	77,  // [77:77] is the sub-list for extension type_name
-	77,  // [77:77] is the sub-list for extension extendee
-	0,   // [0:77] is the sub-list for field type_name
+	43,  // 42: atomic.v1.SessionCallsRequest.calls:type_name -> atomic.v1.SessionCall
+	44,  // 43: atomic.v1.SessionCallsResponse.results:type_name -> atomic.v1.SessionCallResult
+	43,  // 44: atomic.v1.SessionFollowUpsRequest.calls:type_name -> atomic.v1.SessionCall
+	44,  // 45: atomic.v1.SessionFollowUpsResponse.results:type_name -> atomic.v1.SessionCallResult
+	36,  // 46: atomic.v1.SessionCall.batch:type_name -> atomic.v1.BatchRequest
+	32,  // 47: atomic.v1.SessionCall.transaction:type_name -> atomic.v1.TransactionRequest
+	18,  // 48: atomic.v1.SessionCall.reserve:type_name -> atomic.v1.ReserveRequest
+	21,  // 49: atomic.v1.SessionCall.settle:type_name -> atomic.v1.SettleRequest
+	23,  // 50: atomic.v1.SessionCall.extend:type_name -> atomic.v1.ExtendRequest
+	25,  // 51: atomic.v1.SessionCall.lock:type_name -> atomic.v1.LockRequest
+	27,  // 52: atomic.v1.SessionCall.unlock:type_name -> atomic.v1.UnlockRequest
+	45,  // 53: atomic.v1.SessionCallResult.batch:type_name -> atomic.v1.BatchResponse
+	34,  // 54: atomic.v1.SessionCallResult.transaction:type_name -> atomic.v1.TransactionResponse
+	20,  // 55: atomic.v1.SessionCallResult.reserve:type_name -> atomic.v1.ReserveResponse
+	22,  // 56: atomic.v1.SessionCallResult.settle:type_name -> atomic.v1.SettleResponse
+	24,  // 57: atomic.v1.SessionCallResult.extend:type_name -> atomic.v1.ExtendResponse
+	26,  // 58: atomic.v1.SessionCallResult.lock:type_name -> atomic.v1.LockResponse
+	28,  // 59: atomic.v1.SessionCallResult.unlock:type_name -> atomic.v1.UnlockResponse
+	61,  // 60: atomic.v1.SessionCallResult.rejection:type_name -> atomic.v1.OutcomeDetail
+	61,  // 61: atomic.v1.SessionCallResult.failure:type_name -> atomic.v1.OutcomeDetail
+	35,  // 62: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
+	49,  // 63: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
+	48,  // 64: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
+	103, // 65: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
+	96,  // 66: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
+	103, // 67: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
+	97,  // 68: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
+	98,  // 69: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
+	99,  // 70: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
+	100, // 71: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
+	58,  // 72: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
+	57,  // 73: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
+	0,   // 74: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
+	3,   // 75: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
+	1,   // 76: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
+	46,  // 77: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
+	29,  // 78: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
+	101, // 79: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
+	102, // 80: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
+	50,  // 81: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
+	60,  // 82: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
+	61,  // 83: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
+	47,  // 84: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
+	30,  // 85: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
+	51,  // 86: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
+	2,   // 87: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
+	73,  // 88: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
+	70,  // 89: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
+	74,  // 90: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
+	84,  // 91: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
+	86,  // 92: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
+	88,  // 93: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
+	94,  // 94: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
+	103, // 95: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
+	103, // 96: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
+	4,   // 97: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
+	6,   // 98: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
+	8,   // 99: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
+	10,  // 100: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
+	12,  // 101: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
+	14,  // 102: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
+	16,  // 103: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
+	18,  // 104: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
+	21,  // 105: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
+	23,  // 106: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
+	25,  // 107: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
+	27,  // 108: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
+	29,  // 109: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
+	32,  // 110: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
+	36,  // 111: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
+	37,  // 112: atomic.v1.AtomicService.SessionBatch:input_type -> atomic.v1.SessionBatchRequest
+	39,  // 113: atomic.v1.AtomicService.SessionCalls:input_type -> atomic.v1.SessionCallsRequest
+	41,  // 114: atomic.v1.AtomicService.SessionFollowUps:input_type -> atomic.v1.SessionFollowUpsRequest
+	46,  // 115: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
+	50,  // 116: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
+	56,  // 117: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
+	52,  // 118: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
+	54,  // 119: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
+	62,  // 120: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
+	64,  // 121: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
+	66,  // 122: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
+	92,  // 123: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
+	68,  // 124: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
+	71,  // 125: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
+	75,  // 126: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
+	77,  // 127: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
+	79,  // 128: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
+	81,  // 129: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
+	83,  // 130: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
+	87,  // 131: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
+	90,  // 132: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
+	5,   // 133: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
+	7,   // 134: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
+	9,   // 135: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
+	11,  // 136: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
+	13,  // 137: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
+	15,  // 138: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
+	17,  // 139: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
+	20,  // 140: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
+	22,  // 141: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
+	24,  // 142: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
+	26,  // 143: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
+	28,  // 144: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
+	30,  // 145: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
+	34,  // 146: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
+	45,  // 147: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
+	38,  // 148: atomic.v1.AtomicService.SessionBatch:output_type -> atomic.v1.SessionBatchResponse
+	40,  // 149: atomic.v1.AtomicService.SessionCalls:output_type -> atomic.v1.SessionCallsResponse
+	42,  // 150: atomic.v1.AtomicService.SessionFollowUps:output_type -> atomic.v1.SessionFollowUpsResponse
+	47,  // 151: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
+	51,  // 152: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
+	59,  // 153: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
+	53,  // 154: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
+	55,  // 155: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
+	63,  // 156: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
+	65,  // 157: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
+	67,  // 158: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
+	93,  // 159: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
+	69,  // 160: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
+	72,  // 161: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
+	76,  // 162: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
+	78,  // 163: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
+	80,  // 164: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
+	82,  // 165: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
+	85,  // 166: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
+	89,  // 167: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
+	91,  // 168: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
+	133, // [133:169] is the sub-list for method output_type
+	97,  // [97:133] is the sub-list for method input_type
+	97,  // [97:97] is the sub-list for extension type_name
+	97,  // [97:97] is the sub-list for extension extendee
+	0,   // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_atomic_v1_atomic_proto_init() }
@@ -7960,29 +8647,49 @@ func file_atomic_v1_atomic_proto_init() {
 		(*OperationResult_Throttle)(nil),
 		(*OperationResult_Failure)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[37].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[39].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[40].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[41].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[42].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[40].OneofWrappers = []any{
+		(*SessionCall_Batch)(nil),
+		(*SessionCall_Transaction)(nil),
+		(*SessionCall_Reserve)(nil),
+		(*SessionCall_Settle)(nil),
+		(*SessionCall_Extend)(nil),
+		(*SessionCall_Lock)(nil),
+		(*SessionCall_Unlock)(nil),
+	}
+	file_atomic_v1_atomic_proto_msgTypes[41].OneofWrappers = []any{
+		(*SessionCallResult_Batch)(nil),
+		(*SessionCallResult_Transaction)(nil),
+		(*SessionCallResult_Reserve)(nil),
+		(*SessionCallResult_Settle)(nil),
+		(*SessionCallResult_Extend)(nil),
+		(*SessionCallResult_Lock)(nil),
+		(*SessionCallResult_Unlock)(nil),
+		(*SessionCallResult_Rejection)(nil),
+		(*SessionCallResult_Failure)(nil),
+	}
+	file_atomic_v1_atomic_proto_msgTypes[43].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[45].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[46].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[47].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[49].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[50].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[51].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[52].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[48].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[53].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[55].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[56].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[86].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[89].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[90].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[57].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[58].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[61].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[62].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[92].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[95].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[96].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[98].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_atomic_v1_atomic_proto_rawDesc), len(file_atomic_v1_atomic_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   94,
+			NumMessages:   100,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -71,6 +71,8 @@ const (
 	AtomicService_Transaction_FullMethodName      = "/atomic.v1.AtomicService/Transaction"
 	AtomicService_Batch_FullMethodName            = "/atomic.v1.AtomicService/Batch"
 	AtomicService_SessionBatch_FullMethodName     = "/atomic.v1.AtomicService/SessionBatch"
+	AtomicService_SessionCalls_FullMethodName     = "/atomic.v1.AtomicService/SessionCalls"
+	AtomicService_SessionFollowUps_FullMethodName = "/atomic.v1.AtomicService/SessionFollowUps"
 	AtomicService_List_FullMethodName             = "/atomic.v1.AtomicService/List"
 	AtomicService_Describe_FullMethodName         = "/atomic.v1.AtomicService/Describe"
 	AtomicService_Session_FullMethodName          = "/atomic.v1.AtomicService/Session"
@@ -124,8 +126,14 @@ type AtomicServiceClient interface {
 	// many operations.
 	Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (*BatchResponse, error)
 	// Like Batch, with exactly-once writes that need no request ID. A malformed operation fails alone.
-	// The Go and Python packages use it. A member with version 0.6.0 fails with UNIMPLEMENTED.
 	SessionBatch(ctx context.Context, in *SessionBatchRequest, opts ...grpc.CallOption) (*SessionBatchResponse, error)
+	// Runs up to 128 independent calls of any kind that does not wait, with exactly-once writes and a
+	// result for each. The Go and Python packages use it. A member before version 0.8.0 fails with
+	// UNIMPLEMENTED. If the attempts of all calls fail alike, the method fails in that way instead.
+	SessionCalls(ctx context.Context, in *SessionCallsRequest, opts ...grpc.CallOption) (*SessionCallsResponse, error)
+	// Like SessionCalls, for `settle`, `extend` and `unlock` only. An overloaded member still serves it.
+	// Give these calls a session of their own, so that new work cannot fill their window.
+	SessionFollowUps(ctx context.Context, in *SessionFollowUpsRequest, opts ...grpc.CallOption) (*SessionFollowUpsResponse, error)
 	// Returns one page of counters, in no particular order. A key that exists during the whole scan
 	// is returned at least once.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
@@ -310,6 +318,26 @@ func (c *atomicServiceClient) SessionBatch(ctx context.Context, in *SessionBatch
 	return out, nil
 }
 
+func (c *atomicServiceClient) SessionCalls(ctx context.Context, in *SessionCallsRequest, opts ...grpc.CallOption) (*SessionCallsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SessionCallsResponse)
+	err := c.cc.Invoke(ctx, AtomicService_SessionCalls_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *atomicServiceClient) SessionFollowUps(ctx context.Context, in *SessionFollowUpsRequest, opts ...grpc.CallOption) (*SessionFollowUpsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SessionFollowUpsResponse)
+	err := c.cc.Invoke(ctx, AtomicService_SessionFollowUps_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *atomicServiceClient) List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListResponse)
@@ -409,8 +437,14 @@ type AtomicServiceServer interface {
 	// many operations.
 	Batch(context.Context, *BatchRequest) (*BatchResponse, error)
 	// Like Batch, with exactly-once writes that need no request ID. A malformed operation fails alone.
-	// The Go and Python packages use it. A member with version 0.6.0 fails with UNIMPLEMENTED.
 	SessionBatch(context.Context, *SessionBatchRequest) (*SessionBatchResponse, error)
+	// Runs up to 128 independent calls of any kind that does not wait, with exactly-once writes and a
+	// result for each. The Go and Python packages use it. A member before version 0.8.0 fails with
+	// UNIMPLEMENTED. If the attempts of all calls fail alike, the method fails in that way instead.
+	SessionCalls(context.Context, *SessionCallsRequest) (*SessionCallsResponse, error)
+	// Like SessionCalls, for `settle`, `extend` and `unlock` only. An overloaded member still serves it.
+	// Give these calls a session of their own, so that new work cannot fill their window.
+	SessionFollowUps(context.Context, *SessionFollowUpsRequest) (*SessionFollowUpsResponse, error)
 	// Returns one page of counters, in no particular order. A key that exists during the whole scan
 	// is returned at least once.
 	List(context.Context, *ListRequest) (*ListResponse, error)
@@ -482,6 +516,12 @@ func (UnimplementedAtomicServiceServer) Batch(context.Context, *BatchRequest) (*
 }
 func (UnimplementedAtomicServiceServer) SessionBatch(context.Context, *SessionBatchRequest) (*SessionBatchResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SessionBatch not implemented")
+}
+func (UnimplementedAtomicServiceServer) SessionCalls(context.Context, *SessionCallsRequest) (*SessionCallsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SessionCalls not implemented")
+}
+func (UnimplementedAtomicServiceServer) SessionFollowUps(context.Context, *SessionFollowUpsRequest) (*SessionFollowUpsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SessionFollowUps not implemented")
 }
 func (UnimplementedAtomicServiceServer) List(context.Context, *ListRequest) (*ListResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method List not implemented")
@@ -807,6 +847,42 @@ func _AtomicService_SessionBatch_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AtomicService_SessionCalls_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SessionCallsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AtomicServiceServer).SessionCalls(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AtomicService_SessionCalls_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AtomicServiceServer).SessionCalls(ctx, req.(*SessionCallsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AtomicService_SessionFollowUps_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SessionFollowUpsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AtomicServiceServer).SessionFollowUps(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AtomicService_SessionFollowUps_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AtomicServiceServer).SessionFollowUps(ctx, req.(*SessionFollowUpsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AtomicService_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListRequest)
 	if err := dec(in); err != nil {
@@ -956,6 +1032,14 @@ var AtomicService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SessionBatch",
 			Handler:    _AtomicService_SessionBatch_Handler,
+		},
+		{
+			MethodName: "SessionCalls",
+			Handler:    _AtomicService_SessionCalls_Handler,
+		},
+		{
+			MethodName: "SessionFollowUps",
+			Handler:    _AtomicService_SessionFollowUps_Handler,
 		},
 		{
 			MethodName: "List",
