@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
-import process from 'node:process';
 import type { Description } from '../common/counters/descriptions.ts';
 import { unlockOperations } from '../common/counters/locks.ts';
 import type { RowOperation } from '../common/counters/operation.ts';
@@ -53,8 +52,10 @@ import {
   UPKEEP,
 } from './api/arguments.ts';
 import { settingsOf, type ConnectOptions } from './api/connect-options.ts';
+import { hasOnce, onceAddResult, onceRequest, onceTransactionResult } from './api/once.ts';
 import { checkNames, invalidArgument } from './api/option-names.ts';
 import { counterPage, transactionResult, valueOf } from './api/results.ts';
+import { withSpentAmounts } from './api/spent.ts';
 import type {
   AddOptions,
   AddResult,
@@ -76,6 +77,9 @@ import type {
   ListOptions,
   LockOptions,
   LookupResult,
+  OnceAddResult,
+  OnceOptions,
+  OnceTransactionResult,
   OperationResults,
   ReservationsOptions,
   ReserveOptions,
@@ -103,12 +107,15 @@ import {
   type ClientRequest,
 } from './pipeline/call.ts';
 import { ClientRoute } from './pipeline/client-route.ts';
-import { Reservation, type Amounts, type ReservationTerms } from './reservation.ts';
+import { Reservation, type ReservationTerms } from './reservation.ts';
 import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
 import { Outage } from './routing/outage.ts';
 import { SeenPositions } from './routing/seen-positions.ts';
 import { ServerFinder } from './routing/server-finder.ts';
+import type { Amounts } from './settlements/amounts.ts';
+import { Bill } from './settlements/bill.ts';
+import { Settlements } from './settlements/settlements.ts';
 import { canWait, Throttles } from './throttles/throttles.ts';
 import { isTracing, traced, untraced } from './tracing/spans.ts';
 
@@ -121,16 +128,11 @@ import { isTracing, traced, untraced } from './tracing/spans.ts';
  * environment variable ATOMIC_URL.
  * @param options - further options, after a URL.
  * @throws AtomicError `invalidArgument` if the URL or an option is invalid. It never quotes the URL.
- * @throws Error on Node 20 or older.
  */
 export function connect(
   target?: string | ConnectOptions,
   options: ConnectOptions = {},
 ): AtomicClient {
-  // npm only warns about an older version, whose first call would fail with a TypeError.
-  if (!('withResolvers' in Promise)) {
-    throw new Error(`atomicraft-client needs Node 22.19 or newer, not ${process.version}`);
-  }
   checkType('options', options, 'object');
   if (typeof target === 'string') return new AtomicClient({ ...options, url: target });
   if (target !== undefined) checkType('options', target, 'object');
@@ -150,6 +152,9 @@ export class AtomicClient implements AsyncDisposable {
   readonly #route: ClientRoute;
   /** Dispatches reads with `member` consistency. */
   readonly #members: ClientRoute;
+  /** Renews and ends reservations and locks, with a queue and a session of its own. */
+  readonly #upkeep: ClientRoute;
+  readonly #settlements: Settlements;
   readonly #guard: LineageGuard;
   readonly #outage: Outage;
   readonly #positions = new SeenPositions();
@@ -182,7 +187,7 @@ export class AtomicClient implements AsyncDisposable {
       ...shared,
       addresses,
       onAllRuledOut: (cause) => {
-        for (const { sender } of [this.#route, this.#members]) {
+        for (const { sender } of [this.#route, this.#members, this.#upkeep]) {
           sender.cancelWhere(cause, ({ state }) => state !== 'sent');
         }
       },
@@ -194,6 +199,14 @@ export class AtomicClient implements AsyncDisposable {
     this.#finder = finder;
     this.#route = new ClientRoute({ ...rest, ...shared, finder, preference: 'leader' });
     this.#members = new ClientRoute({ ...rest, ...shared, finder, preference: 'member' });
+    this.#upkeep = new ClientRoute({
+      ...rest,
+      ...shared,
+      finder,
+      preference: 'leader',
+      exactlyOnce: true,
+    });
+    this.#settlements = new Settlements(guard, rest.operationsWaitingMax);
     this.#allocators = new AllocatorCache({
       waitingMax: rest.operationsWaitingMax,
       add: (key, delta, bounds) => untraced(() => this.add(key, delta, bounds)),
@@ -276,12 +289,27 @@ export class AtomicClient implements AsyncDisposable {
    * `ttlMs` is set only if the key has no TTL, so repeated calls form a fixed window. With
    * `saturate`, a sum beyond a bound or int64 is stored as that limit, and `added` gives the change.
    *
+   * With `once` and `onceTtlMs`, a repeat of the event changes nothing, and has `duplicate: true`.
+   *
    * @throws AtomicError `overflow` if the sum is outside int64.
    */
-  add(key: Key, delta: Int64 = 1n, options: AddOptions = NO_OPTIONS): Promise<AddResult> {
+  add(key: Key, delta: Int64, options: AddOptions & OnceOptions): Promise<OnceAddResult>;
+  add(key: Key, delta?: Int64, options?: AddOptions): Promise<AddResult>;
+  add(
+    key: Key,
+    delta: Int64 = 1n,
+    options: AddOptions = NO_OPTIONS,
+  ): Promise<AddResult | OnceAddResult> {
     if (typeName(delta) === 'object') {
       const text = 'expected an integer, got an object; use add(key, 1, options)';
       return Promise.reject(invalidArgument('delta', text));
+    }
+    if (options !== NO_OPTIONS && hasOnce(options)) {
+      const request = (): ClientRequest => {
+        const operation = methodOperation({ type: 'add', key, delta }, options);
+        return { ...onceRequest([operation], options), method: 'add' };
+      };
+      return this.#submit(request, options, onceAddResult);
     }
     return this.#run({ type: 'add', key, delta }, options, CLIENT_OPERATIONS.add.api.result);
   }
@@ -413,19 +441,29 @@ export class AtomicClient implements AsyncDisposable {
    *
    * If the call fails with an unknown outcome, the client tries to release the reservation in the
    * background. With the option `id`, that is left to the caller, who can also repeat the call.
+   * A call with `id` first waits until this client has settled the ID's previous reservation.
    *
    * @throws AtomicError `memoryFull`, or `invalidArgument` if a live reservation has this ID and
    * other arguments. Nothing has changed then.
    */
   async reserve(holds: readonly Hold[], options: ReserveOptions): Promise<Reservation> {
     checkNames('options', options, OPTION_NAMES.reserve);
-    const { id = randomUUID(), ttlMs, keepOnExpiry, renew = false, timeoutMs, signal } = options;
+    const { id = randomUUID(), ttlMs, keepOnExpiry, renew = false, signal } = options;
     checkType('renew', renew, 'boolean');
     const rows = reservationOperations({ id, ttlMs, keepOnExpiry, holds });
-    const amounts = holds.map(({ amount }) => amount);
     // The caller's ID may be that of an older reservation, whose TTL the signal could not count.
     const mayExist = options.id !== undefined;
     const operations = mayExist ? [...rows, ...extendOperations(id, ttlMs, DIALECT)] : rows;
+    // The caller may change its objects before the reservation ends.
+    const terms = {
+      id,
+      keepOnExpiry,
+      holds: holds.map((hold) => ({ ...hold })),
+      mayReuseId: mayExist,
+    };
+    let { timeoutMs } = options;
+    if (mayExist && this.#settlements.has(id))
+      timeoutMs = await this.#waitForSettlement(id, options);
     const sentAt = this.#clock.now();
     try {
       const result = await this.#submit(
@@ -433,13 +471,28 @@ export class AtomicClient implements AsyncDisposable {
         { timeoutMs, signal },
         (results, at) => reserveResult(rows.map((_, index) => resultAt(results, at + index))),
       );
-      return this.#reservationOf({ ...result, id, amounts, ttlMs, renew, sentAt });
+      return this.#reservationOf({ ...result, ...terms, ttlMs, renew, sentAt });
     } catch (error) {
       const mayHold = error instanceof AtomicError && error.outcome === 'unknown';
-      // The caller has no handle. If this call fails too, the reservation expires.
-      if (mayHold && !mayExist) untraced(() => this.settle(id, 0n, UPKEEP)).catch(() => undefined);
+      if (!mayHold || mayExist) throw error;
+      // The caller has no handle. On another route, the release could overtake the reservation.
+      const deps = {
+        route: this.#route,
+        settlements: this.#settlements,
+        timeoutMs: this.#timeoutMs,
+      };
+      void untraced(() => new Bill(deps, terms, () => false).release());
       throw error;
     }
+  }
+
+  /** Returns the milliseconds that are left of the call's timeout afterwards. */
+  async #waitForSettlement(id: string, options: CallOptions): Promise<number> {
+    const { timeoutMs = this.#timeoutMs, signal } = options;
+    const deadline = this.#admit(this.#route, options);
+    await this.#outage.rejectionOf(timeoutMs);
+    await this.#settlements.waitFor(id, { timeoutMs, signal });
+    return Math.max(1, Math.ceil(deadline - performance.now()));
   }
 
   /**
@@ -534,9 +587,16 @@ export class AtomicClient implements AsyncDisposable {
    * Runs 1 to 128 operations in order, all or nothing. A failed bound or condition is not an error:
    * the result then has `applied: false` and the position of that operation.
    *
+   * With `once` and `onceTtlMs`, it takes up to 127 operations. A repeat of the event changes nothing,
+   * and has `duplicate: true`.
+   *
    * @throws AtomicError `overflow` or `memoryFull`, whose message names the operation. Nothing has
    * changed then.
    */
+  transaction<const Operations extends readonly TransactionOperation[]>(
+    operations: Operations,
+    options: WriteOptions & OnceOptions,
+  ): Promise<OnceTransactionResult<Operations>>;
   transaction<const Operations extends readonly TransactionOperation[]>(
     operations: Operations,
     options?: WriteOptions,
@@ -546,12 +606,14 @@ export class AtomicClient implements AsyncDisposable {
     options: WriteOptions = {},
   ): Promise<TransactionResult> {
     const request = (): ClientRequest => {
-      checkNames('options', options, OPTION_NAMES.write);
+      checkNames('options', options, OPTION_NAMES.transaction);
       const operations = transactionOperations(given);
+      if (hasOnce(options)) return onceRequest(operations, options);
       const requestId = requestIdOf(options);
       const path = operations.every(isRead) ? 'linearizable' : 'write';
       return { operations, path, transaction: true, requestId };
     };
+    if (hasOnce(options)) return this.#submit(request, options, onceTransactionResult);
     return this.#submit(request, options, (results, at, { operations }) =>
       transactionResult(operations, (index) => resultAt(results, at + index)),
     );
@@ -573,7 +635,13 @@ export class AtomicClient implements AsyncDisposable {
   /** Returns one page of `list`. Its token is valid for any client of the group. */
   async listPage(options: ListOptions = {}): Promise<CounterPage> {
     checkNames('options', options, OPTION_NAMES.list);
-    return counterPage(await traced('list', () => this.#page(listQuery(options), options)));
+    const page = await traced('list', () => this.#page(listQuery(options), options));
+    if (options.withSpent !== true) return counterPage(page, page.counters);
+    const { timeoutMs, signal } = options;
+    const counters = await withSpentAmounts(page.counters, ({ name, database }) =>
+      this.describe(name, { database, timeoutMs, signal }),
+    );
+    return counterPage(page, counters);
   }
 
   /**
@@ -660,10 +728,11 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   /**
-   * Returns the unused slices of allowances, rejects the calls in progress with `closed`, releases the
-   * exactly-once session, and closes all connections. Waits at most a second for the servers in each
-   * step, and never rejects. Reservations and held locks are not released, because their work may still be
-   * running: their signals abort, and they expire.
+   * Settles what was spent on open reservations, returns the unused slices of allowances, rejects the
+   * calls in progress with `closed`, releases the exactly-once sessions, and closes all connections.
+   * Waits at most a second for the servers in each step, and never rejects. A settlement that is not
+   * complete by then causes a warning. Other reservations and held locks are not released, because
+   * their work may still be running: their signals abort, and they expire.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -679,11 +748,13 @@ export class AtomicClient implements AsyncDisposable {
     const returned = this.#allowances.close();
     const refunded = this.#throttles.close();
     const unlocked = this.#locks.close();
+    const settled = this.#settlements.close();
+    if (settled !== undefined) await settled;
     if (unlocked !== undefined) await unlocked;
     if (returned !== undefined) await returned;
     if (refunded !== undefined) await refunded;
     this.#finder[Symbol.dispose]();
-    const closed = Promise.all([this.#route.close(), this.#members.close()]);
+    const closed = Promise.all([this.#route.close(), this.#members.close(), this.#upkeep.close()]);
     // A listener of a signal may call `close` again, which must find `#closing` set.
     queueMicrotask(this.#notifyReservations);
     await closed;
@@ -697,8 +768,22 @@ export class AtomicClient implements AsyncDisposable {
   #reservationOf(terms: ReservationTerms): Reservation {
     // The client may have been closed since the result arrived.
     if (this.#closing !== undefined) queueMicrotask(this.#notifyReservations);
-    return new Reservation({ client: this, onClose: this.#onClose, clock: this.#clock }, terms);
+    const deps = {
+      route: this.#upkeep,
+      settlements: this.#settlements,
+      timeoutMs: this.#timeoutMs,
+      extend: this.#extendHeld,
+      onClose: this.#onClose,
+      clock: this.#clock,
+    };
+    return new Reservation(deps, terms);
   }
+
+  readonly #extendHeld = (
+    id: string,
+    ttlMs: number,
+    options: CallOptions = NO_OPTIONS,
+  ): Promise<boolean> => this.#change(() => extendOperations(id, ttlMs, DIALECT), options, true);
 
   /** It never rejects, even if the queue is full. The slices and the waits bound these calls. */
   #settleInBackground(id: string, amount: Int64, timeoutMs: number): Promise<unknown> {
@@ -711,7 +796,7 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   /** Runs a call on an existing reservation, and returns whether it was applied. */
-  #change(build: () => RowOperation[], options: WriteOptions): Promise<boolean> {
+  #change(build: () => RowOperation[], options: WriteOptions, isUpkeep = false): Promise<boolean> {
     const request = (): ClientRequest<RowOperation> => {
       checkNames('options', options, OPTION_NAMES.write);
       return {
@@ -719,6 +804,7 @@ export class AtomicClient implements AsyncDisposable {
         path: 'write',
         requestId: requestIdOf(options),
         keepsTrying: true,
+        isUpkeep,
       };
     };
     return this.#submit(request, options, (results, at) => results.statuses[at] === DONE);
@@ -753,7 +839,7 @@ export class AtomicClient implements AsyncDisposable {
       let isApplied = false;
       const record = (results: ResultColumns, at: number): Value => {
         isApplied = request.operations.every(
-          (_, row) => results.statuses[at + row] !== NOT_APPLIED,
+          (_, row) => row < (request.markers ?? 0) || results.statuses[at + row] !== NOT_APPLIED,
         );
         return convert(results, at, request);
       };
@@ -772,7 +858,8 @@ export class AtomicClient implements AsyncDisposable {
     return new Promise((resolve, reject) => {
       const request = build();
       const { path, operations, transaction, requestId } = request;
-      const route = path === 'member' ? this.#members : this.#route;
+      const ordinary = path === 'member' ? this.#members : this.#route;
+      const route = request.isUpkeep === true ? this.#upkeep : ordinary;
       const deadline = this.#admit(route, options);
       const timeoutMs = keepsTrying(request) ? Infinity : (options.timeoutMs ?? this.#timeoutMs);
       const rejection = this.#outage.rejectionOf(timeoutMs, requestId);

@@ -1,21 +1,17 @@
 import { extendOperations, type ReserveResult } from '../common/counters/reservations.ts';
 import { TIMER_MS_MAX } from '../common/scheduling/timer-limit.ts';
-import { DIALECT, UPKEEP } from './api/arguments.ts';
-import type { CallOptions, Int64 } from './api/call-types.ts';
+import { DIALECT, NO_OPTIONS, UPKEEP } from './api/arguments.ts';
+import type { CallOptions } from './api/call-types.ts';
 import type { ElapsedClock } from './elapsed-clock.ts';
 import { AtomicError } from './errors/atomic-error.ts';
+import type { Amounts } from './settlements/amounts.ts';
+import { Bill, type BillDependencies, type BillTerms } from './settlements/bill.ts';
 import { untraced } from './tracing/spans.ts';
-
-/** One amount for all keys of a reservation, or one for each. */
-export type Amounts = Int64 | readonly Int64[];
 
 type Clock = Pick<ElapsedClock, 'now' | 'jumpMsSince'>;
 
-type Dependencies = {
-  readonly client: {
-    settle(id: string, amounts: Amounts, options?: CallOptions): Promise<boolean>;
-    extend(id: string, ttlMs: number, options?: CallOptions): Promise<boolean>;
-  };
+type Dependencies = BillDependencies & {
+  readonly extend: (id: string, ttlMs: number, options?: CallOptions) => Promise<boolean>;
   /** The client calls these functions when it is closed. */
   readonly onClose: Set<() => void>;
   readonly clock: Clock;
@@ -24,22 +20,23 @@ type Dependencies = {
 /** Why a signal aborts. */
 export type Loss = 'expiring' | 'ended' | 'closed';
 
-export type ReservationTerms = ReserveResult & {
-  readonly id: string;
-  readonly amounts: readonly Int64[];
-  readonly ttlMs: number;
-  readonly renew: boolean;
-  /** The clock's time before the first attempt. The TTL cannot have started earlier. */
-  readonly sentAt: number;
-  /** Returns the signal's reason, in place of `reservationLost`. `text` replaces that of the loss. */
-  readonly errorOf?: (loss: Loss, text?: string) => AtomicError;
-};
+export type ReservationTerms = ReserveResult &
+  BillTerms & {
+    readonly ttlMs: number;
+    readonly renew: boolean;
+    /** The clock's time before the first attempt. The TTL cannot have started earlier. */
+    readonly sentAt: number;
+    /** Returns the signal's reason, in place of `reservationLost`. `text` replaces that of the loss. */
+    readonly errorOf?: (loss: Loss, text?: string) => AtomicError;
+  };
 
 const LOSSES: Readonly<Record<Loss, string>> = {
   expiring: 'is about to expire; stop the work, and use a longer ttlMs or renew',
   ended: 'has expired or was settled; stop the work',
   closed: 'cannot be settled or extended, because the client was closed',
 };
+
+const DENIED = 'was denied; check `applied` first';
 
 /** The rest of a TTL is the margin for a late timer and for a leader whose clock runs fast. */
 const TRUSTED_SHARE = 0.9;
@@ -59,7 +56,7 @@ const CHECKS_PER_DELAY = 100;
  * `finally` block. Its timers do not keep the process alive.
  */
 export class Reservation implements AsyncDisposable {
-  /** False if a key would exceed its maximum. Nothing is held then, and the methods do nothing. */
+  /** False if a key would exceed its maximum. Nothing is held then, `spend` throws, and the other methods do nothing. */
   readonly applied: boolean;
   /** With this ID, any client of the group can `settle` or `extend` the reservation. */
   readonly id: string;
@@ -75,12 +72,9 @@ export class Reservation implements AsyncDisposable {
   readonly #renewal: Alarm;
   /** False once the signal has fired, or the holder has begun to end the reservation. */
   #isWatched = true;
-  #hasEnded: boolean;
-  /** What `release` settles: nothing, until `settle` shows that the work was done. */
-  #owed: Amounts = 0n;
-  /** The amounts that were settled. A repeat is not sent, because the ID may be in use again. */
-  #settled: string | undefined;
-  #settling: Promise<unknown> | undefined;
+  readonly #bill: Bill;
+  /** The reservation cannot expire before this time. */
+  #trustedUntil = -Infinity;
   #ttlMs: number;
   /** Extensions that are in progress or have an unknown outcome. Any of them may be applied last. */
   #extensionsInDoubt = 0;
@@ -99,13 +93,13 @@ export class Reservation implements AsyncDisposable {
     this.#terms = terms;
     this.#expiry = new Alarm(deps.clock);
     this.#renewal = new Alarm(deps.clock);
-    this.#hasEnded = !terms.applied;
+    this.#bill = new Bill(deps, terms, () => deps.clock.now() >= this.#trustedUntil);
     this.#ttlMs = this.#shortestTtlMs = terms.ttlMs;
     if (terms.applied) {
       deps.onClose.add(this.#onClose);
       this.#confirm(terms.sentAt);
     } else {
-      this.#lose('ended', 'was not made; check `applied` first');
+      this.#lose('ended', DENIED);
     }
   }
 
@@ -122,31 +116,53 @@ export class Reservation implements AsyncDisposable {
   }
 
   /**
+   * Records usage as it happens, without a call to the group. The amounts add up, and `release` or
+   * the client's `close` settles their sum, which no maximum limits. It is charged even if the
+   * reservation has expired. No other client may settle a reservation on which its holder spends.
+   *
+   * @param amounts - one for each key. Each is at least 0.
+   * @throws AtomicError `reservationLost` if `applied` is false, or after `settle` or `release`;
+   * `closed` if the client was closed; or `invalidArgument`. Nothing is recorded then.
+   */
+  spend(amounts: Amounts): void {
+    if (!this.applied) throw this.#errorOf(DENIED);
+    if (this.#deps.settlements.isClosed) throw new AtomicError('closed', 'the client was closed');
+    if (!this.#bill.isOpen) throw this.#errorOf('was settled or released; spend before that');
+    this.#bill.spend(amounts);
+  }
+
+  /**
    * Replaces the held amounts with the actual ones, which no maximum limits, and ends the
-   * reservation and its renewal.
+   * reservation and its renewal. After `spend`, they replace its sum, and are charged even if the
+   * reservation has expired.
    *
    * @param amounts - one for all keys, or one for each. Each is at least 0.
-   * @returns false if the reservation had expired or ended, so that this call charged nothing.
+   * @returns false if the reservation had expired or ended, and this call charged nothing.
    * A repeated call with equal amounts returns true again.
-   * @throws AtomicError. A later `release` then tries to settle these amounts again. If they were
-   * invalid, it charges the reserved amounts.
+   * @throws AtomicError. After a timeout or a cancellation, the settlement continues as that of
+   * `release` does. After another error, `release` tries these amounts again. If they were invalid,
+   * it charges the sum of `spend`, or else the reserved amounts.
    */
-  settle(amounts: Amounts, options?: CallOptions): Promise<boolean> {
-    const settled = this.#settle(amounts, options);
-    this.#settling = Promise.allSettled([this.#settling, settled]).then(() => undefined);
+  settle(amounts: Amounts, options: CallOptions = NO_OPTIONS): Promise<boolean> {
+    if (!this.applied) return Promise.resolve(false);
+    const settled = this.#bill.settle(amounts, options);
+    this.#unwatch();
     return settled;
   }
 
   /**
-   * Ends the reservation unless it has ended, and returns the held amounts. After a failed `settle`
-   * it settles instead, because the work was done. It never rejects, so that it cannot hide another
-   * error: if the group is unreachable, the reservation expires. To see errors, use `settle(0)`.
+   * Ends the reservation unless it has ended. It charges the sum of `spend`, or the amounts of a
+   * failed `settle`, and otherwise nothing. It never rejects, so that it cannot hide another error,
+   * and reports problems with `process.emitWarning`.
+   *
+   * After the client's timeout it returns, and continues in the background until the group answers
+   * or the client is closed. With the option `id`, it continues only after `spend`.
    */
   async release(): Promise<void> {
-    // The previous call may still fail, and must not be overtaken.
-    const previous = this.#settling ?? Promise.resolve();
-    this.#settling = previous.then(() => this.#settleOwed()).catch(() => undefined);
-    await this.#settling;
+    if (!this.applied) return;
+    const released = this.#bill.release();
+    this.#unwatch();
+    await released;
   }
 
   /**
@@ -158,7 +174,7 @@ export class Reservation implements AsyncDisposable {
    * @throws AtomicError
    */
   async extend(ttlMs: number, options?: CallOptions): Promise<boolean> {
-    if (this.#hasEnded) return false;
+    if (!this.applied || this.#bill.hasEnded) return false;
     // An invalid TTL must not reach the timers.
     extendOperations(this.id, ttlMs, DIALECT);
     const sentAt = this.#deps.clock.now();
@@ -166,11 +182,11 @@ export class Reservation implements AsyncDisposable {
     this.#shortestTtlMs = Math.min(this.#shortestTtlMs, ttlMs);
     this.#ttlMs = ttlMs;
     // A shorter TTL takes effect before its response arrives.
-    this.#trustUntil(Math.min(this.#expiry.at, trustedEnd(sentAt, ttlMs)));
+    this.#trustUntil(Math.min(this.#trustedUntil, trustedEnd(sentAt, ttlMs)));
     try {
-      const applied = await this.#deps.client.extend(this.id, ttlMs, options);
+      const applied = await this.#deps.extend(this.id, ttlMs, options);
       this.#extensionsInDoubt--;
-      this.#hasEnded ||= !applied;
+      if (!applied) this.#bill.recordAbsence();
       if (applied) this.#confirm(sentAt);
       else this.#lose('ended');
       return applied;
@@ -187,26 +203,6 @@ export class Reservation implements AsyncDisposable {
     return this.release();
   }
 
-  async #settle(amounts: Amounts, options?: CallOptions): Promise<boolean> {
-    if (this.#hasEnded) return this.#settled === textOf(amounts);
-    this.#unwatch();
-    this.#owed = amounts;
-    const applied = await this.#deps.client.settle(this.id, amounts, options);
-    this.#hasEnded = true;
-    if (applied) this.#settled = textOf(amounts);
-    return applied;
-  }
-
-  async #settleOwed(): Promise<void> {
-    try {
-      await this.#settle(this.#owed, UPKEEP);
-    } catch (error) {
-      if (!(error instanceof AtomicError) || error.code !== 'invalidArgument') throw error;
-      // The cost is not known, so the estimate is the best substitute.
-      await this.#settle(this.#terms.amounts, UPKEEP);
-    }
-  }
-
   /** Records that a call which started at `sentAt` has set the TTL. */
   #confirm(sentAt: number): void {
     this.#confirmedAt = sentAt;
@@ -215,6 +211,7 @@ export class Reservation implements AsyncDisposable {
   }
 
   #trustUntil(at: number): void {
+    this.#trustedUntil = at;
     if (this.#isWatched) this.#expiry.set(at, this.#onExpiry);
   }
 
@@ -239,10 +236,11 @@ export class Reservation implements AsyncDisposable {
   #lose(loss: Loss, text?: string): void {
     if (!this.#isWatched) return;
     this.#unwatch();
-    const message = `the reservation ${JSON.stringify(this.id)} ${text ?? LOSSES[loss]}`;
-    this.#lost.abort(
-      this.#terms.errorOf?.(loss, text) ?? new AtomicError('reservationLost', message),
-    );
+    this.#lost.abort(this.#terms.errorOf?.(loss, text) ?? this.#errorOf(text ?? LOSSES[loss]));
+  }
+
+  #errorOf(text: string): AtomicError {
+    return new AtomicError('reservationLost', `the reservation ${JSON.stringify(this.id)} ${text}`);
   }
 
   #unwatch(): void {
@@ -259,12 +257,6 @@ function jumpText(jumpMs: number): string {
     `may have expired, because this machine's wall clock jumped forward by ${Math.round(jumpMs / 100) / 10} s; ` +
     'stop the work, and check whether the clock was set or the machine was suspended'
   );
-}
-
-/** Returns a text that is equal for amounts that have the same effect. */
-function textOf(amounts: Amounts): string {
-  const texts = [amounts].flat().map(String);
-  return (new Set(texts).size === 1 ? texts.slice(0, 1) : texts).join();
 }
 
 /** Returns the time until which a TTL lasts for certain, given when its call was started. */

@@ -67,7 +67,7 @@ export class MemberRoutes {
     const isAccepted = isMember
       ? this.#isMember(found)
       : acceptsOutsider(found, relays, isHarmless);
-    if (!isAccepted) throw unidentified(found, addresses.given());
+    if (!isAccepted) throw unidentified(found, this.#options);
     return send({ address });
   }
 
@@ -137,9 +137,13 @@ function acceptsOutsider(
   return isHarmless && (joined.length === 0 || joined.some(isRelated));
 }
 
-function unidentified({ address, error }: Identity, given: readonly string[]): MembershipError {
+function unidentified(
+  { address, error }: Identity,
+  { addresses, pool }: MemberRoutesOptions,
+): MembershipError {
+  const given = addresses.given();
   const cause =
-    (error === null ? undefined : noConnectionText(error)) ??
+    (error === null ? undefined : noConnectionText(error, pool.usesTls)) ??
     ` does not respond or leads to another server: it cannot be identified as a member of the group at ` +
       `${given.join(',')}, so nothing was sent; to call it without this check, pass --conf=${address}`;
   const details = { number: RAFT_ERROR_NUMBERS.EHOSTDOWN, outcome: 'notProposed' } as const;

@@ -290,7 +290,7 @@ export class MembershipClient implements AsyncDisposable {
     try {
       yield* stream as AsyncIterable<BackupResponse>;
     } catch (error) {
-      throw isServiceError(error) ? errorOf(error, address) : error;
+      throw isServiceError(error) ? errorOf(error, address, this.#pool) : error;
     } finally {
       signal?.removeEventListener('abort', cancel);
       cancel();
@@ -565,7 +565,9 @@ export class MembershipClient implements AsyncDisposable {
     try {
       return await unaryCall(this.#pool.to(route.address).cli, method, request, options);
     } catch (error) {
-      throw isServiceError(error) ? errorOf(error, route.relayTo ?? route.address) : error;
+      throw isServiceError(error)
+        ? errorOf(error, route.relayTo ?? route.address, this.#pool)
+        : error;
     }
   }
 }
@@ -584,7 +586,7 @@ function isTransient(error: unknown): boolean {
   return ['EAGAIN', 'EPERM', 'EHOSTDOWN'].includes(error.code);
 }
 
-function errorOf(error: ServiceError, address: string): MembershipError {
+function errorOf(error: ServiceError, address: string, pool: ConnectionPool): MembershipError {
   const [code] = error.metadata.get('raft-error');
   const [number] = error.metadata.get('raft-error-number');
   if (typeof code === 'string') {
@@ -593,7 +595,7 @@ function errorOf(error: ServiceError, address: string): MembershipError {
     const details = { number: Number(number ?? 0), outcome, cause: error } as const;
     return new MembershipError(code, error.details, details);
   }
-  const unconnected = noConnectionText(error);
+  const unconnected = noConnectionText(error, pool.usesTls);
   if (unconnected !== undefined) {
     const message = `${address}${unconnected}`;
     const details = {

@@ -40,12 +40,14 @@ import type {
 const CALL = ['timeoutMs', 'signal'];
 const READ = ['consistency', ...CALL];
 const WRITE = ['requestId', ...CALL];
+const ONCE = ['once', 'onceTtlMs'];
 
 /** The options of the methods that do not run one operation with the options of its definition. */
 export const OPTION_NAMES = {
   call: new Set(CALL),
   read: new Set(READ),
   write: new Set(WRITE),
+  transaction: new Set([...ONCE, ...WRITE]),
   create: new Set(['ttlMs', ...WRITE]),
   set: new Set(['ttlMs', ...WRITE]),
   rate: new Set(layoutOf('throttle').clientFields.map(({ name }) => name)),
@@ -55,7 +57,7 @@ export const OPTION_NAMES = {
   blockAllocator: new Set(['blockSize']),
   allowance: new Set(['max', 'ttlMs']),
   reservations: new Set(['key', 'prefix', ...CALL]),
-  list: new Set(['prefix', 'pageToken', 'pageSize', 'withUsage', ...CALL]),
+  list: new Set(['prefix', 'pageToken', 'pageSize', 'withUsage', 'withSpent', ...CALL]),
   describe: new Set(['database', ...CALL]),
 } as const;
 
@@ -67,7 +69,11 @@ const NAMES = new Map(
     const optionFields = clientFields
       .filter((field) => !field.isPositional)
       .map(({ name }) => name);
-    const options = new Set([...optionFields, ...(isRead ? READ : WRITE)]);
+    const options = new Set([
+      ...optionFields,
+      ...(isRead ? READ : WRITE),
+      ...(type === 'add' ? ONCE : []),
+    ]);
     const names = {
       fields,
       optionFields,
@@ -93,7 +99,7 @@ export const PAGE_SIZE_MAX = 1_000;
 export const NO_OPTIONS = Object.freeze({});
 
 /**
- * The options with which the client renews or releases what it holds. A full queue admits these calls,
+ * The options with which the client renews what it holds. A full queue admits these calls,
  * because no caller could repeat them. The number of holders bounds them.
  */
 export const UPKEEP = Object.freeze({});
@@ -220,7 +226,8 @@ export function checkThrottle(rate: ThrottleRate, options: ThrottleOptions): voi
 }
 
 export function listQuery(options: ListOptions): ListQuery {
-  const { prefix = '', pageToken = '', pageSize, withUsage } = options;
+  const { prefix = '', pageToken = '', pageSize, withUsage, withSpent } = options;
+  if (withSpent !== undefined) checkType('withSpent', withSpent, 'boolean');
   if (withUsage !== undefined) checkType('withUsage', withUsage, 'boolean');
   checkString('prefix', prefix, NAME_BYTES_MAX);
   checkType('pageToken', pageToken, 'string');
@@ -253,7 +260,7 @@ export function checkType(
   );
 }
 
-function checkString(field: string, text: string, bytesMax: number): void {
+export function checkString(field: string, text: string, bytesMax: number): void {
   checkType(field, text, 'string');
   const problem = checkText(text, bytesMax);
   if (problem !== undefined) throw invalidArgument(field, problem);

@@ -1,9 +1,10 @@
 // The arguments and results of the counter calls.
 import type { KeyKind, MemoryUsage } from '../../common/counters/descriptions.ts';
+import type { AddResult } from '../../common/counters/operations/add.ts';
 import type { Arguments } from '../../common/counters/operations/define.ts';
 import type { CLIENT_OPERATIONS, OperationType } from '../../common/counters/operations/table.ts';
 
-export type { AddResult } from '../../common/counters/operations/add.ts';
+export type { AddResult };
 export type { CompareExchangeResult } from '../../common/counters/operations/compare-exchange.ts';
 export type { ChangeResult } from '../../common/counters/operations/exchange.ts';
 export type { LookupResult } from '../../common/counters/operations/get.ts';
@@ -45,10 +46,42 @@ export type WriteOptions = CallOptions & {
   /**
    * Makes it safe for the application to repeat the call, even from another process: within the
    * group's request window (2 minutes by default), a call with the same ID returns the first
-   * result. Use 1 to 64 bytes, such as a UUID. The client's own retries do not need it.
+   * result. Use 1 to 64 bytes, such as a UUID. The client's own retries do not need it. For an
+   * event that may be delivered again later, use `once`.
    */
   readonly requestId?: string | undefined;
 };
+
+/** The options with which `add` and `transaction` count an event only once. */
+export type OnceOptions = {
+  /**
+   * The event's ID, in 1 to 512 bytes. A later call with this ID and the same keys changes nothing,
+   * whatever its amounts. A call that is not applied does not use up the ID.
+   */
+  readonly once: string;
+  /**
+   * How long the group remembers the event, in whole milliseconds. Each event takes the memory of
+   * one key for that time.
+   */
+  readonly onceTtlMs: number;
+};
+
+/** The result of an `add` with `once`. A duplicate has no value, because it has issued no number. */
+export type OnceAddResult =
+  | (AddResult & { readonly duplicate: false })
+  | { readonly applied: true; readonly duplicate: true; readonly value: undefined };
+
+/** The result of a `transaction` with `once`. A duplicate has no results. */
+export type OnceTransactionResult<
+  Operations extends readonly TransactionOperation[] = readonly TransactionOperation[],
+> =
+  | (TransactionResult<Operations> & { readonly duplicate: false })
+  | {
+      readonly applied: true;
+      readonly duplicate: true;
+      readonly failedIndex: undefined;
+      readonly results: readonly [];
+    };
 
 /** The arguments of a type of operation, other than its key. */
 type OperationArguments<Type extends OperationType> = Arguments<
@@ -141,6 +174,11 @@ export type LockOptions = {
 export type ListOptions = CallOptions & {
   /** Lists the keys of all databases with `database` and `bytes`, and adds `usage` to each page. */
   readonly withUsage?: boolean | undefined;
+  /**
+   * Adds `spent` to each counter and sequence. It costs a further call for each counter that has
+   * holds, and needs servers of version 0.8.0.
+   */
+  readonly withSpent?: boolean | undefined;
   /** Selects the keys that start with this text. An ID matches by its decimal form. */
   readonly prefix?: string | undefined;
   /** `nextPageToken` of the previous page. */
@@ -196,7 +234,10 @@ export type TransactionResult<
 export type Counter = {
   /** The key. A numeric key appears as decimal text. */
   readonly name: string;
+  /** It includes the amounts that reservations hold. */
   readonly value: bigint;
+  /** Set by `withSpent` for a counter or a sequence: the value without the held amounts. */
+  readonly spent?: bigint;
   /** Remaining time to live in milliseconds. It may be up to about a second too long. */
   readonly ttlMs: number | undefined;
   /** Set if the key holds a text or a hash, which `describe` can read. `value` is then 0. */

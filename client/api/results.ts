@@ -23,11 +23,18 @@ export function transactionResult(
   };
 }
 
-export function counterPage({ counters, nextPosition, usage }: ServicePage): CounterPage {
+/** A key of a page, to which the client may have added the spent amount. */
+export type ListedKey = ServicePage['counters'][number] & { readonly spent?: bigint };
+
+export function counterPage(
+  { nextPosition, usage }: ServicePage,
+  counters: readonly ListedKey[],
+): CounterPage {
   return {
-    counters: counters.map(({ name, value, ttlMs, isText, kind, database, bytes }) => ({
+    counters: counters.map(({ name, value, spent, ttlMs, isText, kind, database, bytes }) => ({
       name,
       value,
+      ...(spent !== undefined && { spent }),
       ttlMs,
       ...(isText && { isText }),
       ...(kind && { kind }),

@@ -31,6 +31,8 @@ export type Connection = {
 
 /** Owns one connection per address, which is opened on first use. */
 export class ConnectionPool extends ChannelPool<Connection> {
+  readonly usesTls: boolean;
+
   constructor(tls?: DialingTls, options: ChannelOptions = {}) {
     const security = tls === undefined ? credentials.createInsecure() : new TlsCredentials(tls);
     super(security, { ...CHANNEL_OPTIONS, ...options }, (...args) => ({
@@ -38,6 +40,7 @@ export class ConnectionPool extends ChannelPool<Connection> {
       cli: new CliServiceClient(...args),
       maintenance: new MaintenanceServiceClient(...args),
     }));
+    this.usesTls = tls !== undefined;
   }
 
   /**

@@ -16,7 +16,7 @@
  * - `sessionExpired`: The exactly-once session of this write no longer exists.
  * - `lineageMismatch`: All servers belong to an unexpected cluster or lineage.
  * - `historyLost`: The group lacks a commit that this client has seen.
- * - `reservationLost`: Only as the reason of a reservation's signal.
+ * - `reservationLost`: The reason of a reservation's signal, or `spend` without an open reservation.
  * - `lockNotGranted`: The wait for a lock ended without a grant.
  * - `lockLost`: A lock may have another holder. Also the reason of its signal.
  * - `rejected`: The server rejected the call permanently; a retry will not help.

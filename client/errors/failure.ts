@@ -1,5 +1,5 @@
 import { status, type ServiceError } from '@grpc/grpc-js';
-import type { Failure } from '../../common/counters/failure.ts';
+import { CUT_OFF_REMEDY, type Failure } from '../../common/counters/failure.ts';
 import { AtomicError, type AtomicErrorCode } from './atomic-error.ts';
 
 /** A failure that may have arisen in the client itself, which then knows its error code. */
@@ -22,6 +22,12 @@ export function clientFailure(errorCode: AtomicErrorCode, message: string): Clie
   return { outcome: 'notProposed', code: 'unavailable', reason: 'ECANCELED', message, errorCode };
 }
 
+/** A member that cannot forward calls advises trying another, which the client has done by itself. */
+export function withClientAdvice(message: string): string {
+  if (!message.endsWith(CUT_OFF_REMEDY)) return message;
+  return `${message.slice(0, -CUT_OFF_REMEDY.length)}; check the network between the members`;
+}
+
 /** Converts the final failure of a call. */
 export function errorOf(failure: ClientFailure): AtomicError {
   const { outcome, code, message, errorCode } = failure;
@@ -29,24 +35,23 @@ export function errorOf(failure: ClientFailure): AtomicError {
     errorCode !== undefined && failure.reason === 'ECANCELED' ? undefined : failure.reason;
   const otherwise = code === 'unknown' ? 'lostLeadership' : 'rejected';
   const known = errorCode ?? CODES_BY_REASON[failure.reason];
-  return new AtomicError(known ?? otherwise, message, { outcome, reason });
+  return new AtomicError(known ?? otherwise, withClientAdvice(message), { outcome, reason });
 }
 
 /**
  * Returns the text to append to a server's address if the connection could not be established, in
  * place of the verbose grpc-js message. Returns undefined for other errors.
  */
-export function noConnectionText({
-  code,
-  details,
-}: Pick<ServiceError, 'code' | 'details'>): string | undefined {
+export function noConnectionText(
+  { code, details }: Pick<ServiceError, 'code' | 'details'>,
+  usesTls: boolean,
+): string | undefined {
   if (code !== status.UNAVAILABLE || !/connect|resol/i.test(details)) return undefined;
   const cause = /Last error: (?:Error[^:]*: )?(.*?)(?:\. Resolution note:|$)/s.exec(details);
   const why = cause?.[1] ?? '';
   if (/certificate|TLS/.test(why)) return `: ${why}`;
   if (why.startsWith('Protocol error')) return ' does not speak gRPC: check the port';
-  const wasClosed = /Failed to connect|ECONNRESET/.test(why);
-  return wasClosed
-    ? ' closed the connection: it may require TLS or a client certificate, or be a proxy without a live server'
-    : ' cannot be reached';
+  if (!/Failed to connect|ECONNRESET/.test(why)) return ' cannot be reached';
+  const missing = usesTls ? 'a valid client certificate' : 'TLS';
+  return ` closed the connection: it may require ${missing}, or be a proxy without a live server`;
 }

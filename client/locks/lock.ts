@@ -1,4 +1,3 @@
-import { UPKEEP } from '../api/arguments.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import type { Loss, Reservation } from '../reservation.ts';
 
@@ -35,14 +34,21 @@ export class Lock implements AsyncDisposable {
   readonly fence: bigint;
 
   readonly #reservation: Reservation;
+  readonly #reportLoss: (error: unknown) => void;
   #released: Promise<boolean> | undefined;
 
   /** Use `AtomicClient.lock`. */
-  constructor(name: string, fence: bigint, reservation: Reservation) {
+  constructor(
+    name: string,
+    fence: bigint,
+    reservation: Reservation,
+    reportLoss: (error: unknown) => void,
+  ) {
     this.name = name;
     this.token = reservation.id;
     this.fence = fence;
     this.#reservation = reservation;
+    this.#reportLoss = reportLoss;
   }
 
   /**
@@ -55,7 +61,8 @@ export class Lock implements AsyncDisposable {
   }
 
   /**
-   * Releases the lock. It is idempotent and never rejects: if the group is unreachable, the lock expires.
+   * Releases the lock. It is idempotent and never rejects. After the client's timeout it returns, and
+   * continues in the background until the group answers or the client is closed.
    *
    * @returns false if the signal had aborted, or the release found the lock gone.
    */
@@ -70,8 +77,10 @@ export class Lock implements AsyncDisposable {
 
   async #release(): Promise<boolean> {
     const isTrusted = !this.signal.aborted;
-    const applied = await this.#reservation.settle(HOLDER_AMOUNT, UPKEEP).catch(() => true);
-    return isTrusted && applied;
+    const applied = await this.#reservation.settle(HOLDER_AMOUNT).catch(() => true);
+    if (isTrusted && applied) return true;
+    this.#reportLoss(this.signal.reason ?? lockLost(this.name, 'ended'));
+    return false;
   }
 }
 

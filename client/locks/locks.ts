@@ -1,9 +1,11 @@
 import { checkWaitMs, lockRequestOf, type LockRequest } from '../../common/counters/locks.ts';
+import { messageOf } from '../../common/model/error.ts';
 import { checkCallOptions, checkType, DIALECT, OPTION_NAMES } from '../api/arguments.ts';
 import type { LockOptions } from '../api/call-types.ts';
 import { checkNames } from '../api/option-names.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { errorOf } from '../errors/failure.ts';
+import { warn } from '../errors/warning.ts';
 import type { Reservation, ReservationTerms } from '../reservation.ts';
 import type { Outage } from '../routing/outage.ts';
 import { briefly } from '../waiting/briefly.ts';
@@ -80,17 +82,28 @@ export class Locks {
   }
 
   #lockOf({ name, token, ttlMs }: LockRequest, { fence, sentAt }: Grant, renew: boolean): Lock {
+    let isReported = false;
+    const reportLoss = (error: unknown): void => {
+      if (!isReported) warn(`a lock was lost: ${messageOf(error)}`);
+      isReported = true;
+    };
     const reservation = this.#deps.reservationOf({
       applied: true,
       failedIndex: undefined,
       values: [],
-      amounts: [],
+      holds: [{ key: name, amount: 1n }],
+      isLock: true,
       id: token,
       ttlMs,
       renew,
       sentAt,
-      errorOf: (loss, text) => lockLost(name, loss, text),
+      errorOf: (loss, text) => {
+        const error = lockLost(name, loss, text);
+        // A holder may mean to let its lock expire, and then never releases it.
+        if (loss === 'ended' || (loss === 'expiring' && renew)) reportLoss(error);
+        return error;
+      },
     });
-    return new Lock(name, fence, reservation);
+    return new Lock(name, fence, reservation, reportLoss);
   }
 }

@@ -25,6 +25,10 @@ export type ClientRequest<Row extends RowOperation = Operation> = Pick<
   readonly method?: string;
   /** The call settles, renews or waits, so the client sends it even in a known outage. */
   readonly keepsTrying?: boolean;
+  /** The call keeps what its caller holds, so it must not wait behind the client's other calls. */
+  readonly isUpkeep?: boolean;
+  /** 1 if the first operation is the marker of `once`, which the caller does not count. */
+  readonly markers?: number;
 };
 
 /** Returns whether a call is sent in a known outage. A refund and a debt are settlements too. */
@@ -53,15 +57,16 @@ export function canBeDenied({ path, operations }: ClientRequest<RowOperation>): 
 
 /** Returns the error of a call whose results start at `at`, if one of them is an error. */
 export function errorOfResults(
-  { operations, transaction, method }: ClientRequest<RowOperation>,
+  request: ClientRequest<RowOperation>,
   results: ResultColumns,
   at: number,
 ): AtomicError | undefined {
+  const { operations } = request;
   for (let index = 0; index < operations.length; index++) {
     const status = results.statuses[at + index] ?? 0;
     if (status !== OVERFLOW && status !== MISMATCH && !REJECTIONS.has(status)) continue;
     const operation = operations[index];
-    const where = transaction === true && method === undefined ? `operations[${index}]: ` : '';
+    const where = placeOf(request, index);
     if (status === MISMATCH) return mismatchError(operation, resultAt(results, at + index), where);
     if (operation?.type === 'reserve') {
       const parts = operations.slice(index).map((_, part) => resultAt(results, at + index + part));
@@ -70,6 +75,15 @@ export function errorOfResults(
     return operationError(status, JSON.stringify(String(operation?.key)), where);
   }
   return undefined;
+}
+
+/** Returns the start of an error about an operation, if the caller has passed a list of them. */
+function placeOf(
+  { transaction, method, markers = 0 }: ClientRequest<RowOperation>,
+  index: number,
+): string {
+  const isListed = transaction === true && method === undefined && index >= markers;
+  return isListed ? `operations[${index - markers}]: ` : '';
 }
 
 function mismatchError(

@@ -25,7 +25,7 @@ const RECENT_FAILURE_MS = 2_000;
 const PROBE_TIMEOUT_MS = 1_000;
 
 const CLOSED = clientFailure('closed', 'the client was closed');
-const CANCELLED = clientFailure('cancelled', 'the caller cancelled the call');
+export const CANCELLED = clientFailure('cancelled', 'the caller cancelled the call');
 
 /** The route of a client's sender: to one server at a time, which a `ServerLink` finds. */
 export class ClientRoute implements Route {

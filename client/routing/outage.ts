@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CUT_OFF_REMEDY, type Failure } from '../../common/counters/failure.ts';
 import { ElapsedClock } from '../elapsed-clock.ts';
 import { OutageError } from '../errors/atomic-error.ts';
+import { withClientAdvice } from '../errors/failure.ts';
 
 /** A shorter time without a leader may be an ordinary failover. */
 const OUTAGE_MS_MIN = 5_000;
@@ -64,7 +65,7 @@ export class Outage implements Disposable {
   recordResult(failure: Failure | undefined): void {
     if (failure?.message.endsWith(CUT_OFF_REMEDY) === true) {
       this.#cutOffAt = this.#clock.now();
-      this.recordMiss(failure.message);
+      this.recordMiss(withClientAdvice(failure.message));
     } else if (failure === undefined || !INCONCLUSIVE.has(failure.code)) this.end();
   }
 

@@ -235,7 +235,9 @@ export class ServerQueries implements Disposable {
     const { outage } = this.#access;
     const hasExpired = error.code === status.DEADLINE_EXCEEDED;
     const isSilent = hasExpired || error.code === status.UNAVAILABLE;
-    const cause = hasExpired ? ' does not respond' : noConnectionText(error);
+    const cause = hasExpired
+      ? ' does not respond'
+      : noConnectionText(error, this.#access.pool.usesTls);
     const message = `${address}${cause ?? `: ${error.details}`}`;
     const code = DENIAL_CODES[error.code];
     // Only a server's own rejection, as for a limit on connections, has the outcome trailer.

@@ -24,16 +24,6 @@ const sizeOf = (batch: OperationBatch) => operationsOf(batch).length;
 const cas = (client: AtomicClient, id: bigint, expectedValue: bigint, newValue: bigint) =>
   client.compareExchange(id, { expectedValue, newValue });
 
-it('names the required version of Node on an older one', () => {
-  const descriptor = Object.getOwnPropertyDescriptor(Promise, 'withResolvers') ?? {};
-  Reflect.deleteProperty(Promise, 'withResolvers');
-  try {
-    expect(() => connect('atomicraft://127.0.0.1:8300')).toThrow('needs Node 22.19 or newer');
-  } finally {
-    Object.defineProperty(Promise, 'withResolvers', descriptor);
-  }
-});
-
 describe('calls', () => {
   it('reads, exchanges and compare-exchanges over the whole range of int64', async () => {
     const client = clientOf([await serve()]);

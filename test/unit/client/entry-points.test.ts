@@ -10,6 +10,7 @@ const APPLICATION = `
   CompareExchangeResult CompareExchangeValues ConnectOptions Counter CounterPage CreateOptions
   CreateResult DeleteOptions DescribeOptions Description ExchangeOptions GetOptions Hold Holder
   Int64 Key KeyKind ListOptions Lock LockOptions LockedWork LookupResult MemoryUsage
+  OnceAddResult OnceOptions OnceTransactionResult
   OperationResults Outcome ReadConsistency Reservation ReservationInfo ReservationsOptions
   ReserveOptions SetOptions ThrottleOptions ThrottleRate ThrottleResult TransactionOperation
   TransactionResult WriteOptions connect`;

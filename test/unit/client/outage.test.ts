@@ -182,6 +182,7 @@ describe('an outage', () => {
     await tryUntilRejected(client);
     await pass(3_000);
     await expect(client.add('a')).rejects.toMatchObject(NOT_SENT);
+    await expect(client.add('a')).rejects.toThrow(/; check the network between the members$/);
     server.script = () => ({ type: 'apply' });
     await until(() => accepts(client));
   });

@@ -1,12 +1,26 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { ElapsedClock } from '../../../client/elapsed-clock.ts';
+import { clientFailure } from '../../../client/errors/failure.ts';
 import { AtomicError } from '../../../client/index.ts';
-import { Reservation, type Amounts } from '../../../client/reservation.ts';
+import { Reservation } from '../../../client/reservation.ts';
+import { Settlements } from '../../../client/settlements/settlements.ts';
 import { isTracing } from '../../../client/tracing/spans.ts';
+import { DONE, NOT_APPLIED } from '../../../common/counters/results.ts';
+import { decodeRows } from '../../../common/counters/row-reader.ts';
+import { joinRows } from '../../../common/counters/row-writer.ts';
+import { FIELD_BYTES } from '../../../common/counters/rows.ts';
+import type { MergedCall } from '../../../common/session/sender.ts';
+import { recordWarnings } from '../../support/client/warnings.ts';
 
 const TTL_MS = 3_000;
 const DAY_MS = 86_400_000;
 const UNKNOWN = new AtomicError('timeout', 'no response', { outcome: 'unknown' });
+const REJECTED = clientFailure('rejected', 'the server says no');
+const HOLDS = [
+  { key: 'a', amount: 30n },
+  { key: 'b', amount: 40n },
+];
+const warnings = recordWarnings();
 const never = () => new Promise<boolean>(() => undefined);
 const pass = (ms: number) => jest.advanceTimersByTimeAsync(ms);
 
@@ -19,15 +33,30 @@ afterEach(() => {
 });
 
 function reserved(terms: Partial<ConstructorParameters<typeof Reservation>[1]> = {}) {
-  const settle = jest.fn((_id: string, _amounts: Amounts) => Promise.resolve(true));
+  /** Gets the amounts of each settlement. If it rejects, the write fails. */
+  const settle = jest.fn((_amounts: bigint[]) => Promise.resolve(true));
+  const enqueue = ({ rows, succeeded, failed }: MergedCall): undefined => {
+    const operations = decodeRows(joinRows(rows === undefined ? [] : [rows]));
+    const zeros = new Uint8Array(operations.length * FIELD_BYTES);
+    settle(operations.flatMap((row) => ('amount' in row ? [row.amount] : []))).then((applied) => {
+      const statuses = new Uint8Array(operations.length).fill(applied ? DONE : NOT_APPLIED);
+      succeeded({ statuses, values: zeros, ttls: zeros }, undefined, 0);
+    }, failed);
+  };
+  const route = {
+    check: () => undefined,
+    timeout: () => REJECTED,
+    sender: { enqueue, cancel: jest.fn() },
+  };
+  const settlements = new Settlements({ onChange: () => undefined }, 1);
   const extend = jest.fn((_id: string, _ttlMs: number) => Promise.resolve(true));
   const onClose = new Set<() => void>();
   const result = { applied: true, failedIndex: undefined, values: [30n, 40n] };
   const hold = new Reservation(
-    { client: { settle, extend }, onClose, clock: new ElapsedClock() },
-    { ...result, id: 'r', amounts: [30n, 40n], ttlMs: TTL_MS, renew: false, sentAt: 0, ...terms },
+    { route, settlements, timeoutMs: TTL_MS, extend, onClose, clock: new ElapsedClock() },
+    { ...result, id: 'r', holds: HOLDS, ttlMs: TTL_MS, renew: false, sentAt: 0, ...terms },
   );
-  const settled = () => settle.mock.calls.map(([, amounts]) => amounts);
+  const settled = () => settle.mock.calls.map(([amounts]) => amounts.join());
   return { hold, signal: hold.signal, settle, settled, extend, onClose };
 }
 
@@ -37,7 +66,7 @@ describe('ending a reservation', () => {
     await Promise.all([hold.release(), hold[Symbol.asyncDispose]()]);
     expect(await hold.settle(5)).toBe(false);
     expect(await hold.extend(TTL_MS)).toBe(false);
-    expect(settled()).toEqual([0n]);
+    expect(settled()).toEqual(['0']);
     expect([jest.getTimerCount(), onClose.size, signal.aborted]).toEqual([0, 0, false]);
   });
 
@@ -45,39 +74,54 @@ describe('ending a reservation', () => {
     const { hold, settled } = reserved();
     void hold.settle(7);
     await hold.release();
-    expect(settled()).toEqual([7]);
+    expect(settled()).toEqual(['7']);
   });
 
   it('reports success again for equal amounts, without another call', async () => {
     const { hold, settled } = reserved();
     const results = [await hold.settle(7), await hold.settle([7n, 7n]), await hold.settle(8)];
-    expect([results, settled()]).toEqual([[true, true, false], [7]]);
+    expect([results, settled()]).toEqual([[true, true, false], ['7']]);
   });
 
   it('repeats a failed settlement instead of releasing', async () => {
     const { hold, settle, settled } = reserved();
-    settle.mockRejectedValueOnce(UNKNOWN);
-    const failed = expect(hold.settle([1, 2])).rejects.toBe(UNKNOWN);
+    settle.mockRejectedValueOnce(REJECTED);
+    const failed = expect(hold.settle([1, 2])).rejects.toThrow(REJECTED.message);
     await hold.release();
     await failed;
-    expect(settled()).toEqual([
-      [1, 2],
-      [1, 2],
+    expect(settled()).toEqual(['1,2', '1,2']);
+    expect(warnings).toEqual([
+      'the settlement of "r" ("a": 1, "b": 2) was rejected: the server says no',
     ]);
   });
 
-  it('keeps the reserved amounts if the actual ones are invalid', async () => {
-    const { hold, settle, settled } = reserved();
-    const invalid = new AtomicError('invalidArgument', 'amounts[0]: NaN');
-    settle.mockRejectedValueOnce(invalid).mockRejectedValueOnce(invalid);
-    await expect(hold.settle(NaN)).rejects.toBe(invalid);
+  it.each([
+    ['the reserved amounts', undefined, '30,40'],
+    ['what was spent', [1, 2], '1,2'],
+  ])('charges %s if the actual amounts are invalid', async (_, spent, charged) => {
+    const { hold, settled } = reserved();
+    if (spent !== undefined) hold.spend(spent);
+    await expect(hold.settle(NaN)).rejects.toMatchObject({ code: 'invalidArgument' });
     await hold.release();
-    expect(settled().at(-1)).toEqual([30n, 40n]);
+    expect(settled()).toEqual([charged]);
   });
+
+  it.each([[1], [[1, 2, 3]], [[1, -1]], [[1, 0.5]], [[1, 2n ** 63n - 1n]]])(
+    'records nothing for spend(%p)',
+    async (amounts) => {
+      const { hold, settled } = reserved();
+      hold.spend([1, 2]);
+      expect(() => {
+        hold.spend(amounts);
+      }).toThrow(/^amounts/);
+      await hold.release();
+      expect(settled()).toEqual(['1,2']);
+    },
+  );
 
   it('does not hide the error of the block if the release fails', async () => {
     const { hold, settle } = reserved();
-    settle.mockRejectedValue(UNKNOWN);
+    settle.mockRejectedValue(REJECTED);
     const own = new Error('the work failed');
     const block = async () => {
       await using held = hold;

@@ -14,12 +14,13 @@ import {
 import type { Report } from './operation-report.ts';
 import { requestId } from './operation-syntax.ts';
 
-type DataFlags = CounterFlags & { readonly requestId?: string };
+type DataFlags = CounterFlags & { readonly requestId?: string; readonly once?: string };
 
 export type Run = (client: AtomicClient, options: WriteOptions) => Promise<Report>;
 
 const REQUEST_ID_ADVICE =
   'repeat the command with the same --request-id within the request window (2 minutes by default)';
+const ONCE_ADVICE = 'repeat the command with the same --once';
 
 export function withRequestIdFlag(command: Command): Command {
   return command.option(
@@ -47,6 +48,7 @@ export function withAction(
     const options = requestId === undefined ? {} : { requestId };
     await using client = connect(connectOptionsOf(flags));
     const { json, text, failure } = await run(client, options).catch((error: unknown) => {
+      if (flags.once !== undefined) throw withRetryAdvice(error, ONCE_ADVICE);
       throw withRetryAdvice(error, requestId === undefined ? retryAdvice?.() : REQUEST_ID_ADVICE);
     });
     const output = flags.json === true ? jsonOf(json) : text;

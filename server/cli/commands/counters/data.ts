@@ -10,6 +10,7 @@ import { int64 } from '../arguments.ts';
 import { withAction, withRequestIdFlag } from './client-action.ts';
 import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
 import { describeCommand, warnAboutGet } from './describe.ts';
+import { duplicateReportOf, onceOptionsOf, withOnceFlags } from './once.ts';
 import { reportOf, ttlReportOf, ttlText } from './operation-report.ts';
 import { duration, keyCommand, operationSyntaxes } from './operation-syntax.ts';
 import { parseTransaction, transactionReportOf } from './transaction.ts';
@@ -21,8 +22,22 @@ const LIST_PAGE_SIZE = 1_000;
 export function dataCommands(terminal: Terminal): Command[] {
   const operations = operationSyntaxes().map(({ type, command, operation }) => {
     if (!isRead({ type })) withRequestIdFlag(command);
+    if (type === 'add') withOnceFlags(command);
     return withAction(command, terminal, async (client, options) => {
       const parsed = operation();
+      const once = onceOptionsOf(command);
+      if (once !== undefined && parsed.type === 'add') {
+        const { key, delta, min, max, ttlMs, saturate } = parsed;
+        const result = await client.add(key, delta, {
+          ...options,
+          ...once,
+          min,
+          max,
+          ttlMs,
+          saturate,
+        });
+        return result.duplicate ? duplicateReportOf(result) : reportOf(parsed, result);
+      }
       if (parsed.type !== 'get') return reportOf(parsed, await client.execute(parsed, options));
       const result = client.execute(parsed, options);
       await warnAboutGet(client, parsed.key, result, terminal);
@@ -85,27 +100,45 @@ function transactionCommand(terminal: Terminal): Command {
       "one quoted argument for each operation, such as 'add stock -1 --min 0'; names cannot " +
         'contain spaces',
     );
-  return withAction(withRequestIdFlag(command), terminal, async (client, options) => {
-    const operations = parseTransaction(command.args);
-    return transactionReportOf(operations, await client.transaction(operations, options));
-  });
+  return withAction(
+    withOnceFlags(withRequestIdFlag(command)),
+    terminal,
+    async (client, options) => {
+      const operations = parseTransaction(command.args);
+      const once = onceOptionsOf(command);
+      if (once === undefined)
+        return transactionReportOf(operations, await client.transaction(operations, options));
+      const result = await client.transaction(operations, { ...options, ...once });
+      if (result.duplicate) return duplicateReportOf(result);
+      const report = transactionReportOf(operations, result);
+      return { ...report, json: { ...report.json, duplicate: false } };
+    },
+  );
 }
 
 function listCommand(terminal: Terminal): Command {
   const command = new Command('list')
     .description('Print the name, value, TTL and kind of each key, in no particular order.')
-    .option('--prefix <text>', 'only names that start with this text');
+    .option('--prefix <text>', 'only names that start with this text')
+    .option('--spent', 'print the values of counters without the amounts that reservations hold');
   return withCounterFlags(command, DEFAULT_TIMEOUT_MS).action(async () => {
-    const flags = command.opts<CounterFlags & { readonly prefix?: string }>();
+    const flags = command.opts<
+      CounterFlags & { readonly prefix?: string; readonly spent?: boolean }
+    >();
     await using client = connect(connectOptionsOf(flags));
     const signal = terminal.stopSignal();
-    const counters = client.list({ prefix: flags.prefix, pageSize: LIST_PAGE_SIZE, signal });
+    const counters = client.list({
+      prefix: flags.prefix,
+      withSpent: flags.spent,
+      pageSize: LIST_PAGE_SIZE,
+      signal,
+    });
     try {
       let isEmpty = true;
       for await (const counter of counters) {
         isEmpty = false;
-        const { name, value, ttlMs, isText, kind = 'unknown' } = counter;
-        const columns = [printableName(name), isText ? 'text' : value, ttlText(ttlMs), kind];
+        const { name, value, spent = value, ttlMs, isText, kind = 'unknown' } = counter;
+        const columns = [printableName(name), isText ? 'text' : spent, ttlText(ttlMs), kind];
         terminal.print(flags.json === true ? jsonOf(counter) : columns.join('\t'));
       }
       if (isEmpty && flags.prefix?.includes('*') === true)

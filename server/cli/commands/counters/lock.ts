@@ -98,6 +98,8 @@ function checkSeparator(args: readonly string[], options: readonly Option[]): vo
 /** Returns the exit code. @throws ExitError */
 async function runWithLock(name: string, words: string[], flags: LockFlags): Promise<number> {
   const { ttl: ttlMs, wait: waitMs, permits, shared, owner } = flags;
+  // The command reports a lost lock itself, so Node must not print the client's warning too.
+  process.removeAllListeners('warning');
   using job = new Job(words, Math.min(ttlMs * GRACE_SHARE, GRACE_MS_MAX));
   await using client = connect({ ...connectOptionsOf(flags), exactlyOnce: true });
   try {

@@ -151,7 +151,7 @@ async function readFrom(
     return `${address} ended the stream`;
   } catch (error) {
     if (!isServiceError(error)) throw error;
-    return stop.aborted ? undefined : address + transientFailure(error);
+    return stop.aborted ? undefined : address + transientFailure(error, pool.usesTls);
   } finally {
     clearTimeout(timeout);
     stop.removeEventListener('abort', cancel);
@@ -159,14 +159,14 @@ async function readFrom(
 }
 
 /** Returns the text that follows the server's address. @throws ExitError if the error is final. */
-function transientFailure(error: ServiceError): string {
+function transientFailure(error: ServiceError, usesTls: boolean): string {
   const { code } = error;
   const details = printable(error.details);
   if (FINAL_CODES.has(code)) {
     throw new ExitError(details, code === status.INVALID_ARGUMENT ? EXIT.badInput : EXIT.failed);
   }
   if (code === status.CANCELLED) return ' does not respond';
-  return noConnectionText(error) ?? `: ${details}`;
+  return noConnectionText(error, usesTls) ?? `: ${details}`;
 }
 
 function addressesOf({ conf }: WatchFlags): string[] {

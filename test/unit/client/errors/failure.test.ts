@@ -21,19 +21,24 @@ describe('noConnectionText', () => {
     [lastError('Error [ERR_X]: the certificate is bad'), ': the certificate is bad'],
     [
       lastError('Failed to connect (2026-01-01)'),
-      ' closed the connection: it may require TLS or a client certificate, or be a proxy without a live server',
+      ' closed the connection: it may require TLS, or be a proxy without a live server',
     ],
     [
       lastError('Error: read ECONNRESET'),
-      ' closed the connection: it may require TLS or a client certificate, or be a proxy without a live server',
+      ' closed the connection: it may require TLS, or be a proxy without a live server',
     ],
   ])('maps %j to %j', (details, text) => {
-    expect(noConnectionText({ code: status.UNAVAILABLE, details })).toBe(text);
+    expect(noConnectionText({ code: status.UNAVAILABLE, details }, false)).toBe(text);
+  });
+
+  it('does not advise TLS to a client that uses it', () => {
+    const closed = { code: status.UNAVAILABLE, details: lastError('Error: read ECONNRESET') };
+    expect(noConnectionText(closed, true)).toContain('it may require a valid client certificate,');
   });
 
   it('returns undefined for calls that reached the server', () => {
     const rejected = { code: status.UNAVAILABLE, details: 'the server is stopping' };
-    expect(noConnectionText(rejected)).toBeUndefined();
-    expect(noConnectionText({ code: status.INTERNAL, details: 'connect' })).toBeUndefined();
+    expect(noConnectionText(rejected, false)).toBeUndefined();
+    expect(noConnectionText({ code: status.INTERNAL, details: 'connect' }, false)).toBeUndefined();
   });
 });

@@ -1,0 +1,68 @@
+import { AtomicError } from '../errors/atomic-error.ts';
+import type { LineageGuard } from '../routing/lineage-guard.ts';
+import { briefly } from '../waiting/briefly.ts';
+import { waitFor } from '../waiting/wait-for.ts';
+
+/** A client's settlements that the group has not answered yet. */
+export class Settlements {
+  /** How often the group's history has changed. */
+  lineageChanges = 0;
+  /** The reservations that have recorded usage, and have not begun to settle it. */
+  readonly unsettled = new Set<{ release(): Promise<void> }>();
+  isClosed = false;
+  /** By reservation ID. The promises never reject. */
+  readonly #running = new Map<string, Promise<unknown>>();
+  /** Those whose callers no longer wait. */
+  readonly #postponed = new Set<Promise<unknown>>();
+  readonly #postponedMax: number;
+
+  constructor(guard: Pick<LineageGuard, 'onChange'>, postponedMax: number) {
+    this.#postponedMax = postponedMax;
+    guard.onChange(() => {
+      this.lineageChanges++;
+    });
+  }
+
+  get isFull(): boolean {
+    return this.#postponed.size >= this.#postponedMax;
+  }
+
+  add(id: string, settlement: Promise<unknown>): void {
+    const earlier = this.#running.get(id);
+    const remove = async (): Promise<void> => {
+      this.#postponed.delete(settlement);
+      if (earlier !== undefined) await earlier;
+      if (this.#running.get(id) === ended) this.#running.delete(id);
+    };
+    const ended = settlement.then(remove, remove);
+    this.#running.set(id, ended);
+  }
+
+  /** Counts a running settlement towards the limit. Returns false if it already counts. */
+  postpone(settlement: Promise<unknown>): boolean {
+    if (this.#postponed.has(settlement)) return false;
+    this.#postponed.add(settlement);
+    return true;
+  }
+
+  has(id: string): boolean {
+    return this.#running.has(id);
+  }
+
+  /** Waits for the settlements of an ID, which would otherwise end its next reservation. */
+  waitFor(id: string, limits: Parameters<typeof waitFor>[1]): Promise<unknown> {
+    const running = this.#running.get(id) ?? Promise.resolve();
+    const cause = 'the group has not yet settled the previous reservation with this ID';
+    return waitFor(running, limits, (end) => new AtomicError(end, `${cause}; use a new ID`));
+  }
+
+  /** Settles the recorded usage, and waits briefly for all settlements. Returns undefined if there are none. */
+  close(): Promise<void> | undefined {
+    this.isClosed = true;
+    const pending = [
+      ...Array.from(this.unsettled, (bill) => bill.release()),
+      ...this.#running.values(),
+    ];
+    return pending.length === 0 ? undefined : briefly(Promise.all(pending));
+  }
+}

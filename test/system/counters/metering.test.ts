@@ -1,0 +1,321 @@
+// `spend`, `once` and reports through the JavaScript client and the command, on a real server.
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import {
+  connect,
+  type AtomicClient,
+  type ConnectOptions,
+  type Hold,
+} from '../../../client/index.ts';
+import { recordWarnings } from '../../support/client/warnings.ts';
+import { leasePort } from '../../support/network/port-lease.ts';
+import { TcpProxy } from '../../support/network/tcp-proxy.ts';
+import { ClusterProcess } from '../../support/processes/cluster-process.ts';
+
+const HOUR_MS = 3_600_000;
+const PATIENT = { timeoutMs: 60_000 };
+const LONG = { ttlMs: HOUR_MS, ...PATIENT };
+const IMPATIENT = { timeoutMs: 200 };
+
+const cluster = new ClusterProcess({ size: 1 });
+const client = connect({ servers: cluster.conf, ...PATIENT });
+const warnings = recordWarnings();
+let resources = new AsyncDisposableStack();
+
+beforeAll(() => cluster.start());
+
+afterEach(async () => {
+  await resources.disposeAsync();
+  resources = new AsyncDisposableStack();
+});
+
+afterAll(async () => {
+  await client.close();
+  await cluster.stop();
+});
+
+const one = (key: string): Hold[] => [{ key, amount: 50n, max: 1_000n }];
+const untilValue = (key: string, value: bigint) =>
+  cluster.until(`${key} is ${value}`, async () => (await client.get(key)) === value);
+const containing = (text: string) => expect.stringContaining(text);
+
+async function behindProxy(options: ConnectOptions): Promise<[AtomicClient, TcpProxy]> {
+  const port = leasePort();
+  const proxy = resources.use(await TcpProxy.listen(port, () => cluster.ports.first));
+  const servers = `127.0.0.1:${port}`;
+  return [resources.use(connect({ servers, direct: false, ...options })), proxy];
+}
+
+describe('spend', () => {
+  it('is settled when an exception leaves the block, without a warning', async () => {
+    const work = async () => {
+      await using hold = await client.reserve([...one('tokens'), ...one('slots')], LONG);
+      hold.spend([700, 0]);
+      hold.spend([400n, 0n]);
+      throw new Error('the caller has hung up');
+    };
+    await expect(work()).rejects.toThrow('hung up');
+    expect([await client.get('tokens'), await client.get('slots'), warnings]).toEqual([
+      1_100n,
+      0n,
+      [],
+    ]);
+  });
+
+  it('is replaced by settle, and fails afterwards or after a denial', async () => {
+    const hold = await client.reserve(one('replaced'), LONG);
+    hold.spend(5);
+    expect(await hold.settle(7)).toBe(true);
+    expect(() => {
+      hold.spend(1);
+    }).toThrow('was settled or released');
+    await hold.release();
+    const denied = await client.reserve([{ key: 'replaced', amount: 1, max: 7 }], LONG);
+    expect(() => {
+      denied.spend(1);
+    }).toThrow('was denied');
+    expect(await client.get('replaced')).toBe(7n);
+  });
+
+  it('is settled when the client is closed', async () => {
+    const other = connect({ servers: cluster.conf, ...PATIENT });
+    // The client then has the session for its settlements, and needs only one round trip.
+    await (await other.reserve(one('closed'), LONG)).release();
+    const hold = await other.reserve(one('closed'), LONG);
+    hold.spend(9);
+    await other.close();
+    expect(() => {
+      hold.spend(1);
+    }).toThrow('the client was closed');
+    await hold.release();
+    await untilValue('closed', 9n);
+    expect(hold.signal.aborted).toBe(true);
+  });
+
+  it.each([
+    ['all of it', false, 2_000, 2_000n],
+    ['what exceeds a kept estimate', true, 80, 80n],
+    ['nothing below a kept estimate', true, 20, 50n],
+  ])('charges %s after the expiry', async (key, keepOnExpiry, used, counted) => {
+    const holds = [{ key, amount: 50, max: 50, ttlMs: HOUR_MS }];
+    const hold = await client.reserve(holds, { ttlMs: 1, keepOnExpiry });
+    await cluster.until(
+      'it has expired',
+      async () => (await client.describe(key)).holderCount === 0,
+    );
+    hold.spend(used);
+    await Promise.all([hold.release(), hold.release()]);
+    expect(await hold.settle(used)).toBe(true);
+    expect(await client.lookup(key)).toMatchObject({ value: counted, ttlMs: expect.any(Number) });
+    expect(warnings).toEqual([]);
+  });
+
+  it("charges an ID's second reservation after its expiry, although the amounts are equal", async () => {
+    for (const ttlMs of [HOUR_MS, 1]) {
+      await using hold = await client.reserve(one('equal'), { id: 'equal', ttlMs });
+      if (ttlMs === 1) await untilValue('equal', 7n);
+      hold.spend(7);
+    }
+    expect(await client.get('equal')).toBe(14n);
+  });
+
+  it('charges nothing to a deleted key', async () => {
+    const hold = await client.reserve(one('deleted'), LONG);
+    hold.spend(9);
+    await client.delete('deleted');
+    await hold.release();
+    expect(await client.lookup('deleted')).toMatchObject({ exists: false });
+  });
+
+  it('only warns if the reservation has ended before its TTL', async () => {
+    const hold = await client.reserve(one('ended'), LONG);
+    hold.spend(9);
+    await client.settle(hold.id, 3);
+    await hold.release();
+    expect(await client.get('ended')).toBe(3n);
+    expect(warnings).toEqual([containing(`"${hold.id}" ("ended": 9) is in doubt`)]);
+  });
+
+  it('warns if the group rejects the late charge', async () => {
+    const hold = await client.reserve(one('overflows'), { ttlMs: 1 });
+    await untilValue('overflows', 0n);
+    await client.set('overflows', 2n ** 63n - 1n);
+    hold.spend(1);
+    await hold.release();
+    expect(warnings).toEqual([containing('("overflows": 1) was rejected')]);
+  });
+});
+
+describe('in an outage', () => {
+  it('a settlement and an unlock outlast their callers', async () => {
+    const [other, proxy] = await behindProxy(IMPATIENT);
+    const hold = await other.reserve(one('outage'), LONG);
+    const lock = await other.lock('outage-lock', { ttlMs: HOUR_MS });
+    proxy.cut();
+    await expect(hold.settle(700)).rejects.toMatchObject({ code: 'timeout', outcome: 'unknown' });
+    await Promise.all([hold.release(), lock.release()]);
+    expect(warnings).toEqual([
+      containing('("outage": 700) is postponed'),
+      containing(`"${lock.token}" is postponed`),
+    ]);
+    proxy.restore();
+    await untilValue('outage', 700n);
+    expect(await client.withLock('outage-lock', { waitMs: 60_000 }, () => 'free')).toBe('free');
+  });
+
+  it('a full queue and close drop settlements, with a warning', async () => {
+    const [other, proxy] = await behindProxy({ ...IMPATIENT, operationsWaitingMax: 1 });
+    const holds = [
+      await other.reserve(one('first'), LONG),
+      await other.reserve(one('second'), LONG),
+    ];
+    proxy.cut();
+    for (const hold of holds) {
+      hold.spend(9);
+      await hold.release();
+    }
+    await other.close();
+    expect(warnings).toEqual([
+      containing('("first": 9) is postponed'),
+      containing('("second": 9) was dropped'),
+      containing('("first": 9) was dropped, because the client was closed'),
+    ]);
+  });
+
+  it("the release of a caller's ID continues only after spend, and its next reserve waits", async () => {
+    const [other, proxy] = await behindProxy(IMPATIENT);
+    const reserve = (id: string) => other.reserve(one(id), { ...LONG, id });
+    const [cart, job] = [await reserve('cart'), await reserve('job')];
+    job.spend(9);
+    proxy.cut();
+    await Promise.all([cart.release(), job.release()]);
+    expect(warnings).toContainEqual(containing('("cart": 0) was dropped'));
+    const again = Promise.all([reserve('cart'), reserve('job')]);
+    proxy.restore();
+    await again;
+    await other.close();
+    expect(await client.describe('cart')).toMatchObject({ value: 50n, held: 50n });
+    expect(await client.describe('job')).toMatchObject({ value: 59n, held: 50n });
+  });
+
+  it('a grant or renewal that is resent after its expiry does not restart the signal', async () => {
+    const [other, proxy] = await behindProxy(PATIENT);
+    const renewed = await other.reserve(one('renewed'), LONG);
+    await renewed.extend(HOUR_MS);
+    proxy.block('toClient');
+    const granted = other.reserve(one('granted'), { ttlMs: 300, renew: true });
+    const extended = renewed.extend(300);
+    await untilValue('renewed', 0n);
+    await untilValue('granted', 0n);
+    proxy.restore();
+    expect([await extended, renewed.signal.aborted]).toEqual([true, true]);
+    const { applied, signal } = await granted;
+    expect([applied, signal.aborted]).toEqual([true, true]);
+  });
+});
+
+it('a lost lock causes one warning', async () => {
+  const lock = await client.lock('broken');
+  await client.unlock(lock.token);
+  expect([await lock.release(), await lock.release()]).toEqual([false, false]);
+  expect(warnings).toEqual([expect.stringMatching(/lost.*"broken"/)]);
+});
+
+describe('once', () => {
+  const event = (once: string) => ({ once, onceTtlMs: HOUR_MS });
+
+  it('counts concurrent deliveries once in each key, and gives a duplicate no value', async () => {
+    const deliver = (key: string) => client.add(key, 50, event('paid'));
+    const results = await Promise.all(['credit', 'credit', 'revenue'].map(deliver));
+    const counted = expect.objectContaining({ applied: true, duplicate: false, value: 50n });
+    const duplicate = { applied: true, duplicate: true, value: undefined };
+    expect(results).toEqual([counted, duplicate, counted]);
+    expect(await client.get('credit')).toBe(50n);
+  });
+
+  it('uses the marker of all clients, with the period as its TTL', async () => {
+    const adds = ['b', 'a', 7n, 'é', 'a'].map((key) => ({ type: 'add', key }) as const);
+    const first = await client.transaction(adds, event('evt_1'));
+    expect([first.duplicate, first.results.map(({ value }) => value)]).toEqual([
+      false,
+      [1n, 1n, 1n, 1n, 2n],
+    ]);
+    const { ttlMs = 0 } = await client.lookup('once:FGYh-p2MXzwaxKKW2Uol8A');
+    expect(ttlMs).toBeGreaterThan(HOUR_MS / 2);
+    expect(await client.transaction(adds.toReversed(), event('evt_1'))).toEqual({
+      applied: true,
+      duplicate: true,
+      failedIndex: undefined,
+      results: [],
+    });
+  });
+
+  it('leaves no marker if a bound rejects the write', async () => {
+    const rejected = { applied: false, duplicate: false };
+    await client.add('bounded', 3);
+    expect(await client.add('bounded', 5, { max: 4, ...event('e') })).toMatchObject({
+      ...rejected,
+      value: 3n,
+    });
+    const adds = [
+      { type: 'add', key: 'bounded' },
+      { type: 'add', key: 'bounded', max: 4 },
+    ] as const;
+    expect(await client.transaction(adds, event('e'))).toMatchObject({
+      ...rejected,
+      failedIndex: 1,
+    });
+    expect(await client.add('bounded', 5, event('e'))).toMatchObject({
+      duplicate: false,
+      value: 8n,
+    });
+  });
+
+  it.each([
+    [{ once: 'e' }, /^onceTtlMs: is required/],
+    [{ once: undefined, onceTtlMs: 1 }, /^once: /],
+    [{ once: 7, onceTtlMs: 1 }, /^once: /],
+    [{ once: 'e'.repeat(513), onceTtlMs: 1 }, /^once: /],
+    [{ once: 'e', onceTtlMs: 0 }, /^onceTtlMs: /],
+    [{ once: 'e', onceTtlMs: null }, /^onceTtlMs: /],
+  ])('rejects invalid options (%#)', async (options, message) => {
+    await expect(client.add('invalid', 1, options as never)).rejects.toThrow(message);
+    const adds = [{ type: 'add', key: 'invalid' }] as const;
+    await expect(client.transaction(adds, options as never)).rejects.toThrow(message);
+  });
+
+  it('takes 127 operations', async () => {
+    const adds = Array.from({ length: 128 }, () => ({ type: 'add', key: 'many' }) as const);
+    await expect(client.transaction(adds, event('e'))).rejects.toThrow('with once, use 1 to 127');
+    await client.transaction(adds.slice(1), event('e'));
+    expect(await client.get('many')).toBe(127n);
+  });
+});
+
+it('a report gives the spent amount of each counter', async () => {
+  const keys = Array.from({ length: 100 }, (_, at) => `2027-01/${at}`);
+  await Promise.all(keys.map((key) => client.add(key, 10)));
+  await Promise.all(keys.slice(20).map((key) => client.reserve(one(key), LONG)));
+  await client.throttle('2027-01/rate', { count: 1, periodMs: HOUR_MS });
+  const report = await Array.fromAsync(client.list({ prefix: '2027-01/', withSpent: true }));
+  expect(Object.fromEntries(report.map(({ name, spent }) => [name, spent]))).toStrictEqual({
+    ...Object.fromEntries(keys.map((key) => [key, 10n])),
+    '2027-01/rate': undefined,
+  });
+});
+
+it('the command counts an event once, and reports what is spent', async () => {
+  const atomic = (...args: string[]) =>
+    cluster.atomic(...args, `--conf=${cluster.conf}`, '--timeout-ms=60000');
+  const event = ['--once=evt_2', '--once-ttl=3d'];
+  const first = await atomic('add', 'c:credit', '50', '--json', ...event);
+  expect(JSON.parse(first.stdout)).toMatchObject({ value: '50', duplicate: false });
+  await client.reserve(one('c:credit'), LONG);
+  const [repeat, incomplete, report] = await Promise.all([
+    atomic('transaction', 'add c:credit 50', ...event),
+    atomic('add', 'c:credit', '--once=evt_3'),
+    atomic('list', '--prefix=c:', '--spent'),
+  ]);
+  expect(repeat).toEqual({ code: 0, stdout: 'duplicate\n', stderr: '' });
+  expect(incomplete).toMatchObject({ code: 2, stderr: containing('--once-ttl') });
+  expect(report.stdout).toBe('c:credit\t50\tnone\tcounter\n');
+});
