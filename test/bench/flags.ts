@@ -1,6 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
 import { QUOTA_PERIOD_MS } from '../support/processes/cpu-quota.ts';
+import { CLIENTS, FEATURES, SHAPES, type Selection } from './clients/cells.ts';
 import { PARTS, WORKLOAD_NAMES, type Part, type Workload } from './comparison/workloads.ts';
 import { LATENCY_LENGTH } from './modes/latency.ts';
 import { LOCK_PARTS, type LockPart } from './modes/locks.ts';
@@ -9,29 +10,31 @@ import { RECORDED_PARTS, type RecordedPart } from './recording/parts.ts';
 import { OPEN_OPERATIONS } from './systems/open-load.ts';
 import { ZONE_PARTS, type ZonePart } from './zones/zones.ts';
 
-export type Flags = OpenLoadSettings & {
-  readonly peer?: 'etcd';
-  readonly only?: readonly (Part | Workload)[];
-  readonly baseline?: string;
-  readonly starts: number;
-  readonly record?: true | RecordedPart;
-  readonly latency?: true;
-  readonly footprint?: number;
-  readonly openLoad?: number;
-  readonly locks?: true | LockPart;
-  readonly postgres?: true;
-  readonly cpu?: true;
-  readonly zones?: true | ZonePart;
-  readonly turns?: RegExp;
-  readonly operator?: number;
-  readonly idleSeconds: number;
-  readonly servers: number;
-  readonly rounds: number;
-  readonly slotSeconds: number;
-  readonly warmUpSeconds: number;
-  readonly json?: string;
-  readonly markdown?: string;
-};
+export type Flags = OpenLoadSettings &
+  Omit<Selection, 'clients'> & {
+    readonly clients?: Selection['clients'];
+    readonly peer?: 'etcd';
+    readonly only?: readonly (Part | Workload)[];
+    readonly baseline?: string;
+    readonly starts: number;
+    readonly record?: true | RecordedPart;
+    readonly latency?: true;
+    readonly footprint?: number;
+    readonly openLoad?: number;
+    readonly locks?: true | LockPart;
+    readonly postgres?: true;
+    readonly cpu?: true;
+    readonly zones?: true | ZonePart;
+    readonly turns?: RegExp;
+    readonly operator?: number;
+    readonly idleSeconds: number;
+    readonly servers: number;
+    readonly rounds: number;
+    readonly slotSeconds: number;
+    readonly warmUpSeconds: number;
+    readonly json?: string;
+    readonly markdown?: string;
+  };
 
 /** Just below the default limit on the number of counters in a server. */
 const COUNTERS_MAX = 16_000_000;
@@ -40,6 +43,7 @@ const COUNTERS_MAX = 16_000_000;
  * first build of etcd, the run must take less than ten minutes on two slow cores.
  */
 const COMPARISON_DEFAULTS = { rounds: 6, slotSeconds: 0.3, warmUpSeconds: 0.1 };
+const CLIENTS_DEFAULTS = { rounds: 6, slotSeconds: 0.18, warmUpSeconds: 0.1 };
 const LOCKS_DEFAULTS = { rounds: 5, slotSeconds: 2, warmUpSeconds: 0.2 };
 const POSTGRES_DEFAULTS = { rounds: 10, slotSeconds: 1, warmUpSeconds: 0.2 };
 const FOOTPRINT_DEFAULTS = { rounds: 15, slotSeconds: 0.8, warmUpSeconds: 0.1 };
@@ -88,6 +92,7 @@ function factor(text: string): number {
 /** Mutually exclusive modes that replace the comparison. */
 const MODES = [
   'footprint',
+  'clients',
   'locks',
   'postgres',
   'cpu',
@@ -100,6 +105,8 @@ const MODES = [
 /** Each of these flags requires another one. */
 const REQUIRED_BY_FLAG = {
   footprint: 'baseline',
+  features: 'clients',
+  shapes: 'clients',
   peer: 'openLoad',
   operation: 'openLoad',
   callersAt: 'openLoad',
@@ -119,6 +126,13 @@ function modeOptions(): readonly Option[] {
     )
       .preset('1000000')
       .argParser(wholeNumber(1_000, COUNTERS_MAX))
+      .conflicts('servers'),
+    new Option(
+      '--clients [list]',
+      'time every feature through these clients, beside the Go and Python packages of 0.7.0 and redis-py on a synced Valkey; requires Go and Python',
+    )
+      .preset(CLIENTS.join(','))
+      .argParser(words(CLIENTS))
       .conflicts('servers'),
     new Option(
       '--locks [part]',
@@ -167,6 +181,17 @@ function modeOptions(): readonly Option[] {
   });
 }
 
+function clientsOptions(): readonly Option[] {
+  return [
+    new Option('--features <list>', 'the calls of --clients')
+      .argParser(words(FEATURES))
+      .default(FEATURES, FEATURES.join(',')),
+    new Option('--shapes <list>', 'the callers, keys and connections of --clients')
+      .argParser(words(SHAPES))
+      .default(SHAPES, SHAPES.join(',')),
+  ];
+}
+
 function openLoadOptions(): readonly Option[] {
   return [
     new Option('--operation <name>', 'the calls of --open-load')
@@ -191,6 +216,7 @@ function openLoadOptions(): readonly Option[] {
 function slotDefaultsOf(mode: (typeof MODES)[number] | undefined): typeof MODE_DEFAULTS {
   if (mode === undefined) return COMPARISON_DEFAULTS;
   if (mode === 'footprint') return FOOTPRINT_DEFAULTS;
+  if (mode === 'clients') return CLIENTS_DEFAULTS;
   if (mode === 'postgres') return POSTGRES_DEFAULTS;
   if (mode === 'openLoad') return OPEN_LOAD_DEFAULTS;
   if (mode === 'latency') return LATENCY_DEFAULTS;
@@ -200,7 +226,7 @@ function slotDefaultsOf(mode: (typeof MODES)[number] | undefined): typeof MODE_D
 }
 
 function defaultsOf(name: keyof typeof MODE_DEFAULTS): string {
-  return `(default: ${COMPARISON_DEFAULTS[name]} in the comparison, ${FOOTPRINT_DEFAULTS[name]} with --footprint, ${LOCKS_DEFAULTS[name]} with --locks, ${POSTGRES_DEFAULTS[name]} with --postgres, ${CPU_DEFAULTS[name]} with --cpu, ${LATENCY_DEFAULTS[name]} with --latency, ${ZONES_DEFAULTS[name]} with --zones, ${OPEN_LOAD_DEFAULTS[name]} with --open-load, otherwise ${MODE_DEFAULTS[name]})`;
+  return `(default: ${COMPARISON_DEFAULTS[name]} in the comparison, ${FOOTPRINT_DEFAULTS[name]} with --footprint, ${CLIENTS_DEFAULTS[name]} with --clients, ${LOCKS_DEFAULTS[name]} with --locks, ${POSTGRES_DEFAULTS[name]} with --postgres, ${CPU_DEFAULTS[name]} with --cpu, ${LATENCY_DEFAULTS[name]} with --latency, ${ZONES_DEFAULTS[name]} with --zones, ${OPEN_LOAD_DEFAULTS[name]} with --open-load, otherwise ${MODE_DEFAULTS[name]})`;
 }
 
 function commandLine(): Command {
@@ -230,7 +256,8 @@ function commandLine(): Command {
         .choices(RECORDED_PARTS)
         .conflicts(['only', 'baseline', 'starts', 'rounds', 'slotSeconds', 'warmUpSeconds']),
     );
-  for (const option of [...modeOptions(), ...openLoadOptions()]) command.addOption(option);
+  for (const option of [...modeOptions(), ...clientsOptions(), ...openLoadOptions()])
+    command.addOption(option);
   return command
     .addOption(
       new Option(
@@ -262,7 +289,7 @@ function commandLine(): Command {
     )
     .option(
       '--warm-up-seconds <n>',
-      `unmeasured load before each measurement ${defaultsOf('warmUpSeconds')}`,
+      `unmeasured load before each measurement, or with --clients before a workload's first ${defaultsOf('warmUpSeconds')}`,
       seconds,
     )
     .option('--json <file>', 'write the results to this file')

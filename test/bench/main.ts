@@ -1,5 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { messageOf } from '../../common/model/error.ts';
+import { measureClients } from './clients/clients.ts';
 import { measureComparison } from './comparison/starts.ts';
 import { PARTS, workloadsOf } from './comparison/workloads.ts';
 import { readFlags, type Flags } from './flags.ts';
@@ -42,7 +43,7 @@ async function measureServers(flags: Flags, options: ModeOptions): Promise<Outco
 }
 
 async function measure(flags: Flags, stop: AbortSignal): Promise<Outcome> {
-  const { operator, idleSeconds, servers, rounds, peer } = flags;
+  const { operator, idleSeconds, servers, rounds, peer, clients, features, shapes } = flags;
   if (operator !== undefined) {
     // The operator takes seconds to load.
     const { measureOperator } = await import('./operator/many-clusters.ts');
@@ -53,7 +54,9 @@ async function measure(flags: Flags, stop: AbortSignal): Promise<Outcome> {
     warmUpMs: Math.round(flags.warmUpSeconds * MILLISECONDS),
     durationMs: Math.round(flags.slotSeconds * MILLISECONDS),
   };
-  return measureServers(flags, { servers, length, rounds, stop, print, ...(peer && { peer }) });
+  const options = { servers, length, rounds, stop, print, ...(peer && { peer }) };
+  if (clients !== undefined) return measureClients(options, { clients, features, shapes });
+  return measureServers(flags, options);
 }
 
 async function main(): Promise<void> {

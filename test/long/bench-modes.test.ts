@@ -38,8 +38,8 @@ async function resultsOf(...flags: readonly string[]): Promise<unknown> {
 
 it('compares with Valkey and etcd, and verifies every slot and warm-up', async () => {
   expect(await resultsOf('--slot-seconds=0.3', '--warm-up-seconds=0.01')).toMatchObject({
-    slots: Array(51).fill(EXACT),
-    warmUps: Array(26).fill(EXACT),
+    slots: Array(47).fill(EXACT),
+    warmUps: Array(22).fill(EXACT),
     changes: [],
   });
 });
@@ -63,6 +63,15 @@ it('compares a bounded add with PostgreSQL, and verifies every slot', async () =
   const slots = [{ ...EXACT, operations: atLeast(1) }];
   expect(await resultsOf('--postgres')).toMatchObject({
     loads: Array(4).fill({ slots: { postgres: slots, increx: slots, client: slots } }),
+  });
+});
+
+it('times every feature through every client, and judges each target', async () => {
+  const data = await resultsOf('--clients', '--slot-seconds=0.02');
+  expect(data).toMatchObject({
+    cells: Array(270).fill({ slots: [{ calls: atLeast(1), cpuSeconds: atLeast(1e-6) }] }),
+    targets: Array(25).fill({ ratio: { value: atLeast(1e-3) } }),
+    faults: [],
   });
 });
 

@@ -39,25 +39,10 @@ export async function groupOverGrpc(context: Context, baseline?: CommitBuild): P
         pids: await pidsOf(servers),
       });
     };
-  const packageClient = running.use(new GoClient(peersProgram, 'package-load'));
-  // The callers share one client, which calls the leader.
-  const shared =
-    (program: GoClient, inFlight: number): Load['run'] =>
-    async (length) => {
-      const { port } = await cluster.leader();
-      const plan = { operation: 'add', inFlight, connections: 1, ...length } as const;
-      return program.count(`127.0.0.1:${port}`, { ...plan, pids: await pidsOf(servers) });
-    };
   const leader = await cluster.leader();
-  const batches = (await hasMethod(leader.port, 'batch')) ? BATCHES : [];
-  const ofPackage: readonly Load[] = [
-    { workload: 'go', setup: system, run: shared(packageClient, CALLERS) },
-    { workload: 'go-single', setup: system, run: shared(packageClient, 1) },
-  ];
+  const batches = (await hasBatch(leader.port)) ? BATCHES : [];
   const loads: readonly Load[] = [
     { workload: 'client', setup: system, run: compareExchangeLoad(client) },
-    ...((await hasMethod(leader.port, 'sessionBatch')) ? ofPackage : []),
-    { workload: 'stock-single', setup: system, run: shared(stockClient, 1) },
     { workload: 'stock', setup: system, run: stock('add') },
     { workload: 'spread-stock', setup: system, run: stock('add', { isSpread: true }) },
     { workload: 'stock-get', setup: system, run: stock('get') },
@@ -86,7 +71,6 @@ export async function etcd(context: Context): Promise<Contender> {
     };
   const loads: readonly Load[] = [
     { workload: 'client', setup: 'etcd', run: over(1) },
-    { workload: 'go', setup: 'etcd', run: over(1) },
     { workload: 'stock', setup: 'etcd', run: over(CALLERS) },
     { workload: 'spread-stock', setup: 'etcd', run: over(CALLERS, { isSpread: true }) },
     ...BATCHES.map(({ workload, batch }): Load => ({
@@ -99,9 +83,9 @@ export async function etcd(context: Context): Promise<Contender> {
 }
 
 /** A baseline may be older than the method. */
-async function hasMethod(port: number, method: 'batch' | 'sessionBatch'): Promise<boolean> {
+async function hasBatch(port: number): Promise<boolean> {
   using caller = new GrpcCaller({ port });
-  const { code } = await caller.call(AtomicServiceService[method].path, Buffer.alloc(0));
+  const { code } = await caller.call(AtomicServiceService.batch.path, Buffer.alloc(0));
   return status[code] !== 'UNIMPLEMENTED';
 }
 

@@ -44,8 +44,6 @@ const PAIRINGS: readonly Pairing[] = [
   { workload: 'throttle', others: SYNCED, on: 'script' },
   { workload: 'lock', others: SYNCED },
   { workload: 'client', others: ['etcd'] },
-  { workload: 'go', others: ['etcd'] },
-  { workload: 'go-single', others: ['own'], on: 'stock-single' },
   { workload: 'stock', others: ['etcd'] },
   { workload: 'spread-stock', others: ['etcd'] },
   { workload: 'batch-16', others: ['etcd'] },

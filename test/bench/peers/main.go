@@ -40,7 +40,6 @@ var generators = map[string]func(address string) error{
 	"atomic-zones": func(addresses string) error { return serveZones(connectAtomic, addresses) },
 	"etcd-open":    func(addresses string) error { return serveOpen(connectOpenEtcd, addresses) },
 	"atomic-open":  func(addresses string) error { return serveOpen(connectOpenAtomic, addresses) },
-	"package-load": serveShared,
 	"resp-load":    serveResp,
 	"lock-load":    serveContention,
 }
@@ -54,7 +53,7 @@ func main() {
 	}
 	generate, known := generators[name]
 	if !known || len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load, atomic-load, etcd-zones, atomic-zones, etcd-open, atomic-open, package-load, resp-load or lock-load with the server addresses (fastest with only the leader's)")
+		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load, atomic-load, etcd-zones, atomic-zones, etcd-open, atomic-open, resp-load or lock-load with the server addresses (fastest with only the leader's)")
 		os.Exit(2)
 	}
 	if err := generate(os.Args[1]); err != nil {

@@ -1,8 +1,5 @@
-import { spawn, type ChildProcessByStdio } from 'node:child_process';
-import { once } from 'node:events';
-import { createInterface } from 'node:readline';
-import type { Readable, Writable } from 'node:stream';
 import type { CountingOutcome, CountingPlan } from './closed-loop.ts';
+import { DriverProcess } from './driver-process.ts';
 import type { CallsByCode, OpenOutcome, OpenPlan } from './open-load.ts';
 import type { LoadOutcome, SlotLength } from './target.ts';
 
@@ -14,7 +11,6 @@ type LoadName =
   | 'atomic-zones'
   | 'etcd-open'
   | 'atomic-open'
-  | 'package-load'
   | 'resp-load'
   | 'lock-load';
 
@@ -96,11 +92,7 @@ type Command =
   | OpenPlan
   | { readonly tally: true };
 
-type Running = {
-  readonly address: string;
-  readonly child: ChildProcessByStdio<Writable, Readable, null>;
-  readonly responses: AsyncIterator<string>;
-};
+type Running = { readonly address: string; readonly driver: DriverProcess };
 
 /** A standard Go client in a child process. */
 export class GoClient implements AsyncDisposable {
@@ -144,35 +136,18 @@ export class GoClient implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const child = this.#running?.child;
+    const driver = this.#running?.driver;
     this.#running = undefined;
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const ended = once(child, 'exit');
-    child.kill('SIGKILL');
-    await ended;
+    await driver?.[Symbol.asyncDispose]();
   }
 
   async #send<Report>(address: string, command: Command): Promise<Report> {
-    const { child, responses } = await this.#connected(address);
-    child.stdin.write(`${JSON.stringify(command)}\n`);
-    const response = await responses.next();
-    if (response.done === true)
-      throw new Error(`${this.#name} exited unexpectedly; see its output above`);
-    return JSON.parse(response.value) as Report;
-  }
-
-  async #connected(address: string): Promise<Running> {
-    if (this.#running?.address === address) return this.#running;
-    await this[Symbol.asyncDispose]();
-    const child = spawn(this.#program, [address], {
-      argv0: this.#name,
-      detached: true,
+    if (this.#running?.address !== address) {
+      await this[Symbol.asyncDispose]();
       // Otherwise etcd's client logs every call that times out.
-      env: { ...process.env, ETCD_CLIENT_DEBUG: 'fatal' },
-      stdio: ['pipe', 'pipe', 'inherit'],
-    });
-    const responses = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-    this.#running = { address, child, responses };
-    return this.#running;
+      const options = { argv0: this.#name, env: { ETCD_CLIENT_DEBUG: 'fatal' } };
+      this.#running = { address, driver: new DriverProcess(this.#program, [address], options) };
+    }
+    return this.#running.driver.send(command);
   }
 }

@@ -2,16 +2,26 @@ import { readFileSync, writeFileSync } from 'node:fs';
 
 /** Linux counts the CPU time of other processes in hundredths of a second. */
 const MICROSECONDS_PER_TICK = 10_000;
+/** Among the fields of /proc/PID/stat after the command name. stime, cutime and cstime follow. */
+const UTIME_INDEX = 11;
 const KIBIBYTES_PER_MEBIBYTE = 1_024;
 const SAMPLE_INTERVAL_MS = 200;
 
 /** CPU time that a process has used so far, in microseconds, user and system together. */
 export function cpuTimeUs(pid: number): number {
+  return userAndSystemUs(pid, UTIME_INDEX);
+}
+
+/** The same for the children of a process that have exited. */
+export function childrenCpuTimeUs(pid: number): number {
+  return userAndSystemUs(pid, UTIME_INDEX + 2);
+}
+
+function userAndSystemUs(pid: number, userIndex: number): number {
   const stat = readFileSync(`/proc/${String(pid)}/stat`, 'utf8');
-  // The command name in parentheses may contain spaces. utime and stime are the 12th and 13th
-  // fields after it.
+  // The command name in parentheses may contain spaces.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * MICROSECONDS_PER_TICK;
+  return (Number(fields[userIndex]) + Number(fields[userIndex + 1])) * MICROSECONDS_PER_TICK;
 }
 
 /** Returns a function that gives the share of CPU time, from now on, that a hypervisor has withheld. */

@@ -24,6 +24,8 @@ it.each([
   [['--record=latency', '--slot-seconds=1'], 'cannot be used with'],
   [['--baseline=HEAD', '--starts=1'], 'cannot estimate its error from one start'],
   [['--only=resp,disk'], 'expected resp, scripts, grpc'],
+  [['--features=add'], '--features requires --clients'],
+  [['--clients=go,rust'], 'expected javascript, go, asyncio'],
   [['--slot-seconds=0'], 'expected more than 0 seconds'],
 ])('rejects %j', async (flags, message) => {
   const { code, stderr } = await runProgram('test/bench/main.ts', flags);

@@ -64,9 +64,6 @@ it('selects workloads by their names and by their parts', () => {
   expect(workloadsOf(['grpc', 'get', 'stock'])).toEqual([
     'get',
     'client',
-    'go',
-    'go-single',
-    'stock-single',
     'stock',
     'spread-stock',
     'stock-get',

@@ -1,0 +1,161 @@
+// Command go-driver runs the plans of ../../cells.ts through the Go package at the URL in its
+// argument. It uses only what the package of 0.7.0 has.
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"io"
+	"log"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	atomicraft "atomicraft.dev/client/go"
+)
+
+const (
+	keyStride = 7919
+	listedMax = 1000
+	noLimit   = 1_000_000_000
+)
+
+type plan struct {
+	Feature                             string
+	Callers, Keys, FirstKey, DurationMs int
+}
+
+type slot struct {
+	Calls      int64   `json:"calls"`
+	Seconds    float64 `json:"seconds"`
+	CPUSeconds float64 `json:"cpuSeconds"`
+}
+
+// A call runs a feature at the key with this index, and reports whether its result is right.
+type call func(index int) (bool, error)
+
+func main() {
+	client, err := atomicraft.Connect(os.Args[1])
+	if err != nil {
+		log.Fatal(err)
+	}
+	plans, slots := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	for {
+		var p plan
+		if err := plans.Decode(&p); errors.Is(err, io.EOF) {
+			return
+		} else if err != nil {
+			log.Fatal(err)
+		}
+		if err := slots.Encode(run(p, callsOf(client, p.Keys)[p.Feature])); err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
+func run(p plan, call call) slot {
+	var calls atomic.Int64
+	var callers sync.WaitGroup
+	start, cpuBefore := time.Now(), cpuTime()
+	for caller := range p.Callers {
+		callers.Go(func() {
+			for at := p.FirstKey + caller; ; at += p.Callers {
+				if isRight, err := call(at * keyStride % p.Keys); err != nil {
+					log.Fatalf("%s: %v", p.Feature, err)
+				} else if !isRight {
+					log.Fatalf("%s: wrong result", p.Feature)
+				}
+				calls.Add(1)
+				if time.Since(start).Milliseconds() >= int64(p.DurationMs) {
+					return
+				}
+			}
+		})
+	}
+	callers.Wait()
+	return slot{calls.Load(), time.Since(start).Seconds(), (cpuTime() - cpuBefore).Seconds()}
+}
+
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		log.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+func callsOf(client *atomicraft.Client, keys int) map[string]call {
+	ctx := context.Background()
+	key := func(index int) string { return "key:" + strconv.Itoa(index%keys) }
+	transaction := func(length int) call {
+		return func(index int) (bool, error) {
+			ops := make([]atomicraft.Op, length)
+			for i := range ops {
+				ops[i] = atomicraft.OpAdd(key(index+i), 1)
+			}
+			result, err := client.Transaction(ctx, ops)
+			return result.Applied, err
+		}
+	}
+	lock := func(name string, isRight func(fence int64) bool) (bool, error) {
+		held, err := client.Lock(ctx, name)
+		if err != nil {
+			return false, err
+		}
+		return isRight(held.Fence), held.Release(ctx)
+	}
+	requestPrefix := rand.Text()
+	var requests, lastFence atomic.Int64
+	return map[string]call{
+		"add": func(index int) (bool, error) {
+			result, err := client.Add(ctx, key(index), 1)
+			return result.Applied, err
+		},
+		"request-id": func(index int) (bool, error) {
+			id := requestPrefix + strconv.FormatInt(requests.Add(1), 10)
+			result, err := client.Add(ctx, key(index), 1, atomicraft.WithRequestID(id))
+			return result.Applied, err
+		},
+		"transaction":       transaction(3),
+		"large-transaction": transaction(128),
+		"reserve": func(index int) (bool, error) {
+			holds := []atomicraft.Hold{{Key: key(index), Amount: 2, Max: noLimit}}
+			reservation, err := client.Reserve(ctx, holds, time.Minute)
+			if err != nil {
+				return false, err
+			}
+			return reservation.Settle(ctx, 1)
+		},
+		"lock": func(index int) (bool, error) {
+			return lock("lock:"+strconv.Itoa(index), func(fence int64) bool { return fence > 0 })
+		},
+		"contended-lock": func(int) (bool, error) {
+			return lock("contended", func(fence int64) bool { return lastFence.Swap(fence) < fence })
+		},
+		"get": func(index int) (bool, error) {
+			value, err := client.Get(ctx, key(index))
+			return value > 0, err
+		},
+		"throttle": func(index int) (bool, error) {
+			result, err := client.Throttle(ctx, "rate:"+strconv.Itoa(index), 1_000_000, time.Second)
+			return result.Applied, err
+		},
+		"list": func(int) (bool, error) {
+			listed := 0
+			for _, err := range client.List(ctx, "key:") {
+				if err != nil {
+					return false, err
+				}
+				if listed++; listed == listedMax {
+					break
+				}
+			}
+			return listed >= min(keys, listedMax), nil
+		},
+	}
+}
