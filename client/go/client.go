@@ -1,10 +1,14 @@
 // Package atomicraft is the client of Atomicraft, a replicated service of linearizable 64-bit counters.
 //
-// Create one [Client] with [Connect], and share it. It merges concurrent calls into batches, and
+// Create one [Client] with [Connect], and share it. It merges concurrent calls into messages, and
 // retries them through failovers, so that every write counts once.
 //
-// A call ends at the deadline of its context, or after 10 s if that has none. Every error is an
-// [*Error]: use [errors.Is] with a [Code] for the cause, and with [ErrMayBeApplied] for the outcome.
+// A call ends at the deadline of its context, or after 10 s if that has none. Once the client has reached
+// no leader for longer than that, and for 5 s, the call fails at once. Settlements, releases, renewals and
+// waits for locks keep trying. A lost lock and a settlement in trouble are logged with [log/slog].
+//
+// Every error is an [*Error]: use [errors.Is] with a [Code] for the cause, and with [ErrMayBeApplied]
+// for the outcome.
 //
 // A key has 1 to 512 bytes of UTF-8, and an absent key reads as 0. The group rounds durations up to
 // whole milliseconds.
@@ -20,42 +24,46 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"atomicraft.dev/client/go/atomicv1"
 )
 
 const (
 	defaultTimeout = 10 * time.Second
-	callsMax       = 65_536
-	// closeGrace is how long Close waits for unlocks, and then for the end of the session.
+	// callsMax limits the calls in progress, and separately the releases.
+	callsMax = 65_536
+	// closeGrace is how long Close waits for releases, and then for the end of the sessions.
 	closeGrace = time.Second
 	// The members reject larger messages without saying which argument is too long.
-	messageBytesMax     = 16 << 10
-	transactionBytesMax = 128 << 10
+	unaryBytesMax = 16 << 10
 )
 
-var errClosed = errorf(ErrClosed, "the client was closed; create a new one")
+var (
+	errClosed    = errorf(ErrClosed, "the client was closed; create a new one")
+	errCancelled = errorf(ErrCancelled, "the caller has cancelled the call")
+)
 
 // A Client calls one group. It is safe for concurrent use.
 type Client struct {
 	timeout time.Duration
 	history *history
 	// Waits for locks have their own connection, so that they cannot use up the streams of other calls.
-	calls, waits  *route
-	reads, writes *lane
+	calls, waits *route
+	// Follow-ups extend or end what a caller holds, so new work must not delay them or fill their window.
+	// The unlock of a waiter uses the connection of the wait, so that it cannot overtake it.
+	reads, writes, followUps, waitEnds *lane
+	outage                             outage
+	waiters                            waiters
+	leases                             sync.Map // The keys are those that are watched.
+	unsettled                          sync.Map // The keys are the reservations that have spent, and have no settlement yet.
+	settling                           sync.Map // The settlement in progress for each ID that a caller has chosen.
 
-	// numbering is a mutex for session that a context can give up on.
-	numbering chan struct{}
-	session   *session
-
-	// open ends when Close begins, and lingering when Close stops waiting for unlocks.
+	// open ends when Close begins, and lingering when Close stops waiting for releases.
 	open, lingering         context.Context
 	endCalls, stopLingering context.CancelCauseFunc
 	closed                  sync.Once
 	running                 sync.WaitGroup // All calls and goroutines.
 	mutex                   sync.Mutex
-	pending                 int
+	pending, releases       int
 }
 
 // A ClientOption configures [Connect].
@@ -105,69 +113,92 @@ func Connect(url string, options ...ClientOption) (*Client, error) {
 			return nil, errorf(ErrInvalidArgument, "%v", err)
 		}
 	}
-	c := &Client{
-		timeout:   o.timeout,
-		history:   newHistory(),
-		calls:     newRoute(a),
-		waits:     newRoute(a),
-		numbering: make(chan struct{}, 1),
-	}
-	c.reads, c.writes = &lane{client: c}, &lane{client: c, isWrite: true}
+	c := &Client{timeout: o.timeout, history: newHistory(), calls: newRoute(a), waits: newRoute(a)}
+	c.outage.client, c.waiters.queues = c, map[string]*waitQueue{}
+	const calls, followUps = atomicv1.AtomicService_SessionCalls_FullMethodName, atomicv1.AtomicService_SessionFollowUps_FullMethodName
+	c.reads = &lane{client: c, route: c.calls, method: calls}
+	c.writes = &lane{client: c, route: c.calls, method: calls, numbering: newNumbering(c)}
+	c.followUps = &lane{client: c, route: c.calls, method: followUps, numbering: newNumbering(c)}
+	c.waitEnds = &lane{client: c, route: c.waits, method: followUps, numbering: c.followUps.numbering}
 	c.open, c.endCalls = context.WithCancelCause(context.Background())
 	c.lingering, c.stopLingering = context.WithCancelCause(context.Background())
 	return c, nil
 }
 
-// Close fails the calls in progress with [ErrClosed], and releases the session, the connections and
+// Close fails the calls in progress with [ErrClosed], and releases the sessions, the connections and
 // all goroutines. Held locks are lost and left to expire, because their work may still be running.
+// It settles what [Reservation.Spend] has recorded, and logs the settlements that take more than 1 s.
 // It takes at most about 2 s, is safe to repeat, and returns nil.
 func (c *Client) Close() error {
 	c.closed.Do(func() {
+		for r := range c.unsettled.Range {
+			if s, isNew := r.(*Reservation).settlementOf(nil); isNew {
+				s.start(c.open)
+			}
+		}
 		c.mutex.Lock()
 		c.endCalls(errClosed)
 		c.mutex.Unlock()
+		for held := range c.leases.Range {
+			held.(*lease).lose(lossClosed)
+		}
 		grace := time.AfterFunc(closeGrace, func() { c.stopLingering(errClosed) })
 		c.running.Wait()
 		grace.Stop()
-		if s := c.session; s != nil {
-			ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
-			defer cancel()
-			// If this fails, the group evicts the session when it needs the room.
-			_ = c.send(ctx, &request{
-				method:   atomicv1.AtomicService_CloseSession_FullMethodName,
-				message:  &atomicv1.CloseSessionRequest{SessionId: s.id},
-				response: new(atomicv1.CloseSessionResponse),
-				effect:   numbered,
-				epoch:    s.epoch,
-			})
-		}
+		ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
+		defer cancel()
+		c.running.Go(func() { c.writes.numbering.close(ctx) })
+		c.followUps.numbering.close(ctx)
+		c.running.Wait()
 		c.calls.close()
 		c.waits.close()
 	})
 	return nil
 }
 
-// enter admits a call, which must then leave.
-func (c *Client) enter(ctx context.Context, isExempt bool) *Error {
+// An admission says which limits apply to a call.
+type admission int
+
+const (
+	ordinary admission = iota // It fails at once in a known outage.
+	patient                   // It is sent in an outage too.
+	release                   // It has its own limit, and is sent even if its context has ended.
+	exempt                    // It is a renewal, of which each lease has one at a time.
+)
+
+// enter admits a call, which must then leave. A release calls leaveRelease instead.
+func (c *Client) enter(ctx context.Context, kind admission) *Error {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
+	count := &c.pending
+	if kind == release {
+		count = &c.releases
+	}
 	switch {
 	case c.open.Err() != nil:
 		return errClosed.withOutcome(false)
-	case ctx.Err() != nil:
-		return c.calls.interruption(ctx)
-	case c.pending >= callsMax && !isExempt:
+	case ctx.Err() != nil && kind != release:
+		return c.calls.interruption(ctx).withOutcome(false)
+	case *count >= callsMax && kind != exempt:
 		return errorf(ErrBusy, "%d calls are in progress; limit their number, or try again later", callsMax)
+	case kind == ordinary:
+		if failure := c.outage.rejection(ctx); failure != nil {
+			return failure
+		}
 	}
-	c.pending++
+	*count++
 	c.running.Add(1)
 	return nil
 }
 
-func (c *Client) leave() {
+func (c *Client) leave() { c.uncount(&c.pending) }
+
+func (c *Client) leaveRelease() { c.uncount(&c.releases) }
+
+func (c *Client) uncount(count *int) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	c.pending--
+	*count--
 	c.running.Done()
 }
 
@@ -178,40 +209,50 @@ func (c *Client) withDeadline(ctx context.Context) (context.Context, context.Can
 	return context.WithTimeout(ctx, c.timeout)
 }
 
-// unary runs a call that is not part of a batch.
-func (c *Client) unary(ctx context.Context, r *request) *Error {
-	if failure := c.enter(ctx, r.isExempt); failure != nil {
+// call runs a call that shares a message.
+func (c *Client) call(ctx context.Context, l *lane, one *call, kind admission) *Error {
+	if failure := c.enter(ctx, kind); failure != nil {
 		return failure
 	}
 	defer c.leave()
-	return c.sendUntil(ctx, c.open, r)
+	ctx, cancel := c.withDeadline(ctx)
+	defer cancel()
+	return l.run(ctx, one)
 }
 
-// sendUntil sends a request until ctx or one of the client's own contexts ends.
-func (c *Client) sendUntil(ctx, client context.Context, r *request) *Error {
-	limit := messageBytesMax
-	if r.method == atomicv1.AtomicService_Transaction_FullMethodName {
-		limit = transactionBytesMax
+// unary runs a call that has a method of its own.
+func (c *Client) unary(ctx context.Context, r *request) *Error {
+	if failure := c.enter(ctx, ordinary); failure != nil {
+		return failure
 	}
-	if encoded, err := proto.Marshal(r.message); err != nil || len(encoded) > limit {
-		return errorf(ErrInvalidArgument, "a text is not UTF-8, or the arguments exceed %d bytes; shorten or encode them", limit)
+	defer c.leave()
+	return c.sendUntilClosed(ctx, r)
+}
+
+func (c *Client) sendUntilClosed(ctx context.Context, r *request) *Error {
+	if _, failure := sizeOf(r.message, unaryBytesMax); failure != nil {
+		return failure
 	}
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	defer context.AfterFunc(client, func() { end(errClosed) })()
+	defer context.AfterFunc(c.open, func() { end(errClosed) })()
 	return c.send(ctx, r)
 }
 
 // cleanUp releases what a failed call may have left behind. The caller must have entered. It waits
-// only briefly, and continues in the background. If that fails too, the TTL does the work.
-func (c *Client) cleanUp(r *request) {
-	r.effect, r.isExempt = repeatable, true
+// only briefly, and continues in the background, where it counts as a call in progress.
+func (c *Client) cleanUp(undo func()) {
+	c.mutex.Lock()
+	c.pending++
+	c.running.Add(1)
+	c.mutex.Unlock()
 	waiting, stop := context.WithCancel(context.Background())
-	c.running.Go(func() {
+	go func() {
+		defer c.leave()
 		defer stop()
-		_ = c.sendUntil(context.Background(), c.lingering, r)
-	})
+		undo()
+	}()
 	sleep(waiting, backoffMax)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"path"
 	"runtime"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	atomicraft "atomicraft.dev/client/go"
@@ -58,19 +60,33 @@ func stacks() string {
 	return string(text[:runtime.Stack(text, true)])
 }
 
-// proxy forwards calls to the server. After each successful SessionBatch, intercept may fail the call.
+// proxy forwards calls to the server. After each successful SessionCalls, intercept may fail the call.
 func proxy(t *testing.T, intercept func() error) string {
+	return relay(t, func(method string, _ *atomicv1.SessionCallsRequest, forward func() error) error {
+		if err := forward(); err != nil || method != "SessionCalls" {
+			return err
+		}
+		return intercept()
+	})
+}
+
+// relay lets handle forward each call to the server, which then runs even if its caller has left.
+func relay(t *testing.T, handle func(method string, calls *atomicv1.SessionCallsRequest, forward func() error) error) string {
 	backend := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials())))
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		var request, response emptypb.Empty // They keep their unknown fields.
 		var header, trailer metadata.MD
 		method, _ := grpc.MethodFromServerStream(stream)
 		err := stream.RecvMsg(&request)
-		if err == nil {
-			err = backend.Invoke(stream.Context(), method, &request, &response, grpc.Header(&header), grpc.Trailer(&trailer))
+		calls := new(atomicv1.SessionCallsRequest)
+		if strings.HasPrefix(path.Base(method), "Session") {
+			_ = proto.Unmarshal(must(proto.Marshal(&request)), calls)
 		}
-		if err == nil && method == atomicv1.AtomicService_SessionBatch_FullMethodName {
-			err = intercept()
+		if err == nil {
+			err = handle(path.Base(method), calls, func() error {
+				ctx := context.WithoutCancel(stream.Context())
+				return backend.Invoke(ctx, method, &request, &response, grpc.Header(&header), grpc.Trailer(&trailer))
+			})
 		}
 		if err != nil {
 			stream.SetTrailer(trailer)

@@ -2,10 +2,7 @@ package atomicraft
 
 import (
 	"context"
-	"strings"
 	"time"
-
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"atomicraft.dev/client/go/atomicv1"
 )
@@ -13,9 +10,21 @@ import (
 // Add adds delta to a counter. A TTL applies only if the key has none yet, so repeated calls form a
 // fixed window. It fails with [ErrOverflow] if the sum is outside int64.
 //
-// Options: [WithMin], [WithMax], [WithSaturate], [WithTTL], [WithRequestID].
+// Options: [WithMin], [WithMax], [WithSaturate], [WithTTL], [WithOnce], [WithRequestID].
 func (c *Client) Add(ctx context.Context, key string, delta int64, options ...Option) (AddResult, error) {
-	return execute[AddResult](ctx, c, OpAdd(key, delta, options...))
+	op := OpAdd(key, delta, options...)
+	if op.once == nil || op.failure != nil {
+		return execute[AddResult](ctx, c, op)
+	}
+	result, failure := c.transact(ctx, []Op{op}, op.once, op.requestID)
+	if failure != nil {
+		failure.Message = positionPrefix.ReplaceAllString(failure.Message, "")
+		return AddResult{}, failure
+	}
+	if result.Duplicate {
+		return AddResult{Applied: true, Duplicate: true}, nil
+	}
+	return resultAs[AddResult](result.Results[0])
 }
 
 // Get returns a counter's value, which includes every write that was acknowledged before the call.
@@ -29,7 +38,7 @@ func (c *Client) Lookup(ctx context.Context, key string) (LookupResult, error) {
 	return execute[LookupResult](ctx, c, OpGet(key))
 }
 
-// Set stores a value, and replaces or clears the key's TTL. It is a transaction, so it is not batched.
+// Set stores a value, and replaces or clears the key's TTL.
 //
 // Options: [WithTTL], [WithRequestID].
 func (c *Client) Set(ctx context.Context, key string, value int64, options ...Option) error {
@@ -38,8 +47,11 @@ func (c *Client) Set(ctx context.Context, key string, value int64, options ...Op
 		return failure
 	}
 	ops := []Op{OpExchange(key, value), OpExpire(key, durationOf(o.ttl))}
-	_, err := c.Transaction(ctx, ops, WithRequestID(o.requestIDOrRandom()))
-	return err
+	if ops[0].failure != nil {
+		return ops[0].failure
+	}
+	_, failure = c.transact(ctx, ops, nil, o.requestID)
+	return asError(failure)
 }
 
 // Exchange stores a value and returns the previous one. By default, the key keeps its TTL.
@@ -77,83 +89,92 @@ func (c *Client) Throttle(ctx context.Context, key string, count int64, period t
 	return execute[ThrottleResult](ctx, c, OpThrottle(key, count, period, options...))
 }
 
-// Transaction runs 1 to 128 operations in order, all or nothing. Options: [WithRequestID].
+// Transaction runs 1 to 128 operations in order, all or nothing. [WithOnce] takes up one of them.
+//
+// Options: [WithOnce], [WithRequestID].
 func (c *Client) Transaction(ctx context.Context, ops []Op, options ...Option) (TransactionResult, error) {
-	result := TransactionResult{FailedIndex: -1}
-	o, failure := optionsOf(options, "WithRequestID")
+	o, failure := optionsOf(options, "WithOnce", "WithRequestID")
 	if failure != nil {
-		return result, failure
+		return TransactionResult{FailedIndex: -1}, failure
 	}
-	message, response := new(atomicv1.TransactionRequest), new(atomicv1.TransactionResponse)
-	r := &request{method: atomicv1.AtomicService_Transaction_FullMethodName, message: message, response: response}
 	for i, op := range ops {
 		if op.failure != nil {
-			return result, errorf(op.failure.Code, "ops[%d]: %s", i, op.failure.Message)
+			return TransactionResult{FailedIndex: -1}, errorf(op.failure.Code, "ops[%d]: %s", i, op.failure.Message)
 		}
-		if op.requestID != "" {
-			return result, errorf(ErrInvalidArgument, "ops[%d] has a request ID; give it to the transaction", i)
+		if op.requestID != "" || op.once != nil {
+			return TransactionResult{FailedIndex: -1}, errorf(ErrInvalidArgument, "ops[%d] has WithRequestID or WithOnce; give that to the transaction", i)
 		}
-		if op.operation.GetGet() == nil || o.requestID != "" {
-			r.effect = identified
-		}
-		message.Operations = append(message.Operations, op.operation)
 	}
-	if r.effect == identified {
-		message.RequestId = o.requestIDOrRandom()
-	}
-	if failure := c.unary(ctx, r); failure != nil {
-		return result, failure
-	}
-	result.Applied, result.FailedIndex = response.GetApplied(), indexOf(response.FailedIndex)
-	for _, one := range response.Results {
-		result.Results = append(result.Results, resultOf(one))
-	}
-	return result, nil
+	result, failure := c.transact(ctx, ops, o.once, o.requestID)
+	return result, asError(failure)
 }
 
-func execute[Result any](ctx context.Context, c *Client, op Op) (Result, error) {
-	response, failure := c.run(ctx, op)
-	result, ok := resultOf(response).(Result)
+// transact takes valid operations.
+func (c *Client) transact(ctx context.Context, ops []Op, once *event, requestID string) (TransactionResult, *Error) {
+	result := TransactionResult{FailedIndex: -1}
+	if once != nil {
+		marker := once.marker(ops)
+		if marker.failure != nil {
+			return result, marker.failure
+		}
+		return withoutMarker(c.transact(ctx, append([]Op{marker}, ops...), nil, requestID))
+	}
+	l, operations := c.reads, make([]*atomicv1.Operation, len(ops))
+	for i, op := range ops {
+		if operations[i] = op.operation; op.operation.GetGet() == nil || requestID != "" {
+			l = c.writes
+		}
+	}
+	one, failure := transactionCall(operations, requestID)
+	if failure == nil {
+		failure = c.call(ctx, l, one, ordinary)
+	}
 	if failure != nil {
 		return result, failure
 	}
-	if !ok {
-		return result, errorf(ErrRejected, "the server sent the wrong kind of result; check the address").withOutcome(true)
+	response := one.response.GetTransaction()
+	if response == nil || len(response.Results) != len(ops) {
+		return result, wrongResponse()
+	}
+	result = TransactionResult{Applied: response.GetApplied(), FailedIndex: indexOf(response.FailedIndex), Results: make([]any, len(ops))}
+	for i, each := range response.Results {
+		result.Results[i] = resultOf(each)
 	}
 	return result, nil
 }
 
-func (c *Client) run(ctx context.Context, op Op) (*atomicv1.OperationResult, *Error) {
-	if op.failure != nil {
-		return nil, op.failure
-	}
-	if op.requestID != "" {
-		return c.runAlone(ctx, op)
-	}
-	if failure := c.enter(ctx, false); failure != nil {
-		return nil, failure
-	}
-	defer c.leave()
-	ctx, cancel := c.withDeadline(ctx)
-	defer cancel()
-	if op.operation.GetGet() != nil {
-		return c.reads.run(ctx, op.operation)
-	}
-	return c.writes.run(ctx, op.operation)
+func transactionCall(operations []*atomicv1.Operation, requestID string) (*call, *Error) {
+	transaction := &atomicv1.TransactionRequest{Operations: operations, RequestId: requestID}
+	return newCall(&atomicv1.SessionCall{Request: &atomicv1.SessionCall_Transaction{Transaction: transaction}}, len(operations))
 }
 
-// runAlone calls an operation's own method. The case add of Operation and OperationResult has the
-// messages of the method Add, and so on.
-func (c *Client) runAlone(ctx context.Context, op Op) (*atomicv1.OperationResult, *Error) {
-	operation, result := op.operation.ProtoReflect(), new(atomicv1.OperationResult)
-	field := operation.WhichOneof(operation.Descriptor().Oneofs().ByName("request"))
-	message := operation.Mutable(field).Message()
-	message.Set(message.Descriptor().Fields().ByName("request_id"), protoreflect.ValueOfString(op.requestID))
-	response := result.ProtoReflect().Mutable(result.ProtoReflect().Descriptor().Fields().ByName(field.Name())).Message()
-	method := "/atomic.v1.AtomicService/" + strings.TrimSuffix(string(message.Descriptor().Name()), "Request")
-	r := &request{method: method, message: message.Interface(), response: response.Interface(), effect: identified}
-	if failure := c.unary(ctx, r); failure != nil {
-		return nil, failure
+func batchOf(operation *atomicv1.Operation, requestID string) *atomicv1.SessionCall {
+	batch := &atomicv1.BatchRequest{Operations: []*atomicv1.Operation{operation}, RequestId: requestID}
+	return &atomicv1.SessionCall{Request: &atomicv1.SessionCall_Batch{Batch: batch}}
+}
+
+func execute[Result any](ctx context.Context, c *Client, op Op) (none Result, _ error) {
+	one, failure := op.call()
+	if failure != nil {
+		return none, failure
+	}
+	l, kind := c.writes, ordinary
+	if op.operation.GetGet() != nil {
+		l = c.reads
+	} else if throttle := op.operation.GetThrottle(); throttle.GetCost() < 0 || throttle.GetAllowDebt() {
+		// A refund and a debt are settlements.
+		kind = patient
+	}
+	if failure := c.call(ctx, l, one, kind); failure != nil {
+		return none, failure
+	}
+	return resultAs[Result](resultOf(one.result))
+}
+
+func resultAs[Result any](value any) (Result, error) {
+	result, ok := value.(Result)
+	if !ok {
+		return result, wrongResponse()
 	}
 	return result, nil
 }

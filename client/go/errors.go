@@ -37,6 +37,7 @@ const (
 	ErrHistoryLost      Code = "historyLost"      // The group lacks a commit that this client has seen.
 	ErrLockNotGranted   Code = "lockNotGranted"   // The wait for a lock ended without a grant.
 	ErrLockLost         Code = "lockLost"         // A lock may have another holder.
+	ErrReservationLost  Code = "reservationLost"  // A reservation was denied, has ended, or may have expired.
 	ErrRejected         Code = "rejected"         // The server has another reason; see the message.
 	ErrClosed           Code = "closed"           // The client was closed.
 )
@@ -57,7 +58,7 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
-	if e.MayBeApplied && e.Code != ErrLockLost {
+	if e.MayBeApplied && e.Code != ErrLockLost && e.Code != ErrReservationLost {
 		return fmt.Sprintf("atomicraft: %s (%v)", e.Message, ErrMayBeApplied)
 	}
 	return "atomicraft: " + e.Message
@@ -84,6 +85,14 @@ func errorf(code Code, format string, args ...any) *Error {
 func (e Error) withOutcome(mayBeApplied bool) *Error {
 	e.MayBeApplied = mayBeApplied
 	return &e
+}
+
+// asError keeps a nil failure from becoming an error that is not nil.
+func asError(failure *Error) error {
+	if failure == nil {
+		return nil
+	}
+	return failure
 }
 
 // unreachable is the reason of an attempt that has no response from a member.
@@ -140,7 +149,7 @@ func failureOfCall(address string, err error, header, trailer metadata.MD) *Erro
 		case codes.Unauthenticated, codes.PermissionDenied:
 			return &Error{Code: codesByStatus[code], Message: ended.Message(), status: code}
 		case codes.Unimplemented:
-			message := address + " lacks a method that this client needs; upgrade the members to version 0.7.0 or newer"
+			message := address + " lacks a method that this client needs; upgrade the members to version 0.8.0 or newer"
 			return &Error{Code: ErrUpgradePending, Message: message, status: code}
 		}
 	}

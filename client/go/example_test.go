@@ -32,12 +32,13 @@ func ExampleClient_Add() {
 	// false 2
 }
 
-func ExampleWithRequestID() {
+func ExampleWithOnce() {
 	ctx, client := context.Background(), must(atomicraft.Connect(""))
 	defer client.Close()
 
+	// Each event takes up a key for these three days.
 	for _, event := range []string{"order-1", "order-2", "order-1"} {
-		must(client.Add(ctx, "orders", 1, atomicraft.WithRequestID(event)))
+		must(client.Add(ctx, "orders", 1, atomicraft.WithOnce(event, 72*time.Hour)))
 	}
 	fmt.Println(must(client.Get(ctx, "orders")))
 	// Output: 2
@@ -68,16 +69,44 @@ func ExampleClient_Reserve() {
 	ctx, client := context.Background(), must(atomicraft.Connect(""))
 	defer client.Close()
 
-	estimate := []atomicraft.Hold{{Key: "tokens/ada", Amount: 800, Max: 1000}}
+	estimate := []atomicraft.Hold{{Key: "2027-01/ada", Amount: 800, Max: 1000}}
 	reservation := must(client.Reserve(ctx, estimate, time.Minute))
 	defer reservation.Release(ctx)
 	if reservation.Applied {
 		must(reservation.Settle(ctx, 350))
 	}
-	for counter, err := range client.List(ctx, "tokens/") {
-		fmt.Println(counter.GetName(), counter.GetValue(), err)
+	for counter, err := range client.List(ctx, "2027-01/", atomicraft.WithSpent()) {
+		if err != nil {
+			panic(err)
+		}
+		fmt.Println(counter.Name, counter.Spent)
 	}
-	// Output: tokens/ada 350 <nil>
+	// Output: 2027-01/ada 350
+}
+
+func ExampleReservation_Spend() {
+	ctx, client := context.Background(), must(atomicraft.Connect(""))
+	defer client.Close()
+
+	stream := func(chunks ...int64) error {
+		estimate := []atomicraft.Hold{{Key: "2027-02/ada", Amount: 800, Max: 1000}}
+		reservation, err := client.Reserve(ctx, estimate, time.Minute, atomicraft.WithRenew())
+		if err != nil {
+			return err
+		}
+		defer reservation.Release(ctx) // Charges the sum, however the stream ends.
+		if !reservation.Applied {
+			return errors.New("over the quota")
+		}
+		for _, tokens := range chunks {
+			if err := reservation.Spend(tokens); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	fmt.Println(stream(200, 150), stream(10), must(client.Get(ctx, "2027-02/ada")))
+	// Output: <nil> over the quota 350
 }
 
 func ExampleClient_Lock() {

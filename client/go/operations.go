@@ -12,10 +12,12 @@ import (
 const keyBytesMax = 512
 
 // An Op is one operation of a [Client.Transaction]. It takes the options of the method with the same
-// name, apart from [WithRequestID].
+// name, apart from [WithOnce] and [WithRequestID].
 type Op struct {
 	operation *atomicv1.Operation
+	key       string
 	requestID string
+	once      *event
 	failure   *Error
 }
 
@@ -24,12 +26,22 @@ func newOp(key string, o options, failure *Error, operation *atomicv1.Operation)
 	if len(key) > keyBytesMax || !utf8.ValidString(key) {
 		failure = errorf(ErrInvalidArgument, "the key is too long or not UTF-8; use 1 to %d bytes of UTF-8", keyBytesMax)
 	}
-	return Op{operation, o.requestID, failure}
+	return Op{operation, key, o.requestID, o.once, failure}
+}
+
+func (op Op) call() (*call, *Error) {
+	if op.failure != nil {
+		return nil, op.failure
+	}
+	if op.requestID != "" {
+		return newCall(batchOf(op.operation, op.requestID), 1)
+	}
+	return &call{operation: op.operation, load: load{1, 1, len(op.key) + overheadBytes}}, nil
 }
 
 // OpAdd is [Client.Add]. Its result is an [AddResult].
 func OpAdd(key string, delta int64, options ...Option) Op {
-	o, failure := optionsOf(options, "WithMin", "WithMax", "WithSaturate", "WithTTL", "WithRequestID")
+	o, failure := optionsOf(options, "WithMin", "WithMax", "WithSaturate", "WithTTL", "WithOnce", "WithRequestID")
 	add := &atomicv1.AddRequest{Name: key, Delta: &delta, Min: o.min, Max: o.max, Saturate: o.saturate, Ttl: o.ttl}
 	return newOp(key, o, failure, &atomicv1.Operation{Request: &atomicv1.Operation_Add{Add: add}})
 }
@@ -74,7 +86,7 @@ func OpDelete(key string, options ...Option) Op {
 func OpExpire(key string, ttl time.Duration, options ...Option) Op {
 	o, failure := optionsOf(options, "WithRequestID")
 	expire := &atomicv1.ExpireRequest{Name: key}
-	if ttl != Forever {
+	if ttl < Forever {
 		expire.Ttl = durationpb.New(ttl)
 	}
 	return newOp(key, o, failure, &atomicv1.Operation{Request: &atomicv1.Operation_Expire{Expire: expire}})

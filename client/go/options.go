@@ -2,7 +2,6 @@ package atomicraft
 
 import (
 	"cmp"
-	"crypto/rand"
 	"slices"
 	"strings"
 	"time"
@@ -18,21 +17,32 @@ type Option struct {
 }
 
 type options struct {
-	min, max, expected, cost, burst           *int64
-	permits                                   *uint32
-	ttl                                       *durationpb.Duration
-	wait                                      *time.Duration
-	requestID, id, owner, key                 string
-	saturate, allowDebt, keepOnExpiry, shared bool
+	min, max, expected, cost, burst                         *int64
+	permits                                                 *uint32
+	ttl                                                     *durationpb.Duration
+	wait                                                    *time.Duration
+	requestID, id, owner, key                               string
+	once                                                    *event
+	saturate, allowDebt, keepOnExpiry, shared, renew, spent bool
 }
 
-// WithRequestID identifies a write with 1 to 64 bytes, such as an event's ID. Within the group's request
-// window (2 minutes by default), any call with this ID returns the first result. The write is not batched.
+// WithRequestID makes it safe to repeat a write after an error. The ID has 1 to 64 bytes. A call with the
+// same ID returns the first result, but only within the group's request window, which is 2 minutes by
+// default. For an event that may be delivered again, use [WithOnce].
 func WithRequestID(id string) Option {
 	if id == "" {
 		return Option{name: "an empty request ID"}
 	}
 	return Option{"WithRequestID", func(o *options) { o.requestID = id }}
+}
+
+// WithOnce counts an event once. For the time ttl, a call with the same ID and keys changes nothing, and
+// its result has Applied and Duplicate set, and no values. A write that a bound rejects is not remembered.
+//
+// Each event takes up a key for that time: three events a second for seven days fill the default
+// cluster. The write then fails with [ErrMemoryFull], and no event is forgotten early.
+func WithOnce(id string, ttl time.Duration) Option {
+	return Option{"WithOnce", func(o *options) { o.once = &event{id, ttl} }}
 }
 
 // WithMin sets the lowest value that an add may leave.
@@ -73,6 +83,12 @@ func WithKeepOnExpiry() Option {
 	return Option{"WithKeepOnExpiry", func(o *options) { o.keepOnExpiry = true }}
 }
 
+// WithRenew extends a reservation after each third of its TTL, until it is settled, released or lost.
+func WithRenew() Option { return Option{"WithRenew", func(o *options) { o.renew = true }} }
+
+// WithSpent sets [Counter.Spent] in a list.
+func WithSpent() Option { return Option{"WithSpent", func(o *options) { o.spent = true }} }
+
 // WithKey lists only the reservations on this key, or the holders of this lock.
 func WithKey(key string) Option { return Option{"WithKey", func(o *options) { o.key = key }} }
 
@@ -101,8 +117,4 @@ func optionsOf(given []Option, allowed ...string) (o options, failure *Error) {
 		option.apply(&o)
 	}
 	return o, nil
-}
-
-func (o options) requestIDOrRandom() string {
-	return cmp.Or(o.requestID, rand.Text())
 }

@@ -1,7 +1,6 @@
 package atomicraft
 
 import (
-	"math"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -10,7 +9,8 @@ import (
 )
 
 // Forever is the TTL of a key that does not expire, and the wait for a cost above the burst.
-const Forever time.Duration = math.MaxInt64
+// It is longer than any other duration in a result, and does not overflow when it is rounded up.
+const Forever = 250 * 365 * 24 * time.Hour
 
 // AddResult is the state of a counter after an add.
 type AddResult struct {
@@ -21,6 +21,8 @@ type AddResult struct {
 	Added  int64
 	Exists bool
 	TTL    time.Duration
+	// Duplicate is true if [WithOnce] has found the event counted. Only Applied is set then.
+	Duplicate bool
 }
 
 // LookupResult is the state of a counter.
@@ -44,7 +46,17 @@ type ThrottleResult struct {
 	Applied   bool
 	Remaining int64
 	// RetryAfter is the time until the same call can succeed, and ResetAfter until the bucket is full.
+	// RetryAfter is [Forever] if the cost is above the burst.
 	RetryAfter, ResetAfter time.Duration
+}
+
+// RetryAfterSeconds rounds RetryAfter up, as for the header Retry-After. If the cost is above the
+// burst, no wait helps, and canSucceed is false.
+func (r ThrottleResult) RetryAfterSeconds() (seconds int64, canSucceed bool) {
+	if r.RetryAfter >= Forever {
+		return 0, false
+	}
+	return int64((r.RetryAfter + time.Second - 1) / time.Second), true
 }
 
 // TransactionResult is the result of [Client.Transaction].
@@ -55,13 +67,15 @@ type TransactionResult struct {
 	FailedIndex int
 	// Results has a value for each operation, of the type that its constructor names.
 	Results []any
+	// Duplicate is true if [WithOnce] has found the event counted. Applied is true then, and Results is empty.
+	Duplicate bool
 }
 
 func resultOf(result *atomicv1.OperationResult) any {
 	switch response := result.GetResponse().(type) {
 	case *atomicv1.OperationResult_Add:
 		r := response.Add
-		return AddResult{r.GetApplied(), r.GetValue(), r.GetAdded(), r.GetExists(), durationOf(r.GetTtl())}
+		return AddResult{r.GetApplied(), r.GetValue(), r.GetAdded(), r.GetExists(), durationOf(r.GetTtl()), false}
 	case *atomicv1.OperationResult_Get:
 		r := response.Get
 		return LookupResult{r.GetValue(), r.GetExists(), durationOf(r.GetTtl())}

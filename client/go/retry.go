@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -12,12 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
-
-	"atomicraft.dev/client/go/atomicv1"
 )
-
-// resendMax keeps all attempts with a request ID within the time for which the group remembers it.
-const resendMax = 30 * time.Second
 
 // An effect says why a request is safe to resend.
 type effect int
@@ -25,7 +21,6 @@ type effect int
 const (
 	none       effect = iota // It changes nothing that its caller could notice.
 	repeatable               // A second copy does no harm.
-	identified               // It has a request ID.
 	numbered                 // It has a write ID.
 )
 
@@ -35,20 +30,17 @@ type request struct {
 	message, response proto.Message
 	effect            effect
 	route             *route
-	// An exempt request does not queue: it is a batch, or the package's own renewal or release.
+	// An exempt request does not queue for a stream, because its sender limits their number.
 	isExempt bool
-	// A follow-up extends or ends what its caller holds, so it does not queue behind new work.
-	isFollowUp bool
 	// patience is how long an attempt may take at first. Default: silenceMax.
 	patience time.Duration
 	// These run just before an attempt is sent, and after it has failed.
-	onSend, onFailure func()
+	onSend    func()
+	onFailure func(*Error)
 
 	// mayBeApplied covers all attempts so far.
 	mayBeApplied bool
-	// inDoubtSince is the start of the first attempt with a request ID that may have been applied.
-	inDoubtSince time.Time
-	// epoch is the one in which a write in doubt or a session is valid, or that of the response.
+	// epoch is the one in which the session is valid, or that of the response.
 	epoch int
 }
 
@@ -63,15 +55,23 @@ func (c *Client) send(ctx context.Context, r *request) *Error {
 	for failures, timeouts := 0, 0; ctx.Err() == nil; failures++ {
 		// If every member is slow, the group is, and a resent request would only add to its load.
 		patience := cmp.Or(r.patience, silenceMax) << min(timeouts/addresses, 2)
-		startedAt, wasInDoubt := time.Now(), r.mayBeApplied
+		startedAt := time.Now()
 		address, failure := c.attempt(ctx, r, patience)
+		// A wait for a lock is silent while the group is well.
+		if r.route == c.calls && address != "" {
+			c.outage.record(startedAt, failure)
+		}
 		if failure == nil {
 			r.route.trouble.Store(nil)
 			return nil
 		}
+		if addresses > 1 {
+			// The client follows this advice itself.
+			failure.Message = strings.TrimSuffix(failure.Message, "; connect to another member")
+		}
 		r.mayBeApplied = r.mayBeApplied || failure.MayBeApplied && r.effect != none
 		if r.onFailure != nil {
-			r.onFailure()
+			r.onFailure(failure)
 		}
 		if !isTransient(failure, r.effect) && !blamesMember(failure) {
 			return failure.withOutcome(r.mayBeApplied)
@@ -85,12 +85,6 @@ func (c *Client) send(ctx context.Context, r *request) *Error {
 		if !hasEnded(ctx) || r.route.trouble.Load() == nil {
 			r.route.trouble.Store(cmp.Or(ruledOut.last, response, failure))
 		}
-		if r.effect == identified && r.mayBeApplied && !wasInDoubt {
-			r.inDoubtSince = startedAt
-			limited, cancel := context.WithDeadline(ctx, startedAt.Add(resendMax))
-			defer cancel()
-			ctx = limited
-		}
 		if time.Since(startedAt) >= patience {
 			timeouts++
 		}
@@ -102,13 +96,9 @@ func (c *Client) send(ctx context.Context, r *request) *Error {
 // attempt sends a request once, and returns the address that it has used.
 func (c *Client) attempt(ctx context.Context, r *request, patience time.Duration) (address string, failure *Error) {
 	if !r.isExempt {
-		slots := r.route.streams
-		if r.isFollowUp {
-			slots = r.route.followUps
-		}
 		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
+		case r.route.streams <- struct{}{}:
+			defer func() { <-r.route.streams }()
 		case <-ctx.Done():
 			return "", noResponse("this client", "too many calls are in progress")
 		}
@@ -118,56 +108,24 @@ func (c *Client) attempt(ctx context.Context, r *request, patience time.Duration
 		return "", noResponse("no connection", err.Error())
 	}
 	defer func() { r.route.release(l, failure, hasEnded(ctx)) }()
-	limited, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if failure := l.connect(limited); failure != nil {
+	if failure := l.connect(ctx, min(patience, silenceMax)); failure != nil {
 		return l.address, failure
 	}
-
-	// A member rejects a write ID of an earlier lineage, but not a request ID. So the client must know
-	// the lineage before the first copy, and compare it with this member's before each further one.
-	isResend := r.effect == identified && r.mayBeApplied
-	if isResend || r.effect == identified && c.history.view().lineage == "" {
-		if failure := c.probe(limited, l, r.route); failure != nil {
-			return l.address, failure.withOutcome(false)
-		}
-	}
 	seen := c.history.view()
-	if (isResend || r.effect == numbered) && r.epoch != seen.epoch {
+	if r.effect == numbered && r.epoch != seen.epoch {
 		return l.address, recovered(seen.lineage)
 	}
-	// The deadline that send has set does not count the time for which the machine was suspended.
-	if isResend && elapsed(r.inDoubtSince) >= resendMax {
-		return l.address, errorf(ErrTimeout, "the write has been in doubt for %v, and a further copy could count "+
-			"twice; check the counter", resendMax)
-	}
-	r.epoch = seen.epoch
 	if r.onSend != nil {
 		r.onSend()
 	}
-	if failure := c.invoke(limited, l, r, seen); failure != nil {
-		return l.address, failure
-	}
-	if isResend && r.epoch != seen.epoch {
-		return l.address, recovered(c.history.view().lineage).withOutcome(true)
-	}
-	return l.address, nil
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return l.address, c.invoke(limited, l, r, seen)
 }
 
 func recovered(lineage string) *Error {
 	return errorf(ErrSessionExpired, "the group has continued as lineage %s after a recovery, "+
 		"and may lack this write; check the counter", lineage)
-}
-
-// probe observes a member's lineage. It reads in a batch, where a missing permission does not fail the call.
-func (c *Client) probe(ctx context.Context, l *link, route *route) *Error {
-	read := &atomicv1.Operation_Get{Get: &atomicv1.GetRequest{Id: new(int64)}}
-	return c.invoke(ctx, l, &request{
-		method:   atomicv1.AtomicService_SessionBatch_FullMethodName,
-		message:  &atomicv1.SessionBatchRequest{Operations: []*atomicv1.Operation{{Request: read}}},
-		response: new(atomicv1.SessionBatchResponse),
-		route:    route,
-	}, c.history.view())
 }
 
 // invoke makes the gRPC call and observes its metadata. A success sets the request's epoch.
@@ -208,7 +166,7 @@ func isTransient(failure *Error, effect effect) bool {
 	case "TOO_MANY_WAITERS", "RANGE_EXHAUSTED", "UPGRADE_PENDING", "WINDOW_EXCEEDED":
 		return false
 	case "ENOSPC":
-		return effect != identified && failure.Code != ErrMemoryFull
+		return failure.Code != ErrMemoryFull
 	}
 	switch failure.status {
 	case codes.Unavailable, codes.Unknown, codes.DeadlineExceeded, codes.FailedPrecondition, codes.ResourceExhausted:
@@ -263,10 +221,10 @@ func (all *rejections) record(address string, failure *Error, addresses int) *Er
 // interruption explains why ctx has ended a call.
 func (r *route) interruption(ctx context.Context) *Error {
 	if context.Cause(ctx) == errClosed {
-		return errClosed
+		return errClosed.withOutcome(false)
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return errorf(ErrCancelled, "the caller has cancelled the call")
+		return errCancelled.withOutcome(false)
 	}
 	if trouble := r.trouble.Load(); trouble != nil {
 		return errorf(ErrTimeout, "the call has timed out: %s", trouble.Message)

@@ -19,18 +19,24 @@ import (
 	"atomicraft.dev/client/go/atomicv1"
 )
 
-// recovering connects to a fake member that loses the response to the first Extend. It reports a new
+// recovering connects to a fake member that loses the response to the first follow-up. It reports a new
 // lineage once it has received recoversAt of them.
 func recovering(t *testing.T, recoversAt int32) (*Client, *atomic.Int32) {
 	copies := new(atomic.Int32)
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		method, _ := grpc.MethodFromServerStream(stream)
-		if method == atomicv1.AtomicService_Extend_FullMethodName && copies.Add(1) == 1 {
+		if method == atomicv1.AtomicService_SessionFollowUps_FullMethodName && copies.Add(1) == 1 {
 			return status.Error(codes.Canceled, "lost")
 		}
 		lineage := "a"
 		if copies.Load() >= recoversAt {
 			lineage = "a.b"
+		}
+		if lineage != "a" {
+			// A member rejects a write ID of an earlier lineage.
+			outcome, _ := proto.Marshal(&atomicv1.OutcomeDetail{Outcome: atomicv1.OutcomeDetail_OUTCOME_NOT_PROPOSED, Reason: "SESSION_EXPIRED"})
+			stream.SetTrailer(metadata.Pairs("atomic-lineage", lineage, "atomic-outcome-bin", string(outcome)))
+			return status.Error(codes.FailedPrecondition, "")
 		}
 		return errors.Join(stream.SetHeader(metadata.Pairs("atomic-lineage", lineage)), stream.SendMsg(new(emptypb.Empty)))
 	}))
@@ -48,39 +54,22 @@ func recovering(t *testing.T, recoversAt int32) (*Client, *atomic.Int32) {
 }
 
 func TestRecoveryFailsWriteInDoubt(t *testing.T) {
-	// The recovery comes before the probe, or between the probe and the second copy.
-	for _, recoversAt := range []int32{1, 2} {
-		client, copies := recovering(t, recoversAt)
-		_, err := client.Extend(t.Context(), "id", time.Second)
-		if !errors.Is(err, ErrSessionExpired) || !errors.Is(err, ErrMayBeApplied) || copies.Load() != recoversAt {
-			t.Errorf("got %v after %d copies, want an expired session after %d", err, copies.Load(), recoversAt)
-		}
-	}
-}
-
-func TestResendLimitNeedsNoTimer(t *testing.T) {
-	client, copies := recovering(t, 9)
-	err := client.send(t.Context(), &request{
-		method: atomicv1.AtomicService_Extend_FullMethodName, message: new(emptypb.Empty), response: new(emptypb.Empty),
-		effect: identified, mayBeApplied: true, inDoubtSince: time.Now().Add(-resendMax),
-	})
-	if err == nil || err.Code != ErrTimeout || !err.MayBeApplied || copies.Load() != 0 {
-		t.Errorf("got %v after %d copies, want a timeout and none", err, copies.Load())
+	client, copies := recovering(t, 1)
+	_, err := client.Extend(t.Context(), "id", time.Second)
+	if !errors.Is(err, ErrSessionExpired) || !errors.Is(err, ErrMayBeApplied) || copies.Load() != 2 {
+		t.Errorf("got %v after %d copies, want an expired session after 2", err, copies.Load())
 	}
 }
 
 func TestFollowUpsAreBounded(t *testing.T) {
 	client, _ := recovering(t, 9)
-	client.timeout = 200 * time.Millisecond
-	for range followUpsMax {
-		client.calls.followUps <- struct{}{}
-	}
-	if _, err := client.Unlock(t.Context(), "token"); !errors.Is(err, ErrTimeout) {
-		t.Errorf("got %v without a free slot, want a timeout", err)
-	}
-	client.pending = callsMax
+	client.pending, client.releases = callsMax, callsMax
 	if _, err := client.Unlock(t.Context(), "token"); !errors.Is(err, ErrBusy) {
 		t.Errorf("got %v at the limit of calls, want ErrBusy", err)
+	}
+	r := &Reservation{ID: "id", Applied: true, owed: []int64{0}, lease: client.newLease("id", time.Hour, time.Now())}
+	if err := r.Release(t.Context()); !errors.Is(err, ErrBusy) {
+		t.Errorf("got %v at the limit of releases, want ErrBusy", err)
 	}
 }
 
@@ -116,7 +105,7 @@ func TestTimeoutNamesTheFailureOfAMemberThatResponds(t *testing.T) {
 		failures := 0
 		_ = client.send(ctx, &request{
 			method: atomicv1.AtomicService_Get_FullMethodName, message: new(emptypb.Empty), response: new(emptypb.Empty),
-			onFailure: func() {
+			onFailure: func(*Error) {
 				if failures++; failures > failuresMax {
 					cancel()
 				}

@@ -19,10 +19,11 @@ import (
 
 const (
 	// A member allows 1,000 streams on a connection. The rest are for exempt requests.
-	streamsMax   = 768
-	followUpsMax = 128
+	streamsMax = 768
 	// silenceMax is how long a member may take to accept a connection, or to respond at first.
 	silenceMax = 2 * time.Second
+	// connectMax is how long a connection may take while the route tries others.
+	connectMax = 20 * time.Second
 	backoffMin = 2 * time.Millisecond
 	backoffMax = 200 * time.Millisecond
 )
@@ -30,10 +31,14 @@ const (
 // A route sends calls to one member until that fails, and then connects to the next address. A new
 // connection has no grown reconnection delay, and lets a load balancer choose another member.
 type route struct {
-	access             *access
-	streams, followUps chan struct{}
+	access  *access
+	streams chan struct{}
 	// trouble is why the last attempt failed, for the message of a timeout.
 	trouble atomic.Pointer[Error]
+	// These are for the links that were left while they were connecting.
+	open       context.Context
+	end        context.CancelFunc
+	connecting sync.WaitGroup
 
 	mutex    sync.Mutex
 	current  *link
@@ -51,7 +56,9 @@ type link struct {
 }
 
 func newRoute(a *access) *route {
-	return &route{access: a, streams: make(chan struct{}, streamsMax), followUps: make(chan struct{}, followUpsMax)}
+	r := &route{access: a, streams: make(chan struct{}, streamsMax)}
+	r.open, r.end = context.WithCancel(context.Background())
+	return r
 }
 
 // acquire returns the current link, which the caller must release.
@@ -102,7 +109,30 @@ func (r *route) release(l *link, failure *Error, callerLeft bool) {
 		r.current = nil
 		r.dialAt = time.Now().Add(backoff(r.failures))
 		r.failures++
+		if state := l.GetState(); isSilent && state != connectivity.Ready && state != connectivity.TransientFailure {
+			l.users++
+			r.connecting.Go(func() { r.adopt(l) })
+		}
 	}
+	r.unlockAndDrop(l)
+}
+
+// adopt returns to a link that was slow to connect, unless another one has been faster.
+func (r *route) adopt(l *link) {
+	failure := l.connect(r.open, connectMax)
+	r.mutex.Lock()
+	if slower := r.current; failure == nil && (slower == nil || slower.GetState() != connectivity.Ready) {
+		r.current, l.silentSince = l, time.Time{}
+		if slower != nil {
+			// Closing it wakes the attempts that wait for it.
+			defer slower.Close()
+		}
+	}
+	r.unlockAndDrop(l)
+}
+
+// unlockAndDrop ends one use of a link, and releases the mutex.
+func (r *route) unlockAndDrop(l *link) {
 	l.users--
 	isUnused := l.users == 0 && l != r.current
 	r.mutex.Unlock()
@@ -113,6 +143,8 @@ func (r *route) release(l *link, failure *Error, callerLeft bool) {
 
 // close must follow the last release.
 func (r *route) close() {
+	r.end()
+	r.connecting.Wait()
 	if r.current != nil {
 		_ = r.current.Close()
 	}
@@ -129,17 +161,23 @@ func dial(a *access, address string) (*grpc.ClientConn, error) {
 	}
 	return grpc.NewClient("dns:///"+address,
 		grpc.WithTransportCredentials(transport),
+		grpc.WithNoProxy(),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 		// A name may resolve to several members, of which the first may be frozen.
 		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}]}`),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: grpcbackoff.DefaultConfig, MinConnectTimeout: silenceMax}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: grpcbackoff.DefaultConfig, MinConnectTimeout: connectMax}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 4 * time.Second}),
 	)
 }
 
 // connect waits for the connection, so that a write is not in doubt while there is none.
-func (l *link) connect(ctx context.Context) *Error {
+func (l *link) connect(ctx context.Context, patience time.Duration) *Error {
+	if l.GetState() == connectivity.Ready {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	for state := l.GetState(); state != connectivity.Ready; state = l.GetState() {
 		if state == connectivity.TransientFailure {
 			// gRPC reveals the cause only to a call.
@@ -147,7 +185,7 @@ func (l *link) connect(ctx context.Context) *Error {
 			return noResponse(l.address, status.Convert(err).Message())
 		}
 		l.Connect()
-		if !l.WaitForStateChange(ctx, state) {
+		if state == connectivity.Shutdown || !l.WaitForStateChange(ctx, state) {
 			return noResponse(l.address, "no connection was established")
 		}
 	}

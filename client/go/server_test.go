@@ -8,11 +8,33 @@ import (
 	"log"
 	"os"
 	"os/exec"
+	"strings"
+	"sync"
 	"testing"
 )
 
 // address is that of the real server which the tests and examples share.
 var address string
+
+// logged has the output of the default logger of log/slog.
+var logged logLines
+
+type logLines struct{ lines sync.Map }
+
+func (l *logLines) Write(line []byte) (int, error) {
+	l.lines.Store(string(line), nil)
+	return len(line), nil
+}
+
+// about returns the lines that contain a text.
+func (l *logLines) about(text string) (found string) {
+	for line := range l.lines.Range {
+		if strings.Contains(line.(string), text) {
+			found += line.(string)
+		}
+	}
+	return found
+}
 
 func TestMain(m *testing.M) {
 	node := "../../node_modules/.bin/node"
@@ -46,6 +68,7 @@ func TestMain(m *testing.M) {
 	}
 	go func() { _, _ = io.Copy(io.Discard, output) }()
 	_ = os.Setenv("ATOMIC_URL", "atomicraft://"+address)
+	log.SetOutput(&logged)
 	m.Run()
 	_ = server.Process.Signal(os.Interrupt)
 	<-exited
