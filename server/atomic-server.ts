@@ -41,6 +41,7 @@ import { openRespPort } from './resp-server.ts';
 import type { RespPort } from './ports/resp/resp-port.ts';
 import { newRespStats } from './ports/resp/stats.ts';
 import { CallerMemory } from './ports/resources/caller-memory.ts';
+import { InputClock } from './ports/resources/input-clock.ts';
 import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
 import { dialingTls } from './config/credentials.ts';
 import { serverTls, type OpenTls } from './config/tls.ts';
@@ -60,8 +61,8 @@ const DISMISS_INTERVAL_MS = 500;
 const DRAIN_MAX_MS = 1_000;
 /** Maximum wait for forwarded and held calls after the node has stopped. It covers an election. */
 const ROUTER_DRAIN_MAX_MS = 4_000;
-/** Maximum wait for Redis clients to read their last replies. */
-const RESP_CLOSE_MAX_MS = 2_000;
+/** How long the pipelines of Redis clients are executed. It ends before the router closes. */
+const RESP_EXECUTE_MAX_MS = 4_000;
 const DRAIN_POLL_MS = 2;
 
 type ServerDependencies = {
@@ -86,6 +87,7 @@ export class AtomicServer {
   readonly #tls: OpenTls | undefined;
   readonly #users: ServerUsers;
   readonly #memory = new CallerMemory();
+  readonly #input: InputClock;
   readonly #respStats = newRespStats();
   readonly #health: Health<''>;
   readonly #processTimer = new ProcessTimer();
@@ -146,6 +148,7 @@ export class AtomicServer {
       concurrentStreamsMax: options.streamsMax,
       connectionsMax: options.connectionsMax,
     };
+    this.#input = new InputClock(systemClock);
     this.#port = new GrpcPort({
       clock: systemClock,
       logger,
@@ -154,6 +157,7 @@ export class AtomicServer {
       secret,
       users: this.#users.users,
       memory: this.#memory,
+      input: this.#input,
       onConnectionLimit: (reason) => {
         this.#resources.connectionLimited(reason);
       },
@@ -196,13 +200,14 @@ export class AtomicServer {
    * remaining calls through the next leader and closes everything. `graceMs` bounds each wait.
    */
   async stop(graceMs: number): Promise<void> {
+    const deadline = performance.now() + graceMs;
     this.#stopping = true;
     this.#setReady(false);
     for (const timer of this.#timers) clearInterval(timer);
     this.#port.stopListening();
     this.#port.dismissClients();
     this.#watchers.close();
-    this.#resp?.drain();
+    this.#resp?.drain(Math.min(graceMs, RESP_EXECUTE_MAX_MS));
     // Redis clients cannot move a command to another member, so they finish while this one serves.
     await waitWhile(() => this.#resp?.isExecuting === true, Math.min(graceMs, DRAIN_MAX_MS));
     for (const group of this.#groups) group.close();
@@ -216,8 +221,9 @@ export class AtomicServer {
     await this.#transport.close();
     await Promise.all([
       this.#port.close(graceMs),
-      this.#resp?.close(Math.min(graceMs, RESP_CLOSE_MAX_MS)),
+      this.#resp?.close(Math.max(0, deadline - performance.now())),
     ]);
+    this.#input.close();
     this.#relay.close();
     this.#tls?.identity[Symbol.dispose]();
     await this.#http?.close();
@@ -322,6 +328,7 @@ export class AtomicServer {
     this.#port.addService(WatchServiceService, { watchCalls }, METHOD_RULES.watch);
     addCounterServices(this.#port, this.#groups, {
       relay: this.#relay,
+      users: this.#users.users,
       messageBytesMax: this.#options.messageBytesMax,
     });
     addReflection(this.#port, { allServices: this.#options.reflection });
@@ -347,6 +354,7 @@ export class AtomicServer {
       users: this.#users.users,
       stats: this.#respStats,
       memory: this.#memory,
+      input: this.#input,
       onConnectionLimit: (reason) => {
         this.#resources.connectionLimited(reason);
       },

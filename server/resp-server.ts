@@ -25,6 +25,7 @@ type RespDependencies = Pick<ServerFacts, 'version'> & {
   readonly tls: ServerTls | undefined;
   readonly stats: RespStats;
   readonly memory: CallerMemory;
+  readonly input: RespPortOptions['input'];
   /** Called for each connection that a connection limit closes or rejects. */
   readonly onConnectionLimit: (reason: string) => void;
 };
@@ -57,6 +58,7 @@ export async function openRespPort(
     tls: deps.tls,
     stats: deps.stats,
     memory: deps.memory,
+    input: deps.input,
     limits: {
       connectionsMax: respConnectionsMax,
       connectionsSetting: '--resp-connections-max',

@@ -42,6 +42,8 @@ export type SequenceStatus = SequenceRule & {
   readonly isRecorded: boolean;
   /** The leader's flag lacks this closed rule. It gets no recorded range, because it is removed once it is open. */
   readonly isOrphaned?: boolean;
+  /** No user of the leader has the keyspace. */
+  readonly lacksUser?: boolean;
 };
 
 /** The numbers above `from`, up to and including `to`, for one rule. @interface */
@@ -87,6 +89,15 @@ export function needsRange(status: SequenceStatus): boolean {
 /** Returns the largest of some numbers, and at least 0. */
 export function largest(...numbers: readonly bigint[]): bigint {
   return numbers.reduce((max, number) => (number > max ? number : max), 0n);
+}
+
+/** Returns why a rule can protect nothing, with the remedy. Only a new rule is refused for it. */
+export function uselessRuleProblem(rule: KeyPrefix, lacksUser: boolean): string | undefined {
+  const useless = `${ruleText(rule)} would protect nothing`;
+  if (lacksUser)
+    return `${useless}, because no user has that keyspace; correct it, or add the user`;
+  if (!rule.prefix.endsWith('*')) return undefined;
+  return `${useless}, because a prefix is not a pattern; remove the *`;
 }
 
 /** Names a rule in a message. */

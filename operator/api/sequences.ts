@@ -7,6 +7,7 @@ import {
   SEQUENCE_STEP_MIN,
   SEQUENCE_STEP_MAX,
 } from '../../common/counters/sequences.ts';
+import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
 import { keyspaceNameSchema, type BackupPolicy } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
 
@@ -107,6 +108,18 @@ export type SequencesStatus = z.output<typeof sequencesStatusSchema>;
 /** Returns `KEYSPACE/PREFIX`, which identifies a rule. */
 export function ruleName({ keyspace, prefix }: RuleKey): string {
   return `${keyspace}/${prefix}`;
+}
+
+/** Whether no user, and no anonymous caller, works in the keyspace of a rule. */
+export function lacksUser(
+  rule: RuleKey,
+  spec: {
+    readonly users: readonly { readonly name: string; readonly keyspace?: string | undefined }[];
+    readonly allowAnonymous: boolean;
+  },
+): boolean {
+  if (spec.allowAnonymous && rule.keyspace === DEFAULT_KEYSPACE) return false;
+  return !spec.users.some(({ name, keyspace = name }) => keyspace === rule.keyspace);
 }
 
 /** Returns why no server may get these rules, with the remedy. The CRD cannot check everything. */

@@ -166,7 +166,7 @@ describe('the Python code in the guides', () => {
       '-c',
       code.replace(/127\.0\.0\.1:8300[^"]*/, PUBLIC),
     ]);
-    expect(output).toBe('1\nholding 1\n');
+    expect(output).toMatch(/^1\nholding \d{13,}\n$/);
   });
 
   requires('python3')('counts with redis-py', async () => {

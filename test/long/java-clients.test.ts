@@ -1,7 +1,7 @@
 // Our own commands on Java's Redis clients, which take too long to install and to start for CI.
 import { describe, expect } from '@jest/globals';
 import { expectReplies, sentBy } from '../languages/commands/expected-replies.ts';
-import { testLockExample, turnsFrom } from '../languages/locks/example-checks.ts';
+import { testLockExample, turnsUpTo } from '../languages/locks/example-checks.ts';
 import { javaWithClients, run, springLockExample } from '../languages/programs.ts';
 import { RespGroup } from '../languages/redis/group.ts';
 import { requires } from '../support/requires.ts';
@@ -24,7 +24,7 @@ test('tasks that wait on one Lettuce connection to a follower all get their turn
   await group.leaderOtherThan(follower);
   const source = 'test/languages/locks/java/shared-connection.java';
   const { stdout } = await run(java, [...flags, source, String(follower.respPort), String(TASKS)]);
-  expect(stdout).toBe(turnsFrom(1, TASKS));
+  expect(stdout).toBe(turnsUpTo(await group.counters.get('fence:atomic.lock'), TASKS));
 });
 
 describe('the lock example for Spring', () => {

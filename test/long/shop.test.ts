@@ -151,8 +151,8 @@ it('stores no order whose reservation is older than a recount', async () => {
 });
 
 it('rejects the report of a holder with a lower fencing number', async () => {
-  await sql('UPDATE report SET fence = 1000000, orders = -1');
   const fence = await client.get('fence:atomic.lock');
+  await sql(`UPDATE report SET fence = ${fence + 1_000_000n}, orders = -1`);
   await cluster.until(
     'the holder gives up',
     async () => (await client.get('fence:atomic.lock')) > fence,

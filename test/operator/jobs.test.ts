@@ -78,7 +78,7 @@ const SCENARIOS: Readonly<Record<JobKind, Scenario>> = {
   ranges: {
     start: async () => {
       rig.kubernetes.members.sequences = [listed({})];
-      rig.configure({ suspend: true }, { sequences: [ORDERS] });
+      rig.configure({ suspend: true }, { sequences: [ORDERS], users: [{ name: 'shop' }] });
       await pass(3);
       new FakeRestoreJobs(rig.kubernetes).run();
       await pass(10);

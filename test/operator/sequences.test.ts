@@ -3,6 +3,7 @@ import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
 import type { ConditionType } from '../../operator/api/condition-reasons.ts';
 import { ANNOTATIONS, LABELS } from '../../operator/api/names.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
+import type { StatefulSetObject } from '../../operator/observation/kubernetes-objects.ts';
 import { rulesSchema } from '../../operator/observation/group/member-reports.ts';
 import {
   CLAIMS,
@@ -87,6 +88,21 @@ describe('a new cluster with rules', () => {
     await create({ users: [{ name: 'shpo' }] });
     await grant();
     expect(condition()).toContain('warning: the sequence shop/orders protects no application');
+  });
+
+  it.each([
+    [{ keyspace: 'shpo', prefix: 'bills' }, 'no user has that keyspace'],
+    [{ keyspace: 'shop', prefix: 'bills:*' }, 'remove the *'],
+  ])('rejects an update that adds %j', async (added, cause) => {
+    await create({ users: [{ name: 'shop' }] });
+    await grant();
+    const template = () => rig.api.peek<StatefulSetObject>(STATEFUL_SETS, CLUSTER)?.spec?.template;
+    const before = template();
+    configure({ sequences: [ORDERS, { ...added, step: 10 }] });
+    await pass(30);
+    expect(template()).toEqual(before);
+    expect(JSON.stringify(status()?.conditions)).toContain('spec.sequences[1]: ');
+    expect(JSON.stringify(status()?.conditions)).toContain(cause);
   });
 
   it('is ready once a Job has taken its first range', async () => {

@@ -99,6 +99,7 @@ const CATCH_UP_TIMEOUTS = 200;
 const RESTART_AGAIN_MS = 1_000;
 /** The duration of a request for a state hash, which does not use the simulated network. */
 const HASH_FETCH_MS = 100;
+const START_WALL_TIME_MS = Date.UTC(2027, 0, 1);
 /** Time limit for a healthy node to shut down. */
 const SHUTDOWN_MS_MAX = 5_000;
 /** The linearizability search is slow, so it runs only for multiples of this seed. */
@@ -424,6 +425,7 @@ class Simulation {
       verifier: this.#verifier,
       settings: this.#settings,
       clock,
+      wallTimeMs: () => START_WALL_TIME_MS + this.#scheduler.now(),
       forwarding,
       fetchHash: async (peer, index) => {
         await new Promise<void>((resolve) => {

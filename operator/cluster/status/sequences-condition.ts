@@ -1,6 +1,5 @@
-import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import type { ReasonOf } from '../../api/condition-reasons.ts';
-import { ruleName, type RuleStatus, type SequencesStatus } from '../../api/sequences.ts';
+import { lacksUser, ruleName, type RuleStatus, type SequencesStatus } from '../../api/sequences.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 
@@ -72,11 +71,9 @@ export function readyExceptSequences({
 }
 
 /** A mistyped keyspace leaves the application's keys unprotected. */
-function unusedRules({ spec: { sequences = [], users, allowAnonymous } }: Observed): string[] {
-  const used = users.map(({ name, keyspace = name }) => keyspace);
-  if (allowAnonymous) used.push(DEFAULT_KEYSPACE);
-  return sequences
-    .filter(({ keyspace }) => !used.includes(keyspace))
+function unusedRules({ spec }: Observed): string[] {
+  return (spec.sequences ?? [])
+    .filter((rule) => lacksUser(rule, spec))
     .map(
       (rule) =>
         `the sequence ${ruleName(rule)} protects no application, because no user has its keyspace`,

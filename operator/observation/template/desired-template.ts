@@ -11,6 +11,7 @@ import { mustDeferHostSpread, withPreferredHosts } from './host-spread.ts';
 import type { ClusterObjects } from '../kubernetes-objects.ts';
 import type { TemplateEdit } from '../observed.ts';
 import { budgetRejection } from './memory-budget.ts';
+import { addedRuleRejection } from './added-rules.ts';
 import { templateEdit } from './template-edit.ts';
 
 type DesiredTemplate = {
@@ -38,7 +39,11 @@ export function desiredTemplate(
     ...presentTemplate(source, objects),
     specRejection,
   });
-  const fault = overrideRejection(source.spec) ?? sequencesRejection(source.spec) ?? imageRejection;
+  const fault =
+    overrideRejection(source.spec) ??
+    sequencesRejection(source.spec) ??
+    addedRuleRejection(source.spec, objects) ??
+    imageRejection;
   if (fault !== undefined) return rejected(fault);
   const accepted = acceptedTemplate(source, objects);
   const budgetFault = budgetRejection(objects, accepted.template.spec, source.spec.users);

@@ -1,10 +1,11 @@
 import type { MembershipClient } from '../../../client/admin/membership-client.ts';
 import type { FailureReason } from '../../../common/backup/job-result.ts';
-import { endFor } from '../../../common/backup/sequence-rules.ts';
+import { endFor, type RangeEnd } from '../../../common/backup/sequence-rules.ts';
 import {
   needsRange,
   overlaps,
   ruleText,
+  uselessRuleProblem,
   type RangeGrant,
   type SequenceStatus,
 } from '../../../common/counters/sequences.ts';
@@ -29,7 +30,7 @@ export type TakenRanges = { readonly grants: RangeGrant[]; readonly warnings: st
  * Records a range in the destination for each rule that needs one, and only then grants it. Any number
  * of commands may do this at once, also for different groups.
  *
- * @throws BackupError if a rule still lacks the range that it needs.
+ * @throws BackupError if a rule still lacks the range that it needs, or is new and can protect nothing.
  */
 export async function takeRanges(group: Group, destination: BackupFolder): Promise<TakenRanges> {
   const taken: TakenRanges = { grants: [], warnings: [] };
@@ -85,6 +86,7 @@ async function takeEach(
     const records = new RangeRecords(destination, keyspace);
     try {
       const { ends } = await records.last();
+      checkNewRule(status, ends);
       if (hasLastRange(status, ends) && !needsRange(status)) continue;
       if (endFor(status, ends) < status.ceiling && status.isRecorded)
         warnings.push(checkedGap(status, destination));
@@ -101,6 +103,14 @@ async function takeEach(
     });
   }
   return { failures, isRejected };
+}
+
+/** @throws BackupError if a rule can protect nothing, unless the destination has a range of it. */
+function checkNewRule(status: SequenceStatus, ends: readonly RangeEnd[]): void {
+  // The range of an overlapping rule does not count, because the typing error may have replaced that rule.
+  if (ends.some(({ prefix }) => prefix === status.prefix)) return;
+  const problem = uselessRuleProblem(status, status.lacksUser === true);
+  if (problem !== undefined) throw new BackupError('Failed', problem);
 }
 
 /**

@@ -31,7 +31,7 @@ export class Users {
   #identities: ReadonlyMap<string, Identity> = new Map();
   #anonymous: Identity | undefined = new Identity(ANONYMOUS);
   #hasFile = false;
-  #keyspaceCount = 1;
+  #keyspaces: ReadonlySet<string> = new Set([ANONYMOUS.keyspace]);
 
   constructor(clock: Pick<Clock, 'now' | 'after'>) {
     this.#throttle = new PasswordThrottle(clock);
@@ -44,7 +44,12 @@ export class Users {
 
   /** The number of keyspaces that have a user, including that of anonymous callers. */
   get keyspaceCount(): number {
-    return this.#keyspaceCount;
+    return this.#keyspaces.size;
+  }
+
+  /** Whether a user, or an anonymous caller, works in this keyspace. */
+  hasKeyspace(keyspace: string): boolean {
+    return this.#keyspaces.has(keyspace);
   }
 
   /** The users of the active file. */
@@ -67,7 +72,7 @@ export class Users {
     this.#anonymous = allowAnonymous ? (this.#anonymous ?? new Identity(ANONYMOUS)) : undefined;
     if (this.#anonymous !== undefined) this.#anonymous.seesCallers = false;
     const active = new Set([...this.#identities.values(), this.#anonymous]);
-    this.#keyspaceCount = new Set([...active].flatMap((each) => each?.keyspace ?? [])).size;
+    this.#keyspaces = new Set([...active].flatMap((each) => each?.keyspace ?? []));
     for (const identity of previous) if (!active.has(identity)) identity?.revoke();
   }
 

@@ -23,7 +23,9 @@ export async function expectReplies(send: Send, prefix = ''): Promise<void> {
   await cluster.start();
   await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
   await client.add('started', 1n);
-  expect(await send(cluster.server(0).respPort)).toEqual([[0, 90], [0, 10, 9, -1, 36], 1, null, 1]);
+  const replies = await send(cluster.server(0).respPort);
+  const fence = Number(await client.get('fence:atomic.lock'));
+  expect(replies).toEqual([[0, 90], [0, 10, 9, -1, 36], fence, null, 1]);
   expect(await client.describe(`${prefix}rate`)).toMatchObject({ kind: 'rate' });
 }
 

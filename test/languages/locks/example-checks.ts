@@ -27,8 +27,8 @@ export type LockExample = {
 };
 
 /** Returns the output of tasks that hold the lock one after the other. */
-export function turnsFrom(firstFence: number, tasks = 1): string {
-  const fences = Array.from({ length: tasks }, (_, task) => firstFence + task);
+export function turnsUpTo(lastFence: bigint, tasks = 1): string {
+  const fences = Array.from({ length: tasks }, (_, task) => Number(lastFence) - tasks + 1 + task);
   return fences.map((fence) => `holding ${fence}\ndone ${fence}\n`).join('');
 }
 
@@ -55,6 +55,7 @@ export function testLockExample({ facilities, build, tasks, query, usesGrpc }: L
   const variable = usesGrpc === true ? 'ATOMIC_URL' : 'REDIS_URL';
   const scheme = usesGrpc === true ? 'atomicraft' : 'redis';
   const serverPort = () => cluster.server(0)[usesGrpc === true ? 'port' : 'respPort'];
+  const lastFence = () => client.get('fence:atomic.lock');
   const urlOf = (port = serverPort()) => `${scheme}://127.0.0.1:${port}`;
 
   async function start(settings: Record<string, string | number>) {
@@ -79,9 +80,9 @@ export function testLockExample({ facilities, build, tasks, query, usesGrpc }: L
     await cluster.until('it waits', isBlocked);
     await cluster.kill(cluster.server(0));
     cluster.restart(cluster.server(0));
-    const last = await client.get('fence:atomic.lock');
     await reader.release();
-    expect((await ended).stdout).toBe(turnsFrom(Number(last) + 1));
+    expect((await ended).stdout).toBe(turnsUpTo(await lastFence()));
+    expect(await lastFence()).toBeGreaterThan(reader.fence);
     expect(await client.lookup('report')).toMatchObject({ exists: false });
   });
 
@@ -91,7 +92,7 @@ export function testLockExample({ facilities, build, tasks, query, usesGrpc }: L
       const load = { TASKS: tasks, WORK_MS: 50, LOCK_TTL_MS: 3_600_000 };
       const { ended } = await start({ ...load, [variable]: urlOf() + options });
       await cluster.until('all tasks are done', () => ended.child.exitCode !== null);
-      expect((await ended).stdout).toBe(turnsFrom(1, tasks));
+      expect((await ended).stdout).toBe(turnsUpTo(await lastFence(), tasks));
     });
   }
 
@@ -122,9 +123,12 @@ export function testLockExample({ facilities, build, tasks, query, usesGrpc }: L
       LOCK_TTL_MS: 3_000,
       WORK_MS: 0,
     });
-    await cluster.until('it is granted', async () => (await client.get('fence:atomic.lock')) > 0n);
-    await client.withLock('report', () => ended.child.kill('SIGCONT'));
-    expect((await ended).stdout).toBe(turnsFrom(3));
+    await cluster.until('it is granted', async () => (await holders()).length > 0);
+    const between = await client.withLock('report', ({ fence }) => {
+      ended.child.kill('SIGCONT');
+      return fence;
+    });
+    expect((await ended).stdout).toBe(turnsUpTo(between + 1n));
   });
 
   test('stops when its lock is broken', async () => {

@@ -43,6 +43,14 @@ export const OLDER_GO_REDIS: Library = {
     openProcess([await goRedisDriver(), '--read-timeout=3s'], port, settings),
 };
 
+/** go-redis with the longer read timeout that a large pipeline needs. */
+export const PATIENT_GO_REDIS: Library = {
+  name: 'go-redis',
+  facilities: ['go'],
+  open: async (port, settings) =>
+    openProcess([await goRedisDriver(), '--read-timeout=60s'], port, settings),
+};
+
 export const LIBRARIES: readonly Library[] = [IOREDIS, NODE_REDIS, REDIS_PY, GO_REDIS];
 
 function openProcess(command: Command, port: number, settings: Settings): Driver {

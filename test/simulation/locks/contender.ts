@@ -78,7 +78,7 @@ export abstract class Contender {
     const { settings } = this.deps;
     const { random } = this;
     const request = drawLockRequest(random, `${this.#name}/${++this.#tokens}`);
-    // The deletion of a keyspace ends its locks, and restarts its fencing numbers.
+    // The deletion of a keyspace ends its locks.
     const isInAny = settings.deleteChance === 0 && random.chance(0.3);
     const database = settings.textShare > 0 && random.chance(0.2) ? 1 : 0;
     return {

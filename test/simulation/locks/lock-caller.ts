@@ -172,6 +172,7 @@ export class LockCaller extends Contender {
     this.events.push(isRepeated ? 'a holder repeats its token' : 'a lock is granted');
     grants.push({ grant, observer });
     locks.granted(grant, spanOf(start, observer));
+    this.deps.lineages.fences.granted(keyspace, grant, observer);
   }
 
   async #extend(turn: Turn): Promise<void> {

@@ -73,9 +73,9 @@ export function observeProposals(): () => void {
     },
   });
   const restoreBatchers = patch(WriteBatcher.prototype, {
-    add(keyspace, call, load) {
+    add(keyspace, call, load, mayLock) {
       const observed = ORDERS.get(this.pacer)?.proposed(keyspace, call) ?? call;
-      real.add.value?.call(this, keyspace, observed, load);
+      real.add.value?.call(this, keyspace, observed, load, mayLock);
     },
   });
   return () => {

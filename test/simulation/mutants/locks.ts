@@ -2,6 +2,7 @@ import { DONE } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { LinkService, LockCall, WriteCall } from '../../../common/counters/service.ts';
+import { FenceFloor } from '../../../server/atomic/service/locks/fence-floor.ts';
 import { LockQueue, type Waiter } from '../../../server/atomic/service/locks/waiters.ts';
 import { WriteReview } from '../../../server/atomic/service/locks/write-review.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
@@ -72,11 +73,14 @@ const BUGS: Readonly<Record<string, Bug>> = {
 };
 
 /** Bugs in waiting, cancellation and fencing. */
-export const LOCKS: readonly Mutant[] = Object.entries(BUGS).map(([name, bug]) => ({
-  name,
-  bug,
-  settings: WITH_LOCKS,
-}));
+export const LOCKS: readonly Mutant[] = [
+  ...Object.entries(BUGS).map(([name, bug]) => ({ name, bug, settings: WITH_LOCKS })),
+  {
+    name: 'does not raise the fencing numbers in a new term',
+    bug: { install: () => patch(FenceFloor.prototype, { holdsBack: () => false }) },
+    settings: { ...WITH_LOCKS, lockShare: 0, recovery: true },
+  },
+];
 
 /** Replaces the choice of the next waiter. */
 function serving(choose: (present: readonly Waiter[]) => Waiter | undefined): Bug {

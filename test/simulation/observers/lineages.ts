@@ -4,6 +4,7 @@ import type { RealTime } from '../checkers/group-time.ts';
 import type { KeptLog } from '../checkers/kept-log.ts';
 import { GroupObserver, type LineageStart } from './group-observer.ts';
 import type { Verifier } from '../checkers/verifier.ts';
+import { LineageFences } from '../locks/lineage-fences.ts';
 
 /** Returns the durable state of a disk within the lineage of `observer`. */
 export type DurableStateLookup = (
@@ -20,6 +21,7 @@ export class Lineages {
   readonly verifier: Verifier;
   /** The observer of the group's first lineage. */
   readonly first: GroupObserver;
+  readonly fences = new LineageFences();
   readonly #observers = new Map<Lineage, GroupObserver>();
   readonly #all = new Set<GroupObserver>();
   readonly #keptLogs = new Map<Lineage, KeptLog>();
@@ -58,6 +60,7 @@ export class Lineages {
   begin(lineage: Lineage, beginning: Omit<LineageStart, 'kept'>): GroupObserver {
     const observer = this.#createObserver({ ...beginning, kept: this.#keptLogs.get(lineage) });
     this.#observers.set(lineage, observer);
+    this.fences.began(observer, this.#realTime.now());
     return observer;
   }
 

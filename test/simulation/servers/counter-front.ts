@@ -52,6 +52,7 @@ export type FrontParts = {
   readonly node: Node<Proposal>;
   readonly machine: AtomicStateMachine;
   readonly clock: Clock;
+  readonly wallTimeMs: () => number;
   readonly forwarding: RouterOptions['connect'];
   readonly fetchHash: SelfCheckOptions['fetchHash'];
   readonly problems: Problems;
@@ -89,6 +90,7 @@ export class CounterFront {
     node,
     machine,
     clock,
+    wallTimeMs,
     forwarding,
     fetchHash,
     problems,
@@ -113,6 +115,7 @@ export class CounterFront {
       node,
       stateMachine: machine,
       clock,
+      wallTimeMs,
       hashSeed,
       evaluator: evaluator.evaluate,
       formats: bug.formats ?? NEXT_RELEASE,

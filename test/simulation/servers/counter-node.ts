@@ -73,6 +73,7 @@ export type CounterNodeParts = {
     readonly suffered: ReadonlySet<FaultKind>;
   };
   readonly clock: SimulatedClock;
+  readonly wallTimeMs: () => number;
   readonly transport: Transport;
   readonly forwarding: RouterOptions['connect'];
   readonly fetchHash: FrontParts['fetchHash'];

@@ -72,6 +72,7 @@ export class AtomicGrpc implements AsyncDisposable {
       const maintenance = createMaintenanceService(
         new Map([['Atomic', { ...maintained, service: rig.core }]]),
         grpcErrorOf,
+        { hasKeyspace: () => true },
       );
       server.addService(MaintenanceServiceService, maintenance);
     }

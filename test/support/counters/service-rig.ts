@@ -27,7 +27,9 @@ export class ServiceRig {
     this.machine = options.stateMachine ?? new AtomicStateMachine();
     this.node = new FakeAtomicNode(this.machine);
     const { machine: stateMachine, node, clock } = this;
-    this.core = new AtomicServiceCore({ node, stateMachine, clock, ...options });
+    // With this wall clock, fencing numbers start at 1.
+    const wallTimeMs = () => 0;
+    this.core = new AtomicServiceCore({ node, stateMachine, clock, wallTimeMs, ...options });
   }
 
   /** Returns a rig whose leader has committed the seed and the settings. */

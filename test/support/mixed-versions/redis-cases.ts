@@ -194,7 +194,7 @@ const CASES: Readonly<Record<string, readonly Exchange[]>> = {
     ['ATOMIC.DESCRIBE a', /^\*4 \$7 counter /],
     ['ATOMIC.KEYSPACE', /^\*5 /],
     ['ATOMIC.HOLDERS a', /^\*/],
-    ['ATOMIC.LOCK l t 1000000', ':1'],
+    ['ATOMIC.LOCK l t 1000000', /^:[1-9]\d*$/],
     ['ATOMIC.UNLOCK t', /^:[01]$/],
     ['DELEX n IFEQ 9', ':0'],
     ['DELEX b IFNE 9', ':1'],

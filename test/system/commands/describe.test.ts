@@ -180,7 +180,7 @@ describe('describe', () => {
       });
     }
     expect((await atomic('describe', 'nightly')).stdout).toMatch(
-      /holder +exclusive, fence 1.*Waiters: +2\s+1\. z +exclusive\s+2\. a +shared/s,
+      /holder +exclusive, fence \d+.*Waiters: +2\s+1\. z +exclusive\s+2\. a +shared/s,
     );
   });
 

@@ -107,10 +107,11 @@ it('fails before it writes for keys that cannot be copied, unless they are skipp
     expect(skipped).toContain(finding);
   expect((await back.call('KEYS *')).split(' ').sort()).toEqual([FENCE_KEY, 'plain']);
 
-  await back.call(`SET ${FENCE_KEY} 70`, 'SET bucket 4');
+  const fence = Number(await group.call(`GET ${FENCE_KEY}`)) + 70;
+  await back.call(`SET ${FENCE_KEY} ${fence}`, 'SET bucket 4');
   await copy(0, back.url, group.url, '--replace');
   expect(await group.call('GET bucket')).toBe('4');
-  expect(await group.call('ATOMIC.LOCK next bob 9000')).toBe('71');
+  expect(await group.call('ATOMIC.LOCK next bob 9000')).toBe(String(fence + 1));
 });
 
 it('copies from a server that has disabled its administration commands', async () => {

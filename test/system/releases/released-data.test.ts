@@ -109,7 +109,7 @@ describe.each(CASES)('$name', ({ build, ...fixtures }) => {
         expect(await lock(`${part}-next`)).toBe('$-1\r\n');
         expect(await lock(`${part}-holder`)).toBe(part === 'snapshot' ? ':2\r\n' : ':6\r\n');
         await server.redis(keyspace, ['ATOMIC.UNLOCK', `${part}-holder`]);
-        expect(await lock(`${part}-next`)).toBe(`:${last + 1n}\r\n`);
+        expect(BigInt((await lock(`${part}-next`)).slice(1))).toBeGreaterThan(last);
       });
 
       it('keeps the rate of a renamed bucket', async () => {

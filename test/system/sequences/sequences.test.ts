@@ -215,6 +215,47 @@ it('raises fencing numbers across a restore, and renews and releases locks while
   expect(fence).toBe(101n);
 });
 
+it('keeps fencing numbers above the raised counter under a rule that is added later', async () => {
+  const rules = RULES.replace('orders', 'fence:');
+  const firstFenceOf = async (cluster: ClusterProcess): Promise<bigint> => {
+    await using client = connect({ servers: cluster.conf, timeoutMs });
+    return await client.withLock('report', ({ fence }) => fence);
+  };
+  const first = newCluster(1, 'raised', '--sequences=[]');
+  await first.start();
+  const raised = await firstFenceOf(first);
+  await first.kill(first.server(0));
+  first.restart(first.server(0), [rules]);
+  await first.serving(first.server(0));
+  await first.until('the rule has a range', async () =>
+    (await take(first, 'raised')).includes('Granted'),
+  );
+
+  // No lock was granted under the rule, so only the range can show the earlier numbers.
+  const second = newCluster(1, 'raised', rules);
+  await second.start();
+  await take(second, 'raised');
+  expect(await firstFenceOf(second)).toBeGreaterThan(raised);
+  expect(await firstFenceOf(first)).toBeGreaterThan(raised);
+});
+
+it('refuses the first range of a rule that can protect nothing, and serves the other rules', async () => {
+  const useless = [
+    { keyspace: 'default', prefix: 'bills:*' },
+    { keyspace: 'shpo', prefix: 'orders' },
+  ];
+  const causes = ['remove the *', 'no user has that keyspace'];
+  for (const [at, rule] of useless.entries()) {
+    const rules = [rule, { keyspace: 'default', prefix: 'orders' }];
+    const flag = `--sequences=${JSON.stringify(rules.map((each) => ({ ...each, step: 100 })))}`;
+    const cluster = newCluster(1, `useless-${at}`, flag);
+    await cluster.start();
+    expect(await take(cluster, `useless-${at}`)).toMatch(/^1: .*would protect nothing/);
+    expect(await take(cluster, `useless-${at}`)).toContain(causes[at]);
+    expect(await (await redisAt(cluster, 0)).call('INCR', 'orders')).toMatch(/^:\d+/);
+  }
+});
+
 it('closes a rule that is added after the restore of a backup from before the rule', async () => {
   let rules: string[] = [];
   const clusterOf = (id: string): ClusterProcess => {

@@ -197,6 +197,11 @@ export class WriteReview {
   }
 }
 
+/** Returns a copy of the rows in which every lock counts as taken. */
+export function withLocksDenied(rows: Rows): Rows {
+  return withMaxima(rows, () => 0);
+}
+
 /** Visits locks and settlements in order. Returns the rows, or a copy with the maxima from `maxOf`. */
 function withMaxima(
   rows: Rows,

@@ -124,7 +124,7 @@ export class SequenceSync {
    *
    * @throws RaftError EPERM at a follower, or that of a failed opening.
    */
-  async list(): Promise<Required<SequenceStatus>[]> {
+  async list(): Promise<Required<Omit<SequenceStatus, 'lacksUser'>>[]> {
     const { node, stateMachine } = this.#deps;
     await this.#settle();
     // A newer format changes no rule, and cannot start while the group rejects writes.

@@ -6,7 +6,7 @@ import {
   REQUEST_TABLE_FULL,
   type ResultColumns,
 } from '../../../../common/counters/results.ts';
-import { fail, type LogId, type Task, type Term } from '../../../raft/index.ts';
+import { fail, type Task, type Term } from '../../../raft/index.ts';
 import { Results } from '../../state/results.ts';
 import { encodeWrites } from '../../state/command.ts';
 import { fingerprintOf } from '../../state/fingerprint.ts';
@@ -19,7 +19,8 @@ import { TurnQueue } from '../../../../common/scheduling/turn-queue.ts';
 import type { Load } from '../../../../common/session/lane.ts';
 import { Evaluations, type EvaluationDependencies } from '../procedures/evaluations.ts';
 import { BATCH_FAILURES, RESULT_LOST, failureOfWrite, notLeader } from '../failures.ts';
-import { needsReview, type WriteReview } from '../locks/write-review.ts';
+import { countLocks, type FenceFloorDependencies } from '../locks/fence-floor.ts';
+import { withLocksDenied, type WriteReview } from '../locks/write-review.ts';
 import { PendingWrite } from '../pending-write.ts';
 import { confirmTerm, resultsIfUnchanged } from '../unchanged-writes.ts';
 import { WriteWindows } from './write-windows.ts';
@@ -36,16 +37,12 @@ class PendingBatch extends PendingWrite<ResultColumns, WriteCall> {
   term: Term | undefined;
   /** The rows for the log. */
   rows = this.request.batch.rows;
-  /** Remembers `needsReview`, because many rounds can overtake a write that its window holds. */
-  mayLock: boolean | undefined;
+  /** False if the rows can get no lock. */
+  mayLock = false;
 }
 
 export type WriteBatcherDependencies = EvaluationDependencies & {
-  /**
-   * Proposes a caller's entry, after the group's settings and the lineage's opening. The entry is
-   * created only then, so that no tick with a later stamp precedes it.
-   */
-  readonly apply: (taskOf: () => Task<Proposal>) => Promise<LogId>;
+  readonly apply: FenceFloorDependencies['apply'];
   readonly entryOperationsMax: number;
 };
 
@@ -77,18 +74,20 @@ export class WriteBatcher {
     this.#evaluations = new Evaluations(deps, this.#schedule);
   }
 
-  add(keyspace: string, request: WriteCall, load: AdmittedLoad): void {
+  add(keyspace: string, request: WriteCall, load: AdmittedLoad, mayLock: boolean): void {
     const write = new PendingBatch(keyspace, request, load, this.#deps);
     const { leaderTerm, state } = this.#deps.stateMachine;
     write.term = leaderTerm;
+    write.mayLock = mayLock;
     // A write that waits gets a later group time. With only one keyspace, the wait would help no
     // other.
     this.#windows.add(write, state.keyspaces.all.length > 1);
   }
 
   /** Proposes the writes that the keyspace's window holds, so that they precede its deletion. */
-  proposeHeld(keyspace: string): void {
-    if (this.#windows.passAll(keyspace)) this.#proposeWrites();
+  prepareDeletion(keyspace: string): void {
+    if (this.#windows.passAll(keyspace) && this.#heldBack().length === 0) this.#proposeWrites();
+    this.#deps.fences.forget(keyspace);
   }
 
   addProcedures(keyspace: string, request: EvaluateCall, load: AdmittedLoad): void {
@@ -113,11 +112,15 @@ export class WriteBatcher {
       write.fail(notLeader(this.#deps.leader()));
       return false;
     }
+    this.#wait(write);
+    this.#schedule();
+    return true;
+  }
+
+  #wait(write: PendingBatch): void {
     this.#waiting.push(write);
     this.#load.requests += write.load.requests;
     this.#load.operations += write.load.operations;
-    this.#schedule();
-    return true;
   }
 
   #release(writes: readonly PendingBatch[]): void {
@@ -138,6 +141,13 @@ export class WriteBatcher {
   }
 
   #propose(): void {
+    const heldBack = this.#heldBack();
+    if (heldBack.length > 0) {
+      // All writes wait, which keeps their order and lets the entries in flight end.
+      if (this.#entriesInFlight > 0) return;
+      for (const name of new Set(heldBack.map(({ keyspace }) => keyspace))) void this.#raise(name);
+      return;
+    }
     if (this.#entriesInFlight > 0) {
       this.#proposeBehindEntries();
       return;
@@ -146,8 +156,42 @@ export class WriteBatcher {
     const results = this.#resultsIfUnchanged(0);
     if (results !== undefined && results.length > 0) void this.#confirm(results);
     if (this.#evaluations.ready.requests > 0) void this.#evaluate();
-    if (results === undefined) this.#proposeWrites();
+    // The round may have submitted grants.
+    if (results === undefined && this.#heldBack().length === 0) this.#proposeWrites();
     this.#schedule();
+  }
+
+  /** Returns the waiting writes that need a raise of their keyspace's fencing numbers. */
+  #heldBack(): PendingBatch[] {
+    return this.#waiting.filter(
+      ({ mayLock, keyspace, rows }) => mayLock && this.#deps.fences.holdsBack(keyspace, rows),
+    );
+  }
+
+  async #raise(keyspace: string): Promise<void> {
+    const load = { requests: 1, operations: 1 };
+    this.#started(load, 1);
+    const failure = await this.#deps.fences.raise(keyspace);
+    if (failure !== undefined) this.#rejectLocks(keyspace, failure);
+    this.#finished(load, 1);
+  }
+
+  #rejectLocks(keyspace: string, failure: Failure): void {
+    const rejected = new Set<PendingBatch>();
+    for (const write of this.#waiting) {
+      const locks = write.keyspace === keyspace && write.mayLock ? countLocks(write.rows) : 0;
+      if (locks === 0) continue;
+      // The other operations of a batch may be other callers', and may need no memory or free some.
+      if (failure.reason === 'ENOSPC' && write.rows.count > 2 * locks) {
+        write.rows = withLocksDenied(write.rows);
+        write.mayLock = false;
+      } else {
+        rejected.add(write);
+      }
+    }
+    for (const write of this.#takeWaiting()) if (!rejected.has(write)) this.#wait(write);
+    this.#release([...rejected]);
+    failAll([...rejected], failure);
   }
 
   #proposeBehindEntries(): void {
@@ -232,9 +276,8 @@ export class WriteBatcher {
   /** A round precedes the writes that wait, which must not grant a lock to a token that it unlocks. */
   #adjustOvertaken(keyspace: string, review: WriteReview): void {
     for (const write of [...this.#waiting, ...this.#windows.heldIn(keyspace)]) {
-      if (write.keyspace !== keyspace) continue;
-      write.mayLock ??= needsReview(write.rows);
-      if (write.mayLock) write.rows = review.adjustOvertaken(write.rows);
+      if (write.keyspace === keyspace && write.mayLock)
+        write.rows = review.adjustOvertaken(write.rows);
     }
   }
 

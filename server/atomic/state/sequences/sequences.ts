@@ -5,10 +5,12 @@ import {
   largest,
   ORPHANED_RULES_MAX,
   overlaps,
+  SEQUENCE_SET_MAX,
   type KeyPrefix,
   type SequenceRule,
   type SetResult,
 } from '../../../../common/counters/sequences.ts';
+import { FENCE_KEY } from '../../../../common/model/keyspace.ts';
 import { PrefixTest, updateCounters, withValue } from '../values/key-scan.ts';
 import type { Keyspaces } from '../keyspaces.ts';
 import { raiseWithPauses, type RaiseResult } from '../raise.ts';
@@ -47,8 +49,15 @@ export class Sequences {
   get demands(): SequenceImage[] {
     return this.#all.map(({ image, waiting }) => ({
       ...image,
-      highest: largest(image.highest, waiting.value),
+      highest: largest(image.highest, waiting.value, this.#lastFenceUnder(image)),
     }));
+  }
+
+  /** A rule ignores a raised counter until its next grant, but the first range must already be above it. */
+  #lastFenceUnder({ keyspace, prefix }: KeyPrefix): bigint {
+    if (!FENCE_KEY.startsWith(prefix)) return 0n;
+    const last = this.#keyspaces.view(keyspace).counters.get(FENCE_KEY) ?? 0n;
+    return last <= SEQUENCE_SET_MAX ? last : 0n;
   }
 
   image(): RulesImage {

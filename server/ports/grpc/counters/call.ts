@@ -14,6 +14,8 @@ export type UnaryCall<Request> = ServerUnaryCall<Request, unknown> & {
   readonly identity?: Identity | undefined;
   /** The caller's IP address. */
   readonly host?: string;
+  /** See `ServedCall`. The caller's timeout has been running for this long. */
+  readonly unreadMs?: number;
   /** Runs code of this call in a later callback. An exception then ends only this call. */
   readonly guard?: (code: () => void) => void;
 };
@@ -45,7 +47,7 @@ export type MethodCall<Response> = Reply<Response> & {
  * Returns the deadline of a unary call on the core's clock, or the server's default if it has none.
  */
 export function deadlineOf(call: UnaryCall<unknown>, core: AtomicServiceCore): number {
-  const timeoutMs = Math.max(0, Number(call.getDeadline()) - Date.now());
+  const timeoutMs = Math.max(0, Number(call.getDeadline()) - Date.now() - (call.unreadMs ?? 0));
   return timeoutMs === Infinity ? core.deadlineAfter(0) : core.clock.now() + timeoutMs;
 }
 

@@ -28,6 +28,7 @@ import type { AtomicStateMachine } from '../../../atomic/state-machine.ts';
 import type { MemberSettings } from '../../../atomic/state/settings.ts';
 import { messageOf } from '../../../../common/model/error.ts';
 import { raisesSchema, type Raise } from '../../../../common/backup/raise.ts';
+import type { Users } from '../../access/users.ts';
 import type { Preparation } from '../../../atomic/state/sequences/sequence-encoding.ts';
 
 /** The part of a group that the maintenance service uses. */
@@ -78,6 +79,7 @@ const TOO_MANY_BACKUPS = new RaftError(
 export function createMaintenanceService(
   groups: ReadonlyMap<string, MaintainedGroup>,
   statusOf: (error: unknown) => StatusObject,
+  users: Pick<Users, 'hasKeyspace'>,
 ): MaintenanceServiceServer {
   let backups = 0;
   const unary =
@@ -132,7 +134,12 @@ export function createMaintenanceService(
     deleteKeyspace: unary(async ({ service }, { keyspace }) => ({
       existed: await service.deleteKeyspace(keyspace),
     })),
-    listSequences: unary(async ({ service }) => ({ sequences: await service.sequences.list() })),
+    listSequences: unary(async ({ service }) => ({
+      sequences: (await service.sequences.list()).map((rule) => ({
+        ...rule,
+        lacksUser: !users.hasKeyspace(rule.keyspace),
+      })),
+    })),
     grantRange: unary(async ({ service }, { keyspace, prefix, token, from, to, isRecorded }) => {
       const grant = { keyspace, prefix, token, from, to, isRecorded };
       return { applied: await service.sequences.change({ type: 'grant', ...grant }) };

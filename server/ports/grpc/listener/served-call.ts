@@ -56,6 +56,8 @@ export class ServedCall {
   host = 'unknown';
   /** How long the call has waited for its start. */
   waitedMs = 0;
+  /** How long before the server read it the call may have arrived, during a pause of the process. */
+  unreadMs = 0;
   /** Whether the server waits for the rest of a request. */
   isReceiving = false;
   /** Receives the result of the handler, which a caller that does not read may never get. */

@@ -58,6 +58,7 @@ class Server {
       serverOf: () => facts,
       calls: new Calls(),
       turns,
+      input: { arrivalOf: Math.floor },
       ...limits,
       stats: newRespStats(),
       onRejected: (reason, _address, detail) => {
@@ -453,6 +454,32 @@ describe('closing', () => {
     expect(client.socket.writableEnded).toBe(false);
     await server.commit();
     expect([client.lines().at(-1), client.socket.writableEnded]).toEqual([':1', true]);
+  });
+
+  it('drains only after a pipeline whose parts end with a command', async () => {
+    const { server, client } = connected();
+    const part = Array.from({ length: 200 }, () => 'PING');
+    await client.send(...part);
+    client.connection.drain();
+    for (let parts = 1; parts < 10; parts++) {
+      await server.clock.advance(100, 50);
+      expect(client.socket.writableEnded).toBe(false);
+      await client.send(...part);
+    }
+    await server.clock.advance(500, 50);
+    expect([client.lines().length, client.socket.writableEnded]).toEqual([2_000, true]);
+  });
+
+  it('rejects the rest of a pipeline when the time to execute it is over', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await client.send('INCR k');
+    client.connection.drain(0);
+    await settled();
+    await server.commit();
+    await settled();
+    expect(client.lines()).toEqual([':1', '-ERR not applied: the server is stopping']);
+    expect(client.socket.writableEnded).toBe(true);
   });
 
   it('finishes the batch in flight and executes nothing after it', async () => {

@@ -40,6 +40,7 @@ async function server() {
     serverOf: () => facts,
     calls: new Calls(),
     turns: new TurnQueues(clock),
+    input: { arrivalOf: Math.floor },
     memory: new CallerMemory(),
     users: new Users(clock),
     stats: newRespStats(),

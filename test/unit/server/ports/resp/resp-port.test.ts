@@ -57,6 +57,7 @@ async function open(
   const port = new RespPort({
     clock,
     stats,
+    input: { arrivalOf: Math.floor },
     tls: undefined,
     memory: new CallerMemory(callerBytes),
     onUnsupported: () => undefined,
@@ -171,7 +172,7 @@ describe('the RESP port', () => {
     const command = `*2\r\n$4\r\nECHO\r\n$1000000\r\n${'a'.repeat(1_000_000)}\r\n`;
     await new Promise((resolve) => socket.pause().write(command.repeat(24), resolve));
     port.dismissClients();
-    await clock.advance(32_000, 1_000);
+    await clock.advance(40_000, 1_000);
     await until(() => stats.connections === 0);
     expect(port.isExecuting).toBe(false);
   });

@@ -48,6 +48,7 @@ class Group {
       serverOf: () => facts,
       calls: new Calls(),
       turns: new TurnQueues(clock),
+      input: { arrivalOf: Math.floor },
       memory: new CallerMemory(),
       users: new Users(clock),
       stats: newRespStats(),
