@@ -154,6 +154,8 @@ export class AtomicClient implements AsyncDisposable {
   readonly #members: ClientRoute;
   /** Renews and ends reservations and locks, with a queue and a session of its own. */
   readonly #upkeep: ClientRoute;
+  /** Carries the waits for locks that have long queues. */
+  readonly #crowd: ClientRoute;
   readonly #settlements: Settlements;
   readonly #guard: LineageGuard;
   readonly #outage: Outage;
@@ -187,7 +189,7 @@ export class AtomicClient implements AsyncDisposable {
       ...shared,
       addresses,
       onAllRuledOut: (cause) => {
-        for (const { sender } of [this.#route, this.#members, this.#upkeep]) {
+        for (const { sender } of this.#routes()) {
           sender.cancelWhere(cause, ({ state }) => state !== 'sent');
         }
       },
@@ -206,6 +208,7 @@ export class AtomicClient implements AsyncDisposable {
       preference: 'leader',
       exactlyOnce: true,
     });
+    this.#crowd = new ClientRoute({ ...rest, ...shared, finder, preference: 'leader' });
     this.#settlements = new Settlements(guard, rest.operationsWaitingMax);
     this.#allocators = new AllocatorCache({
       waitingMax: rest.operationsWaitingMax,
@@ -231,11 +234,12 @@ export class AtomicClient implements AsyncDisposable {
     });
     this.#locks = new Locks({
       route: this.#route,
+      crowd: this.#crowd.sender,
       outage,
       clock: this.#clock,
       timeoutMs: rest.timeoutMs,
       reservationOf: (terms) => this.#reservationOf(terms),
-      unlock: (token) => this.#settleInBackground(token, 0n, rest.timeoutMs),
+      unlock: (token, sender) => this.#settleInBackground(token, 0n, rest.timeoutMs, sender),
     });
   }
 
@@ -754,11 +758,15 @@ export class AtomicClient implements AsyncDisposable {
     if (returned !== undefined) await returned;
     if (refunded !== undefined) await refunded;
     this.#finder[Symbol.dispose]();
-    const closed = Promise.all([this.#route.close(), this.#members.close(), this.#upkeep.close()]);
+    const closed = Promise.all(this.#routes().map((route) => route.close()));
     // A listener of a signal may call `close` again, which must find `#closing` set.
     queueMicrotask(this.#notifyReservations);
     await closed;
     this.#pool[Symbol.dispose]();
+  }
+
+  #routes(): ClientRoute[] {
+    return [this.#route, this.#members, this.#upkeep, this.#crowd];
   }
 
   readonly #notifyReservations = (): void => {
@@ -786,12 +794,17 @@ export class AtomicClient implements AsyncDisposable {
   ): Promise<boolean> => this.#change(() => extendOperations(id, ttlMs, DIALECT), options, true);
 
   /** It never rejects, even if the queue is full. The slices and the waits bound these calls. */
-  #settleInBackground(id: string, amount: Int64, timeoutMs: number): Promise<unknown> {
+  #settleInBackground(
+    id: string,
+    amount: Int64,
+    timeoutMs: number,
+    sender = this.#route.sender,
+  ): Promise<unknown> {
     return new Promise((done) => {
       const rows = encodeRows(settleOperations(id, [amount], DIALECT));
       const deadline = performance.now() + timeoutMs;
       const call = { path: 'write', rows, deadline, succeeded: done, failed: done } as const;
-      this.#route.sender.enqueue(call);
+      sender.enqueue(call);
     });
   }
 

@@ -1,8 +1,9 @@
 // Locks through the client, on real servers.
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { once } from 'node:events';
+import { once, setMaxListeners } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Lock } from '../../../client/index.ts';
+import { SenderStream } from '../../../common/session/stream.ts';
 import { leasePort } from '../../support/network/port-lease.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 
@@ -105,6 +106,40 @@ describe('waiters', () => {
     expect(await narrow.add('beside')).toMatchObject({ value: 1n });
     await held.release();
     expect(new Set(await Promise.all(waits)).size).toBe(100);
+  });
+
+  it('at the back of a long queue let other calls pass', async () => {
+    await using narrow = newClient();
+    await using held = await narrow.lock('long', LONG);
+    const sent = jest.spyOn(SenderStream.prototype, 'lock');
+    const stop = new AbortController();
+    setMaxListeners(0, stop.signal);
+    const waits = Array.from({ length: 200 }, () => narrow.lock('long', { signal: stop.signal }));
+    const ended = Promise.allSettled(waits);
+    await narrow.withLock('free', fenceOf);
+    const names = sent.mock.calls.map(([{ request }]) => request.name);
+    sent.mockRestore();
+    expect(names.indexOf('free')).toBe(64);
+    await cluster.until(
+      'all wait',
+      async () => (await client.describe('long')).waiterCount === 200,
+    );
+    stop.abort();
+    await ended;
+    await held.release();
+    await narrow.withLock('long', fenceOf);
+  });
+
+  it("beyond the group's limit are rejected without asking it", async () => {
+    await using lonely = newClient({ servers: `127.0.0.1:${leasePort()}` });
+    void Promise.allSettled(Array.from({ length: 4_097 }, () => lonely.lock('crowded')));
+    await expect(lonely.lock('crowded')).rejects.toMatchObject({ code: 'busy' });
+    const others = Promise.allSettled([lonely.lock('other'), lonely.lock('crowded', TRY)]);
+    await lonely.close();
+    expect(await others).toMatchObject([
+      { reason: { code: 'closed' } },
+      { reason: { code: 'closed' } },
+    ]);
   });
 
   it.each(['cancelled', 'closed'])(
