@@ -113,11 +113,11 @@ describe('startServer', () => {
   });
 });
 
-describe("an ES module bundle from the command in the client's README", () => {
+describe('an ES module bundle from the command in the guide', () => {
   it.each(['atomicraft/client', 'atomicraft-client'])(
     'runs %s without node_modules',
     async (entry) => {
-      const readme = readFileSync('client/README.md', 'utf8');
+      const readme = readFileSync('docs/guides/clients.md', 'utf8');
       const [, command = ''] = /^npx (esbuild [^`]*)/m.exec(readme) ?? [];
       // The application's own createRequire and require must not collide with those of the banner.
       project.write(

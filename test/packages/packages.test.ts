@@ -2,7 +2,7 @@
 // and uses them as documented.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import assert from 'node:assert/strict';
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageVersion } from '../../common/process/version.ts';
 import { leasePort, leasePorts } from '../support/network/port-lease.ts';
@@ -21,15 +21,7 @@ const CLIENT_BYTES_MAX = 20_000_000;
 const RAFT_BYTES_MAX = 25_000_000;
 const ports = leasePorts();
 const PROGRAMS = ['atomic-server', 'atomic', 'atomic-operator', 'kubectl-atomic'];
-const DOCUMENTS = [
-  'README.md',
-  'client/README.md',
-  'docs/guides/counters.md',
-  'docs/guides/reservations.md',
-  'docs/guides/allowances.md',
-  'docs/guides/locks.md',
-  'docs/guides/testing.md',
-];
+const DOCUMENTS = ['README.md', 'client/README.md', ...globSync('docs/guides/*.md')];
 /** Other tests check the packages' declarations. */
 const ONLY_OWN_CODE = '--skipLibCheck';
 const SNIPPETS = DOCUMENTS.flatMap(snippetsOf);
@@ -362,7 +354,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
     expect(stdout).toContain('too weak');
   });
 
-  it('runs the monthly quotas and the nightly job, which are parts of programs', async () => {
+  it('runs the monthly quota and the nightly job, which are parts of programs', async () => {
     client.write(
       'parts.js',
       `import { mock } from 'node:test';
@@ -370,12 +362,9 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       mock.method(Date.prototype, 'toISOString', () => '2027-01-15T02:00:00.000Z');
       const client = connect({ servers: process.argv[2], timeoutMs: 60_000 });
 
-      ${codeBlock('docs/guides/counters.md', 'function charge(')}
-      console.log(await charge('acme', 600), await charge('acme', 600));
-
       const tooManyRequests = () => 429;
       async function call() { ${codeBlock('docs/concepts/choosing.md', 'const month')} return 200; }
-      await client.exchange('quota:acme:2027-01', 9_999);
+      await client.exchange('quota:2027-01:acme', 9_999);
       console.log(await call(), await call());
 
       const writeReport = () => console.log('reported');
@@ -385,7 +374,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
     );
     await withServers(node, async ({ conf }) => {
       const { stdout } = await client.run(node, 'parts.js', conf);
-      expect(stdout).toBe('true false\n200 429\nreported\n');
+      expect(stdout).toBe('200 429\nreported\n');
     });
   });
 

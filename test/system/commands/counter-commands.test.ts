@@ -45,24 +45,27 @@ it('the client names an invalid page token', async () => {
 });
 
 describe('the documents', () => {
-  it.each(['README.md', 'docs/guides/counters.md', 'docs/guides/reservations.md'])(
-    '%s shows what its commands print',
-    async (file) => {
-      const examples = readFileSync(file, 'utf8').matchAll(
-        /^\$ (?:atomic|npm run -s atomic --) (.*)\n((?:[^$`].*\n)*)/gm,
-      );
-      let count = 0;
-      for (const [, line = '', output] of examples) {
-        const words = line.replace(/ #.*/, '').match(/'[^']*'|\S+/g) ?? [];
-        const [command = '', ...args] = words.map((word) => word.replaceAll("'", ''));
-        const { stdout, stderr } = await atomic(command, ...args);
-        expect([line, stdout + stderr]).toEqual([line, output]);
-        count += 1;
-      }
-      expect(count).toBeGreaterThan(0);
-      for await (const { name } of client.list()) await client.delete(name);
-    },
-  );
+  it.each([
+    'README.md',
+    'docs/guides/counters.md',
+    'docs/guides/count-once.md',
+    'docs/guides/rates.md',
+    'docs/guides/reservations.md',
+  ])('%s shows what its commands print', async (file) => {
+    const examples = readFileSync(file, 'utf8').matchAll(
+      /^\$ (?:atomic|npm run -s atomic --) (.*)\n((?:[^$`].*\n)*)/gm,
+    );
+    let count = 0;
+    for (const [, line = '', output] of examples) {
+      const words = line.replace(/ #.*/, '').match(/'[^']*'|\S+/g) ?? [];
+      const [command = '', ...args] = words.map((word) => word.replaceAll("'", ''));
+      const { stdout, stderr } = await atomic(command, ...args);
+      expect([line, stdout + stderr]).toEqual([line, output]);
+      count += 1;
+    }
+    expect(count).toBeGreaterThan(0);
+    for await (const { name } of client.list()) await client.delete(name);
+  });
 
   const shell = (script: string) =>
     atomicShell(cluster.folder, { ATOMIC_CONF: cluster.conf })('sh', '-ec', script);
@@ -71,7 +74,7 @@ describe('the documents', () => {
     const charge = codeBlock('docs/guides/counters.md', '--ttl 62d');
     expect(await shell(charge)).toBe('600\n');
     await expect(shell(charge)).rejects.toMatchObject({ code: 7 });
-    expect(await client.delete('quota:acme:2027-01')).toMatchObject({ oldValue: 600n });
+    expect(await client.delete('quota:2027-01:acme')).toMatchObject({ oldValue: 600n });
   });
 
   it('have a nightly job that is repeated after a failure, and then runs once', async () => {

@@ -61,17 +61,6 @@ describe('the patterns of the guides', () => {
     expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual([60n, 30n, 90n]);
   });
 
-  it('count each event of two overlapping deliveries once', async () => {
-    const { countOnce } = await functionsOf<{ countOnce: (id: number) => Promise<void> }>(
-      codeBlock('docs/reference/counters.md', 'function countOnce'),
-      { client },
-    );
-    for (const first of [0, 20]) {
-      await Promise.all(Array.from({ length: 40 }, (_, n) => countOnce(first + n)));
-    }
-    expect(await client.get('events')).toBe(60n);
-  });
-
   it('warn a customer once for each limit, although the calls are concurrent', async () => {
     type Recipe = { chargeAndWarn: (key: string, cost: bigint, max: bigint) => Promise<boolean> };
     const warned: string[] = [];
@@ -86,12 +75,18 @@ describe('the patterns of the guides', () => {
     expect(warned).toHaveLength(2);
   });
 
-  it('list the highest users of a month', async () => {
-    const usage = { 'quota:a:2027-01': 9n, 'quota:b:2027-01': 10n, 'quota:c:2026-12': 99n };
+  it('report what is spent in a month', async () => {
+    const usage = { 'quota:2027-01:a': 9n, 'quota:2027-01:b': 10n, 'quota:2026-12:c': 99n };
     for (const [key, value] of Object.entries(usage)) await client.add(key, value);
+    await client.reserve([{ key: 'quota:2027-01:a', amount: 50, max: 99 }], { ttlMs: 3_600_000 });
+    const { totalOf } = await functionsOf<{ totalOf: (month: string) => Promise<bigint> }>(
+      codeBlock('docs/guides/counters.md', 'function totalOf'),
+      { client },
+    );
+    expect(await totalOf('2027-01')).toBe(19n);
     const shell = atomicShell(cluster.folder, { ATOMIC_URL: `atomicraft://${cluster.conf}` });
     const listed = await shell('bash', '-c', codeBlock('docs/guides/counters.md', 'sort -k2'));
-    expect(listed.match(/^\S+/gm)).toEqual(['quota:b:2027-01', 'quota:a:2027-01']);
+    expect(listed.match(/^\S+/gm)).toEqual(['quota:2027-01:b', 'quota:2027-01:a']);
   });
 
   it('fence off the holder of a lock that has paused', async () => {
@@ -177,7 +172,7 @@ describe('the correction of stock in the guide', () => {
 describe('the limit of tokens per minute in the guide', () => {
   type Recipe = { askModel: (customer: string, used: number, estimate: number) => Promise<object> };
   // With a longer period, no token returns within the test.
-  const block = codeBlock('docs/guides/reservations.md', 'function askModel').replace(
+  const block = codeBlock('docs/guides/rates.md', 'function askModel').replace(
     'periodMs: 60_000',
     'periodMs: 6e10',
   );
@@ -248,7 +243,7 @@ describe('failing open or closed as in the guides', () => {
   }
 
   it('decides while the servers are frozen, lack a majority or are stopped, and recovers', async () => {
-    const block = codeBlock('docs/guides/counters.md', 'function isAllowed');
+    const block = codeBlock('docs/guides/clients.md', 'function isAllowed');
     const recipes = [await functionsOf<Recipe>(block, { client, console: quiet })];
     recipes.push(await withIoredis());
     await untilServersDecide(recipes);

@@ -12,7 +12,7 @@ import { functionsOf } from '../../support/documents/recipes.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 
 const RECIPE = codeBlock('docs/guides/counters.md', 'function exportUsage');
-const KEY = 'usage:acme:2027-01';
+const KEY = 'usage:2027-01:acme';
 /** No call is denied, and no reservation expires, so the callers know exactly what they were charged. */
 const MAX = 10n ** 15n;
 const HOUR_MS = 3_600_000;
@@ -131,7 +131,7 @@ async function allProgress(all: readonly Callers[]): Promise<void> {
 it('bills once although the exporter crashes, and returns after the request window', async () => {
   await using client = open();
   const billing = new Billing();
-  const key = 'usage:org:ada:2027-01';
+  const key = 'usage:2027-01:org:ada';
   await client.add(key, 100n);
   await client.add('usage:without-month', 1n);
   const late = await client.reserve([{ key, amount: 4_000n, max: MAX }], { ttlMs: HOUR_MS });
