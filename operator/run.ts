@@ -1,6 +1,7 @@
 // Runs the operator against a real API server, with its health port.
 import { KubeConfig } from '@kubernetes/client-node';
 import { Counter } from '@prometheus-io/client';
+import { delimiter } from 'node:path';
 import { RepeatLimit, type RepeatRule } from '../common/logging/log-limiter.ts';
 import type { Logger } from '../common/logging/logger.ts';
 import { assembleOperator } from './atomic-operator.ts';
@@ -78,6 +79,14 @@ export function addDroppedLogLines({ registry }: ControllerMetrics, read: () => 
 
 /** Creates an API client from KUBECONFIG or from the pod's service account. */
 function connect(metrics: ControllerMetrics, logger: Logger): ApiClient {
+  // client-node would take the context of the last file, and kubectl takes that of the first.
+  const files = (process.env['KUBECONFIG'] ?? '').split(delimiter).filter((file) => file !== '');
+  if (files.length > 1) {
+    throw new Error(
+      `KUBECONFIG names ${files.length} files, but the operator reads only one; write it with ` +
+        'kubectl config view --minify --flatten --raw',
+    );
+  }
   const config = new KubeConfig();
   config.loadFromDefault();
   const server = config.getCurrentCluster()?.server ?? '';

@@ -105,8 +105,9 @@ export class ApiTransport {
     timeoutMs: number,
     bytesMax = Infinity,
   ): Promise<ResponseContext> {
-    const signal = AbortSignal.timeout(timeoutMs);
+    // A credential plugin may wait for the user.
     await this.#authenticate(context);
+    const signal = AbortSignal.timeout(timeoutMs);
     const method = context.getHttpMethod() as ApiRequest['method'];
     const request = { method, path: new URL(context.getUrl()).pathname };
     const where = `${method} ${request.path}`;

@@ -2,7 +2,7 @@ import { Command, CommanderError } from 'commander';
 import type { ConnectionFlags } from './kube/connection.ts';
 import { explain, type ExplainFlags } from './commands/explain.ts';
 import { describeFailure, UsageError } from './io/failure.ts';
-import type { PluginDependencies, CommandContext } from './io/dependencies.ts';
+import type { PluginDependencies, OpenContext } from './io/dependencies.ts';
 import { showStatus, type StatusFlags } from './commands/status.ts';
 import { setSwitch, SWITCHES, type SwitchName } from './commands/switches.ts';
 import type { Terminal } from './io/terminal.ts';
@@ -71,10 +71,13 @@ export function createProgram({ terminal, connect, version }: ProgramDependencie
       },
       writeErr: () => undefined,
     });
-  const context = (): CommandContext => ({
-    terminal,
-    deps: connect(program.opts<ConnectionFlags>()),
-  });
+  const context: OpenContext = (access) => {
+    const deps = connect(program.opts<ConnectionFlags>());
+    if (access === 'change' && deps.contextName !== undefined) {
+      terminal.warn(`using context ${deps.contextName}, namespace ${deps.namespace}`);
+    }
+    return { terminal, deps };
+  };
   addClusterCommands(program, context);
   addReportCommand(program, context, version);
   addBackupCommands(program, context);
@@ -88,7 +91,7 @@ export function createProgram({ terminal, connect, version }: ProgramDependencie
   return program;
 }
 
-function addClusterCommands(program: Command, context: () => CommandContext): void {
+function addClusterCommands(program: Command, context: OpenContext): void {
   program
     .command('status')
     .argument('[NAME]', 'cluster to show (default: all clusters in the namespace)')
@@ -100,13 +103,13 @@ function addClusterCommands(program: Command, context: () => CommandContext): vo
       if (name !== undefined && flags.allNamespaces === true) {
         throw new UsageError('cannot use NAME together with -A');
       }
-      return showStatus(name, flags, context());
+      return showStatus(name, flags, context('read'));
     });
   program
     .command('explain <NAME>')
     .addOption(outputOption())
     .description('Explain what a cluster is waiting for, since when, and what you can do.')
-    .action((name: string, flags: ExplainFlags) => explain(name, flags, context()));
+    .action((name: string, flags: ExplainFlags) => explain(name, flags, context('read')));
   program
     .command('plan', { hidden: true })
     .helpOption(false)
@@ -120,11 +123,11 @@ function addClusterCommands(program: Command, context: () => CommandContext): vo
     .requiredOption('--to <pod>', 'pod of the member that should become leader')
     .addOption(timeoutOption('how long to wait for the transfer', '10s'))
     .description('Transfer leadership to another member.')
-    .action((name: string, flags: TransferFlags) => transferLeader(name, flags, context()));
+    .action((name: string, flags: TransferFlags) => transferLeader(name, flags, context('change')));
   for (const which of Object.keys(SWITCHES) as SwitchName[]) {
     program
       .command(`${which} <NAME>`)
       .description(SWITCHES[which].description)
-      .action((name: string) => setSwitch(which, name, context()));
+      .action((name: string) => setSwitch(which, name, context('change')));
   }
 }

@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { CONTROL_PLANE_NAMESPACE } from './addresses.ts';
 import { run, type CommandOptions } from './command.ts';
 import { inNamespace } from './network.ts';
@@ -22,6 +22,8 @@ export function isolatedEnvironment(): Readonly<Record<string, string | undefine
     ...Object.fromEntries(names.map((name) => [name, undefined])),
     ...GO_RUNTIME,
     KUBECONFIG: ADMIN_KUBECONFIG,
+    // kubectl atomic runs kubectl.
+    PATH: [PROGRAMS_FOLDER, process.env['PATH']].join(delimiter),
     // The default is in ~/.kube.
     KUBECACHEDIR: join(RUN_FOLDER, 'client-cache'),
   };

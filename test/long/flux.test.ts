@@ -1,5 +1,6 @@
 // Which changes of a cluster survive Flux's apply, on a real API server without an operator.
 import { afterAll, beforeAll, beforeEach, expect } from '@jest/globals';
+import { dirname } from 'node:path';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
 import { changeCommand } from '../../operator/api/field-manager.ts';
 import { run } from '../../scripts/local-kubernetes/command.ts';
@@ -19,7 +20,9 @@ function shell(command: string): Promise<string> {
   const line = command
     .replace(/^kubectl atomic/, `'${process.execPath}' operator/plugin/main.ts`)
     .replace(/^kubectl/, `'${kubectl}'`);
-  return run('sh', ['-c', `${line} 2>&1`], { env: server.environment });
+  // The plugin runs kubectl.
+  const PATH = `${dirname(kubectl)}:${process.env['PATH'] ?? ''}`;
+  return run('sh', ['-c', `${line} 2>&1`], { env: { ...server.environment, PATH } });
 }
 
 /** Applies the manifest, and returns the resulting object. */

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { atomicClusterSpecSchema } from '../../api/atomic-cluster.ts';
 import type { RestoreSource } from '../../api/backup-spec.ts';
-import type { CommandContext } from '../io/dependencies.ts';
+import type { OpenContext } from '../io/dependencies.ts';
 import { UsageError } from '../io/failure.ts';
 import { omitUndefined } from '../io/omit-undefined.ts';
 import {
@@ -32,7 +32,7 @@ type RestoreFlags = LocationFlags &
   };
 
 /** Adds `kubectl atomic backup` and `kubectl atomic restore`. */
-export function addBackupCommands(program: Command, context: () => CommandContext): void {
+export function addBackupCommands(program: Command, context: OpenContext): void {
   const backup = program
     .command('backup <NAME>')
     .description('Take a backup of a cluster, and wait until it has been verified.')
@@ -44,7 +44,11 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .addOption(timeoutOption('how long to wait for the backup', '1h'))
     .addOption(outputOption())
     .action((name: string, flags: BackupFlags) =>
-      takeBackup(name, { ...flags, destination: locationOf(['--to', flags.to], flags) }, context()),
+      takeBackup(
+        name,
+        { ...flags, destination: locationOf(['--to', flags.to], flags) },
+        context('change'),
+      ),
     );
   const restore = program
     .command('restore')
@@ -68,7 +72,7 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .action((name: string, flags: RestoreFlags) => {
       const request = { restoreFrom: sourceOf(flags), settings: settingsOf(flags) };
       requireValid(request);
-      return restoreCluster(name, { ...flags, ...request }, context());
+      return restoreCluster(name, { ...flags, ...request }, context('change'));
     });
 }
 

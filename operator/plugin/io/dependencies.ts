@@ -21,8 +21,13 @@ export type PluginDependencies = {
   readonly clock: Clock;
   /** Namespace from the command line, or else from the kubeconfig context. */
   readonly namespace: string;
+  /** The kubeconfig context. A pod that uses its service account has none. */
+  readonly contextName?: string | undefined;
   /** Flags that make a suggested command use the same cluster and namespace, such as `-n demo`. */
   readonly targetFlags: string;
 };
 
 export type CommandContext = { readonly deps: PluginDependencies; readonly terminal: Terminal };
+
+/** Connects to Kubernetes. A command that changes something first names the context. */
+export type OpenContext = (access: 'read' | 'change') => CommandContext;

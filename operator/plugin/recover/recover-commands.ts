@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { backupSelectorSchema } from '../../api/atomic-cluster-recovery.ts';
 import { raiseListSchema, type RaiseSpec } from '../../api/backup-spec.ts';
 import { approveRecovery, type ApproveFlags } from './approve-recovery.ts';
-import type { CommandContext } from '../io/dependencies.ts';
+import type { OpenContext } from '../io/dependencies.ts';
 import { planRecovery, type PlanRecoveryFlags } from './plan-recovery.ts';
 import { showRecovery } from './recovery-status.ts';
 import {
@@ -20,7 +20,7 @@ const TIMEOUT = '10m';
 const STORED_NAME = /\/(\d{8}T\d{6}[A-Za-z0-9.-]+)\/?$/;
 
 /** Adds `kubectl atomic recover` and its subcommands. */
-export function addRecoverCommands(program: Command, context: () => CommandContext): void {
+export function addRecoverCommands(program: Command, context: OpenContext): void {
   const recover = program
     .command('recover')
     .description(
@@ -42,7 +42,9 @@ export function addRecoverCommands(program: Command, context: () => CommandConte
     .addOption(timeoutOption('how long to wait for the plan', TIMEOUT))
     .addOption(outputOption())
     .description('Show the lossless alternatives, the recovery plan and its possible data loss.')
-    .action((name: string, flags: PlanRecoveryFlags) => planRecovery(name, flags, context()));
+    .action((name: string, flags: PlanRecoveryFlags) =>
+      planRecovery(name, flags, context('change')),
+    );
   recover
     .command('approve <NAME>')
     .requiredOption('--plan <hash>', 'hash of the plan that you reviewed')
@@ -61,7 +63,7 @@ export function addRecoverCommands(program: Command, context: () => CommandConte
     .option('--no-wait', 'exit as soon as the approval is saved')
     .addOption(timeoutOption('how long to wait for the recovery', TIMEOUT))
     .description('Approve a plan, so that the operator executes it.')
-    .action((name: string, flags: ApproveFlags) => approveRecovery(name, flags, context()));
+    .action((name: string, flags: ApproveFlags) => approveRecovery(name, flags, context('change')));
   for (const which of Object.keys(RESOLUTIONS) as ResolutionName[]) {
     const command = recover
       .command(`${which} <NAME>`)
@@ -69,7 +71,7 @@ export function addRecoverCommands(program: Command, context: () => CommandConte
       .addOption(timeoutOption('how long to wait for the recovery', TIMEOUT))
       .description(RESOLUTIONS[which].description)
       .action((name: string, flags: ResolveFlags) =>
-        resolveRecovery(which, name, flags, context()),
+        resolveRecovery(which, name, flags, context('change')),
       );
     if (which !== 'reopen') continue;
     const description = 'first add AMOUNT to the counters with this prefix; can be repeated';
@@ -80,7 +82,7 @@ export function addRecoverCommands(program: Command, context: () => CommandConte
     .option('-w, --watch', 'keep watching; without a terminal, print only changes')
     .addOption(outputOption())
     .description('Show the state of the recovery, its plan and the next steps.')
-    .action((name: string, flags: ViewFlags) => showRecovery(name, flags, context()));
+    .action((name: string, flags: ViewFlags) => showRecovery(name, flags, context('read')));
 }
 
 function parseRaise(text: string, earlier: readonly RaiseSpec[] = []): readonly RaiseSpec[] {

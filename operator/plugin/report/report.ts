@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import { CONTAINERS } from '../../api/names.ts';
 import { parseMessage } from '../../observation/jobs/job-state.ts';
-import type { CommandContext } from '../io/dependencies.ts';
+import type { CommandContext, OpenContext } from '../io/dependencies.ts';
 import { outputOption } from '../io/options.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { Archive } from './archive.ts';
@@ -21,11 +21,7 @@ const NOTICE =
   'It has addresses, error messages and the names of users, so read it before you share it.';
 
 /** Adds `kubectl atomic report`. `version` is that of the plugin. */
-export function addReportCommand(
-  program: Command,
-  context: () => CommandContext,
-  version: string,
-): void {
+export function addReportCommand(program: Command, context: OpenContext, version: string): void {
   program
     .command('report <NAME>')
     .option('--file <path>', 'archive to create (default: atomic-report-NAME-TIME.tar.gz)')
@@ -37,7 +33,7 @@ export function addReportCommand(
     .addOption(new Option('--json', 'same as -o json').implies({ output: 'json' }))
     .description('Save resources, events, logs, metrics and versions for a bug report.')
     .addHelpText('after', `\n${NOTICE}`)
-    .action((name: string, flags: ReportFlags) => report(name, flags, context(), version));
+    .action((name: string, flags: ReportFlags) => report(name, flags, context('read'), version));
 }
 
 async function report(
