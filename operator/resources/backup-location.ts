@@ -132,7 +132,8 @@ function s3Access({ url, endpoint, region, secretName }: S3Location): LocationAc
     ...credentials,
     argument: withoutTrailingSlash(url),
     env: [
-      ...variablesOf({ AWS_ENDPOINT_URL: endpoint, AWS_REGION: region }),
+      // AWS_ENDPOINT_URL would also receive the web identity token that is meant for STS.
+      ...variablesOf({ AWS_ENDPOINT_URL_S3: endpoint, AWS_REGION: region }),
       ...(credentials.env ?? []),
     ],
   };

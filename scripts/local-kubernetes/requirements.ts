@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { run, succeeds } from './command.ts';
 
@@ -38,5 +39,9 @@ export async function prepareMachine(): Promise<void> {
   await run(INSTALLER, PACKAGES);
   if (!(await succeeds('unshare', ['--net', '--mount', 'true']))) {
     throw new Error('cannot create namespaces; if this is a container, run it with --privileged');
+  }
+  // Without it, a Service's replies between the pods of one node bypass iptables.
+  if (!existsSync('/proc/sys/net/bridge') && !(await succeeds('modprobe', ['br_netfilter']))) {
+    throw new Error('cannot load the module br_netfilter; run modprobe br_netfilter on the host');
   }
 }

@@ -150,6 +150,44 @@ describe('a claim', () => {
     const objects = { ...NOTHING, claims: [claim] };
     expect(claimView(objects, claim)).toMatchObject({ ordinal: 1, lost });
   });
+
+  const LVM = 'topology.topolvm.io/node';
+
+  it.each<[string, string, Record<string, string | undefined>, boolean]>([
+    ['a deleted host', 'kubernetes.io/hostname', { b: 'b' }, true],
+    ['a deleted node of a local driver', LVM, { b: 'b', c: undefined }, true],
+    ['an existing node of that driver', LVM, { a: 'a', b: 'b' }, false],
+    ['a node whose driver has not started', LVM, { a: undefined, b: 'b' }, false],
+    ['a label that no node has', LVM, { b: undefined }, false],
+    ['an empty zone', 'topology.ebs.csi.aws.com/zone', { b: 'b' }, false],
+    ['an empty hypervisor', 'example.com/node', { b: 'metal-2', c: 'metal-3' }, false],
+  ])('whose volume is bound to %s', (_, key, labels, lost) => {
+    const nodeSelectorTerms = [{ matchExpressions: [{ key, operator: 'In', values: ['a'] }] }];
+    const spec = { nodeAffinity: { required: { nodeSelectorTerms } } };
+    const objects = {
+      ...NOTHING,
+      volumes: new Map([['v', { metadata: { name: 'v' }, spec }]]),
+      nodes: new Set(Object.keys(labels)),
+      listNodes: () =>
+        Object.entries(labels).map(([name, value]) => ({
+          metadata: { name, labels: value === undefined ? {} : { [key]: value } },
+        })),
+    };
+    const claim = { metadata: { name: 'data-c-1' }, spec: { volumeName: 'v' } };
+    expect(claimView(objects, claim)?.lost).toBe(lost);
+  });
+});
+
+it.each([
+  ['3 Insufficient memory', true],
+  ['3 Too many pods', true],
+  ['3 node(s) exceed max volume count', true],
+  ['3 node(s) had untolerated taint(s)', false],
+])('a pod that is unschedulable because of "%s": lacksRoom is %s', (cause, lacksRoom) => {
+  const message = `0/3 nodes are available: ${cause}.`;
+  const conditions = [{ type: 'PodScheduled', status: 'False', message }];
+  const pod = { metadata: { name: 'c-0' }, status: { conditions } };
+  expect(podView('c', pod, NOW)).toMatchObject({ lacksRoom });
 });
 
 describe('the update revision', () => {

@@ -109,6 +109,13 @@ describe('the pod of a backup Job', () => {
     expect(names).toEqual([...new Set(names)]);
   });
 
+  it('sets the endpoint only for S3, so that a web identity token still goes to STS', () => {
+    const [{ env }] = templateOf().spec.containers;
+    expect(env.filter(({ name }) => name.startsWith('AWS_ENDPOINT'))).toEqual([
+      { name: 'AWS_ENDPOINT_URL_S3', value: S3.endpoint },
+    ]);
+  });
+
   it('keeps the hourly and daily backups', () => {
     const [{ args }] = templateOf({ keep: { count: 3, daily: 31 } }).spec.containers;
     expect(args.join(' ')).toContain('--keep=3 --keep-hourly=0 --keep-daily=31');
