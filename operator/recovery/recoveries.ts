@@ -26,6 +26,7 @@ import { recordChoice } from './from-backup/record-choice.ts';
 import { withBackup } from './from-backup/with-backup.ts';
 import { approvalRejection } from './plan/approval.ts';
 import { assess } from './plan/assess.ts';
+import { quarantinedText } from './plan/restore-advice.ts';
 import { backupAlternative, newerBackup } from './plan/backup-alternative.ts';
 import { protectionText } from './plan/protected-sequences.ts';
 import { collectInventory } from './inventory/collect-inventory.ts';
@@ -331,8 +332,17 @@ function withNotes(
 ): RecoveryPlan {
   // A grant after the reopening does not protect the numbers that were lost.
   if (wasReopened(state)) return plan;
-  const deletedClaims = deletedClaimsWarning(observation);
+  const warnings = [deletedClaimsWarning(observation), quarantineWarning(plan, observation)];
+  const deletedClaims = warnings.filter((one) => one !== undefined).join('. Also, ') || undefined;
   return { ...plan, sequences: protectionText(observation), deletedClaims };
+}
+
+/** Once the cluster runs from the backup, the operator deletes these claims after their quarantine. */
+function quarantineWarning(plan: RecoveryPlan, observation: Observation): string | undefined {
+  const { name, claims, group } = observation;
+  if (plan.backup === undefined || group !== undefined) return undefined;
+  const removed = claims.filter(({ quarantinedAt, lost }) => quarantinedAt !== undefined && !lost);
+  return quarantinedText(name, removed);
 }
 
 function deletedClaimsWarning({ name, claims }: Observation): string | undefined {

@@ -58,3 +58,14 @@ it("warns in a recovery's plan of a claim that is being deleted", async () => {
   const { out } = await rig.follow(['recover', 'plan', 'c0']);
   expect(out).toMatch(/warning:? +Kubernetes is deleting data-c0-0,/);
 });
+
+it('says that the cluster is down, and advises no deletion of the pod with the last copy', async () => {
+  await deleteClaims(0, 1, 2);
+  rig.kubernetes.replacePods('c0-1', 'c0-2');
+  rig.kubernetes.runControllers();
+  rig.kubernetes.runControllers();
+  await rig.clock.advance(5_000);
+  const { message } = rig.kubernetes.condition('Stalled') ?? {};
+  expect(message).toMatch(/cluster is down.*Delete no pod.* c0-0 may hold the last copy/);
+  expect((await rig.run('explain', 'c0')).out).not.toMatch(/delete one|take a backup/i);
+});

@@ -1,9 +1,10 @@
 // Keeps the pods whose claims are being deleted (see deleted-claims.ts). An administrator replaces
 // their members, because a replacement leaves the group without fault tolerance for a while.
 import { EXCLUSIVE_STATES } from '../../api/atomic-cluster-recovery.ts';
-import { claimName } from '../../api/names.ts';
+import { claimName, podName } from '../../api/names.ts';
 import { SPARE_VOTERS_MIN, voterOf } from '../../observation/group/membership.ts';
 import { hasIntactQuorum } from '../../observation/group/problems.ts';
+import { isMajorityReady } from '../../observation/group/reachability.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { claimsAtRisk, deletedVoterClaims } from '../../observation/pods/deleted-claims.ts';
 import type { Action, Plan } from './action.ts';
@@ -40,6 +41,8 @@ export function deletedClaimsText(observed: Observed): string | undefined {
     claimName(observed.name, ordinal),
   );
   if (names.length === 0) return undefined;
+  const cause = `Kubernetes is deleting ${names.join(', ')}, and destroys each volume as soon as its pod stops`;
+  if (observed.group === undefined) return `${cause}. ${outageAdvice(observed)}`;
   const postponed =
     claimsAtRisk(observed).length === 0
       ? ''
@@ -49,9 +52,22 @@ export function deletedClaimsText(observed: Observed): string | undefined {
       ? `, and set spec.replicas to ${SPARE_VOTERS_MIN}`
       : '';
   return (
-    `Kubernetes is deleting ${names.join(', ')}, and destroys each volume as soon as its pod stops. ` +
-    `${postponed}Take a backup${grow}. Then replace these members one at a time, which keeps the ` +
+    `${cause}. ${postponed}Take a backup${grow}. Then replace these members one at a time, which keeps the ` +
     'data: when all members participate, delete one of their pods, and wait until it has rejoined'
+  );
+}
+
+/** Without a leader, no backup can be taken and no member can rejoin. */
+function outageAdvice(observed: Observed): string {
+  const { name, namespace } = observed;
+  const pods = claimsAtRisk(observed).map(({ ordinal }) => podName(name, ordinal));
+  const holders = pods.length === 0 ? 'the remaining members' : pods.join(', ');
+  const keep = `Delete no pod and drain no node, because ${holders} may hold the last copy of the data`;
+  if (isMajorityReady(observed)) return `${keep}. Wait until the operator finds a leader`;
+  return (
+    `The cluster is down: it has no leader. ${keep}. Copy the data out of the running pods ` +
+    '(docs/runbooks/alerts.md#atomicclaimterminating). If no majority returns, run kubectl atomic ' +
+    `recover plan ${name} -n ${namespace}`
   );
 }
 

@@ -32,7 +32,7 @@ const FOR_STALLED: Readonly<
     changeCommand('edit', observed),
   StatefulSetEdited: () => 'make the change in the AtomicCluster instead, or undo it',
   ClaimDeleted: () =>
-    'take a backup, and replace the members one at a time as shown above; never stop two of their pods together',
+    'follow the steps shown above; delete a pod only while all members participate, and never two together',
   MembersUnreachable: () =>
     "restore the operator's access to the pods; recover and restore nothing, because the members are ready",
   PodFailing: (observed) =>

@@ -63,6 +63,7 @@ export function collectInventory(
     // Ignore a watermark of an older lineage: this lineage may lack entries committed there.
     watermark: status.watermark?.lineage === lineage ? status.watermark : undefined,
     conflictingDisks: conflictingDisks(observed, reports),
+    hasBackup: status.backup?.lastComplete !== undefined,
     members: [...ordinals].sort((a, b) => a - b).map(member),
   };
 }

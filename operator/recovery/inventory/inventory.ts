@@ -18,6 +18,8 @@ export type Inventory = {
    * disks whose committed entries the others lack.
    */
   readonly conflictingDisks?: readonly string[] | undefined;
+  /** True if the status records a complete backup. */
+  readonly hasBackup?: boolean;
   /** All members of the last known configuration, plus any other ordinal with a pod or volume. */
   readonly members: readonly ObservedMember[];
   /** Wall clock, ISO 8601. */
