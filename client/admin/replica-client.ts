@@ -2,6 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import type { SequenceStatus } from '../../common/counters/sequences.ts';
 import { MaintenanceServiceService as MAINTENANCE } from '../../proto/gen/atomic/v1/atomic.ts';
+import { MonitoringServiceService as MONITORING } from '../../proto/gen/atomic/v1/monitoring.ts';
 import {
   CliServiceService as CLI,
   type ChangeGuard,
@@ -100,6 +101,16 @@ export class ReplicaClient implements Disposable {
   }): Promise<GetReplicaResponse> {
     const { verify, timeoutMs } = options;
     return this.#call(CLI.getReplica, { verify }, timeoutMs);
+  }
+
+  /**
+   * Returns the bytes that the server's keys count towards the memory budget, or undefined if it has
+   * not applied the group's first settings yet.
+   */
+  async usedBytes(timeoutMs: number): Promise<number | undefined> {
+    const request = { group: this.#options.group, samplesMax: 0 };
+    const activity = await this.#call(MONITORING.getActivity, request, timeoutMs);
+    return activity.memoryBudgetBytes === 0 ? undefined : activity.keyBytes;
   }
 
   /** Prepares a planned reset: checks the disk, closes it to writes and makes a safety copy. */

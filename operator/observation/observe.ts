@@ -5,7 +5,7 @@ import { ANNOTATIONS, ordinalOf, ordinalOfPeer, type ClusterName } from '../api/
 import { recordedReference, serverImage, type ImageName } from '../resources/image.ts';
 import type { PodTemplate } from '../resources/stateful-set.ts';
 import { hasDefaultMemory } from './template/default-memory.ts';
-import { desiredTemplate } from './template/desired-template.ts';
+import { checkedTemplate } from './template/checked-template.ts';
 import { groupView, memberReport } from './group/group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, serverContainerOf, type ClusterObjects } from './kubernetes-objects.ts';
@@ -85,7 +85,11 @@ export async function observe(
   const servers = await queryServers(objects, replicas);
   const pods = podViews(objects, servers, spec, now);
   const imageRejection = releaseRejection({ name, pods }, source.image, operatorImage);
-  const desired = desiredTemplate(source, objects, imageRejection, recordedReference(status));
+  const desired = await checkedTemplate(source, objects, {
+    imageRejection,
+    recordedImage: recordedReference(status),
+    readUsage: () => usedBytes(servers, replicas),
+  });
   const claims = objects.claims
     .flatMap((claim) => claimView(objects, claim) ?? [])
     .sort((a, b) => a.ordinal - b.ordinal);
@@ -175,6 +179,17 @@ async function confirmedLeader(
   if (first === undefined || ip === undefined) return undefined;
   const confirmed = await confirm(ip);
   return confirmed?.peerId === first[1].peerId ? confirmed : undefined;
+}
+
+/** Takes the largest report, because a member that is catching up has only part of the keys. */
+async function usedBytes(
+  { addresses, statuses }: Servers,
+  replicas: Replicas,
+): Promise<number | undefined> {
+  const joined = [...addresses].filter(([ordinal]) => statuses.get(ordinal)?.joined);
+  const reports = await Promise.all(joined.map(([, ip]) => replicas.usedBytes(ip)));
+  const known = reports.filter((bytes) => bytes !== undefined);
+  return known.length === 0 ? undefined : Math.max(...known);
 }
 
 function byLineage(a: string, b: string): number {

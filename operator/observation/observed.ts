@@ -32,6 +32,8 @@ export type Observed = {
   readonly isSingleZone?: boolean;
   /** Names the fields of the spec that the operator rejects. The template then stays as it is. */
   readonly specRejection?: string | undefined;
+  /** What the operator waits for before it can judge the spec. The template stays as it is. */
+  readonly templateWait?: string | undefined;
   /** Set if someone has changed what the StatefulSet's pods run. */
   readonly templateEdit?: TemplateEdit | undefined;
   /** What the members' gRPC ports accept. Default: plaintext. */

@@ -48,3 +48,12 @@ it("serves the operator's calls about sequences", async () => {
     'commit the reset',
   );
 });
+
+it('reports the size of the keys, against which the operator checks a memory limit', async () => {
+  const leader = await cluster.leader();
+  using client = clientOf(leader);
+  await cluster.atomic('add', 'first', `--conf=${cluster.conf}`);
+  const before = (await client.usedBytes(timeoutMs)) ?? NaN;
+  await cluster.atomic('add', 'second', `--conf=${cluster.conf}`);
+  expect(await client.usedBytes(timeoutMs)).toBeGreaterThan(before);
+});

@@ -191,6 +191,60 @@ describe('a cluster with the default', () => {
   });
 });
 
+describe('a memory limit', () => {
+  const limited = (memory: string): Spec => ({ pod: { resources: { limits: { memory } } } });
+  const limit = () => resources()?.limits?.['memory'];
+
+  async function refusalOf(spec: Spec): Promise<string | undefined> {
+    const before = [pods(), resources()];
+    run.kubernetes.applyClusters(1, spec);
+    for (let second = 0; second < 10; second++) await run.step();
+    expect([pods(), resources()]).toEqual(before);
+    expect(run.kubernetes.condition('Ready')?.status).toBe('False');
+    return run.kubernetes.condition('Ready')?.message;
+  }
+
+  it('that cannot hold the keys is refused with the needed size', async () => {
+    await apply();
+    run.kubernetes.members.usedBytes = 44 * 2 ** 20;
+    for (const memory of ['512m', '80Mi', '96Mi', '255Mi']) {
+      expect(await refusalOf(limited(memory))).toContain(
+        `spec.pod.resources.limits.memory: ${memory} is too little for 44 MiB of keys: set at least 256Mi`,
+      );
+    }
+    expect(await refusalOf(inTemplate({ limits: { memory: '96Mi' } }))).toContain('podTemplate');
+    expect(await refusalOf({ ...limited('96Mi'), raft: { memoryBudgetMiB: 50 } })).toContain(
+      '146Mi',
+    );
+    await apply(limited('256Mi'));
+    expect(limit()).toBe('256Mi');
+  });
+
+  it('is checked if it is the first, and passes if it stays or rises', async () => {
+    await apply({ pod: { resources: { requests: { memory: '128Mi' } } } });
+    run.kubernetes.members.usedBytes = 2 ** 30;
+    expect(await refusalOf(limited('1Gi'))).toContain('set at least 2216Mi');
+    await apply(limited('3Gi'));
+    run.kubernetes.members.usedBytes = 2 ** 33;
+    await apply(limited('4Gi'));
+    expect(limit()).toBe('4Gi');
+  });
+
+  it('waits, without a stall, until the usage is known', async () => {
+    await apply();
+    run.kubernetes.members.usedBytes = undefined;
+    expect(await refusalOf(limited('256Mi'))).toContain('report its memory use');
+    expect(run.kubernetes.condition('Stalled')?.status).not.toBe('True');
+    run.kubernetes.members.usedBytes = 0;
+    await settle();
+    expect(limit()).toBe('256Mi');
+  });
+
+  it('of 512m starts no pod', async () => {
+    expect(await refusalOf(limited('512m'))).toMatch(/too little for a server: set at least 80Mi/);
+  });
+});
+
 it('a cluster of the last release keeps its pods, and gets a warning', async () => {
   await run[Symbol.asyncDispose]();
   run = new RestoreRun(await releasedOperator(LATEST_RELEASE));

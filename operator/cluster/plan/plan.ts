@@ -23,7 +23,7 @@ import { planRoll, planRollBack } from './roll.ts';
 import { planRoomForVoter } from './room.ts';
 import { planScale, planScaleDownFirst } from './scale.ts';
 import { planStorageClass } from './storage-class.ts';
-import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
+import { gate, REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
 import { conflictText, openConflict } from '../../observation/group/history-conflict.ts';
 import { awaitsRenewal } from '../../observation/pods/pod-tls.ts';
 import { EXCLUSIVE_STATES } from '../../api/atomic-cluster-recovery.ts';
@@ -56,6 +56,7 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planClaims,
   planMove,
   planVolumes,
+  planTemplateWait,
 ];
 
 /**
@@ -158,4 +159,9 @@ function planFence({ group, fence, facts }: Observed): Plan | undefined {
 /** Waits for a membership change in progress to finish before any other step starts. */
 function planChangeInFlight({ group }: Observed): Plan | undefined {
   return group === undefined || group.stable ? undefined : { requeueAfterMs: REQUEUE_SOON_MS };
+}
+
+/** Keeps the cluster from counting as up to date while the spec's template is withheld. */
+function planTemplateWait({ templateWait }: Observed): Plan | undefined {
+  return templateWait === undefined ? undefined : gate('Roll', templateWait);
 }

@@ -80,8 +80,8 @@ export function isRolledOut(observed: Observed): boolean {
 }
 
 function hasSpecTemplate(observed: Observed): boolean {
-  const { statefulSet, templateHash, specRejection } = observed;
-  const isWithheld = specRejection !== undefined || hasEditedImage(observed);
+  const { statefulSet, templateHash, specRejection, templateWait } = observed;
+  const isWithheld = (specRejection ?? templateWait) !== undefined || hasEditedImage(observed);
   return !isWithheld && statefulSet?.templateHash === templateHash;
 }
 

@@ -113,6 +113,9 @@ export const diskSchema: z.ZodType<GetReplicaResponse> = z
   })
   .transform(({ lastLog, snapshot, reset, ...disk }) => ({ ...disk, lastLog, snapshot, reset }));
 
+/** The size of a server's keys in bytes. */
+export const usageSchema = count;
+
 /** A ListSequences response. Its numbers are limited by their types. */
 export const rulesSchema = listOf(ruleKeySchema, SEQUENCE_RULES_MAX + ORPHANED_RULES_MAX);
 

@@ -15,6 +15,7 @@ import {
   diskSchema,
   rulesSchema,
   statusSchema,
+  usageSchema,
   type Membership,
 } from './member-reports.ts';
 
@@ -32,7 +33,7 @@ const UNREADABLE = /^(Received message .*larger than|Response message parsing er
 /** The operator's client for one server. */
 export type Replica = Pick<ReplicaClient, keyof ReplicaClient>;
 
-export type ReplicaActions = Omit<Replica, 'status' | 'replica' | 'listSequences'>;
+export type ReplicaActions = Omit<Replica, 'status' | 'replica' | 'listSequences' | 'usedBytes'>;
 
 /**
  * Creates a client for the server at `host:port`. `authSecret` is called for every request; `tls`
@@ -122,6 +123,14 @@ export class Replicas implements Disposable {
       if (!isDenied) this.#recordFailure(ip, error);
       return undefined;
     }
+  }
+
+  /** Returns the size of the keys on the server at `ip`; undefined without a valid response. */
+  async usedBytes(ip: string): Promise<number | undefined> {
+    const bytes = await this.#clientAt(ip)
+      .usedBytes(STATUS_TIMEOUT_MS)
+      .catch(() => undefined);
+    return usageSchema.safeParse(bytes).data;
   }
 
   /** Returns the rules of the leader at `ip`. @throws MembershipError, or Error if they are invalid. */

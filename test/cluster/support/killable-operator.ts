@@ -197,6 +197,7 @@ export class KillableOperator {
           group.stop(server.podUid);
         });
       },
+      usedBytes: () => Promise.resolve(0),
       claimOperator: async (requestGuard, timeoutMs) => {
         const guard = guardOf(requestGuard);
         await this.#request('claimOperator', undefined, () => {

@@ -72,6 +72,8 @@ export class FakeMembers {
   areCompatible: (pod: string, other: string) => boolean = () => true;
   /** The budget that every member reports. */
   memoryBudgetBytes: number | undefined;
+  /** The size of the keys that every member reports. */
+  usedBytes: number | undefined = 0;
   /** The rules that every leader lists. */
   sequences: readonly SequenceStatus[] = [];
   /** Pods on which the calls about sequences and raises fail. */
@@ -211,6 +213,7 @@ export class FakeMembers {
         return make(own);
       });
     return {
+      usedBytes: () => respond(() => this.usedBytes),
       listSequences: () =>
         aboutSequences(({ group }) => {
           if (group !== undefined) this.#checkContinuity(group);
