@@ -68,7 +68,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 26
+          title: Schema revision 27
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -4482,6 +4482,18 @@ spec:
                   description: Image digest that belongs to version, if the image is pinned by one.
                   type: string
                   maxLength: 71
+                renewals:
+                  description: The requests for new credentials that the operator has answered.
+                  type: object
+                  properties:
+                    ca:
+                      description: Hash of the last answered value of atomicraft.dev/renew-ca.
+                      type: string
+                      maxLength: 64
+                    passwords:
+                      description: Hash of the last answered value of atomicraft.dev/renew-passwords.
+                      type: string
+                      maxLength: 64
                 selector:
                   description: Label selector of the pods.
                   type: string
@@ -5099,7 +5111,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 26
+          title: Schema revision 27
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5418,7 +5430,7 @@ spec:
                       type: string
                       maxLength: 2048
                     deletedClaims:
-                      description: A warning that names the claims which are being deleted. It does not affect the plan's hash.
+                      description: A warning that names the claims which are being deleted, or are quarantined. It does not affect the plan's hash.
                       type: string
                       maxLength: 1024
                     sequences:
@@ -5697,7 +5709,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 26
+          title: Schema revision 27
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -264,7 +264,7 @@ const planSchema = z
     ),
     deletedClaims: optionalText(
       1024,
-      "A warning that names the claims which are being deleted. It does not affect the plan's hash.",
+      "A warning that names the claims which are being deleted, or are quarantined. It does not affect the plan's hash.",
     ),
     sequences: optionalText(
       4096,

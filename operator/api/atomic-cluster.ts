@@ -643,6 +643,16 @@ export const atomicClusterStatusSchema = z
       71,
       'Image digest that belongs to version, if the image is pinned by one.',
     ),
+    renewals: z
+      .object({
+        ca: optionalText(64, 'Hash of the last answered value of atomicraft.dev/renew-ca.'),
+        passwords: optionalText(
+          64,
+          'Hash of the last answered value of atomicraft.dev/renew-passwords.',
+        ),
+      })
+      .optional()
+      .describe('The requests for new credentials that the operator has answered.'),
     selector: optionalText(1024, 'Label selector of the pods.'),
     endpoint: optionalText(320, 'Address that clients connect to.'),
     respEndpoint: optionalText(

@@ -127,6 +127,8 @@ export const CONDITIONS = {
         'spec.updateStrategy tries it again.',
       StatefulSetEdited:
         'Someone has edited the pod template of the StatefulSet. With an edited image, the operator updates no pod.',
+      SecretLost:
+        'A Secret with credentials of the running members was deleted and cannot be restored.',
       ClaimDeleted: "A voter's claim is being deleted; the message says how to keep the data.",
       MembersUnreachable:
         'The operator has got no status from a ready majority for longer than the grace period. ' +

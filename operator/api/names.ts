@@ -88,6 +88,10 @@ export const ANNOTATIONS = {
   adoptClusterId: 'atomicraft.dev/adopt-cluster-id',
   /** Set by an administrator to the ID of a history conflict, to keep the leader's history. */
   acceptHistory: 'atomicraft.dev/accept-history',
+  /** Set by an administrator on an AtomicCluster to a fresh value, to replace the issued CA. */
+  renewCa: 'atomicraft.dev/renew-ca',
+  /** Set by an administrator on an AtomicCluster to a fresh value, to replace the generated passwords. */
+  renewPasswords: 'atomicraft.dev/renew-passwords',
   /** On the AtomicBackup that records a recovery: the chosen lineage. */
   choice: 'atomicraft.dev/choice',
   /** On an AtomicBackup: its own `NAME/UID`. In a restored object, it still has the original UID. */

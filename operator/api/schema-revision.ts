@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 26,
-  hash: 'f0f7c3fee380e4955bfc06bc678f0f03a2728c2bca886cb28ae1bcb1f420a572',
+  revision: 27,
+  hash: '00a5a291262345d789741e4c903986812311394867b78d0852e245b6968ad4f2',
 };

@@ -111,6 +111,7 @@ export const AFTER_SPEC_CHANGE: Readonly<Record<StallReason, 'atOnce' | Setting>
   RolloutFailed: 'atOnce',
   StatefulSetEdited: 'atOnce',
   ClaimDeleted: 'atOnce',
+  SecretLost: 'atOnce',
   CertificateExpired: 'atOnce',
   TLSNotReady: 'atOnce',
   OperatorConflict: 'atOnce',

@@ -11,6 +11,7 @@ import { SECRETS } from '../resources/resource-types.ts';
 import { tlsPartsIn, type SecretObject } from '../resources/secret-content.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { OwnedSecret, type SecretDependencies } from '../users/owned-secret.ts';
+import { RENEWAL_KEY, renewalStep, SecretLost, type Renewal } from '../users/renewal.ts';
 import {
   advanced,
   authorityValues,
@@ -34,6 +35,7 @@ export type IssuingGoal = {
   readonly objects: Pick<ClusterObjects, 'pods' | 'statefulSet'>;
   /** The CAs that every user's Secret has, in PEM; empty if that is not known. */
   readonly usersBundle: string;
+  readonly renewal: Renewal;
 };
 
 /** The Secrets with a certificate that the members have. */
@@ -61,12 +63,14 @@ export class CertificateIssuer {
    * Takes the steps that are due, and returns whether the members' Secret has changed. `nowMs` is monotonic.
    *
    * @throws ForeignObject, TerminatingObject or ApiError if a Secret cannot be read or written.
+   * @throws SecretLost if the CA of running members is no longer known.
    */
   async reconcile(goal: IssuingGoal, nowMs: number, deps: SecretDependencies): Promise<boolean> {
     const mounts = mountsOf(goal.objects, issuedSecretName(deps.cluster.name));
     const goalText = JSON.stringify([
       goal.tls,
       goal.usersBundle,
+      goal.renewal.requested,
       mounts,
       deps.claims,
       deps.commonMetadata,
@@ -105,8 +109,15 @@ export class CertificateIssuer {
     // Read first: its version then keeps a superseded operator from publishing older CAs.
     const members = await OwnedSecret.read(issuedSecretName(cluster.name), deps);
     const state = await OwnedSecret.read(issuedAuthoritySecretName(cluster.name), deps);
-    const issued = tlsPartsIn(members.own());
-    const stored = parseAuthorities((key) => state.text(key), issued.ca);
+    const renewal = renewalStep(goal.renewal, state.text(RENEWAL_KEY));
+    if (mounts.isIssuedInUse && !renewal.isDue) {
+      if (state.isMissing)
+        throw new SecretLost(cluster, issuedAuthoritySecretName(cluster.name), 'ca');
+      members.expectRestoration();
+    }
+    // A renewal starts from nothing, because the old keys may have leaked.
+    const issued = tlsPartsIn(renewal.isDue ? undefined : members.own());
+    const stored = parseAuthorities((key) => (renewal.isDue ? '' : state.text(key)), issued.ca);
     const start = await startingPoint(stored, issued, mounts, deps);
     if (typeof start === 'string') {
       this.#pending = start;
@@ -127,7 +138,7 @@ export class CertificateIssuer {
       isDistributed,
     };
     const authorities = await advanced(start.authorities, facts);
-    await state.write(authorityValues(authorities));
+    await state.write({ ...authorityValues(authorities), ...renewal.values });
     this.#pending = successionText(authorities);
 
     const { signer } = authorities;

@@ -9,6 +9,8 @@ import { isMounted, type CertificateView } from '../observation/pods/pod-tls.ts'
 import type { SecretObject } from '../resources/secret-content.ts';
 import { memberCertificateName, memberSecretName } from '../resources/tls.ts';
 import { isOwnSecret, secretDependencies } from '../users/owned-secret.ts';
+import { renewalOf } from '../users/renewal.ts';
+import type { SecretMemory } from '../users/secret-memory.ts';
 import type { ClientTrust } from '../users/user-secret.ts';
 import { CertificateIssuer } from './certificate-issuer.ts';
 import { ClusterCertificate } from './cluster-certificate.ts';
@@ -26,10 +28,12 @@ export type CertificateResult = {
 export class Certificates {
   readonly #issuer = new CertificateIssuer();
   readonly #certificate: ClusterCertificate;
+  readonly #memory: SecretMemory;
   /** The TLS settings with which the operator calls the members. */
   readonly tls;
 
-  constructor(cluster: ClusterName) {
+  constructor(cluster: ClusterName, memory: SecretMemory) {
+    this.#memory = memory;
     this.#certificate = new ClusterCertificate(cluster);
     this.tls = { identity: this.#certificate, serverNames: memberCertificateName(cluster) };
   }
@@ -49,8 +53,8 @@ export class Certificates {
       tls !== undefined && tls.secretName === undefined && deletionTimestamp === undefined;
     const issuing = `Secret ${issuedAuthoritySecretName(name)}`;
     if (isIssued && !paused) {
-      const goal = { tls, objects, usersBundle };
-      const deps = secretDependencies(objects, { api, owner });
+      const goal = { tls, objects, usersBundle, renewal: renewalOf(objects.cluster, 'ca') };
+      const deps = secretDependencies(objects, { api, owner, memory: this.#memory });
       await attempts.write(issuing, async () => {
         if (await this.#issuer.reconcile(goal, clock.now(), deps)) certificate.invalidate();
       });
@@ -72,7 +76,7 @@ export class Certificates {
     const accepts = (secret: SecretObject): boolean =>
       !isIssued ||
       isMounted(name, objects.pods) ||
-      isOwnSecret(secret, secretDependencies(objects, { api, owner }));
+      isOwnSecret(secret, secretDependencies(objects, { api, owner, memory: this.#memory }));
     await attempts.write(`Secret ${name}`, () =>
       this.#certificate.read(api, name, clock.now(), accepts),
     );

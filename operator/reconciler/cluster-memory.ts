@@ -12,20 +12,23 @@ import type { ClusterScope } from '../observation/reconciliation.ts';
 import { Recoveries } from '../recovery/recoveries.ts';
 import { ClusterSequences } from '../sequences/cluster-sequences.ts';
 import { ClusterUsers } from '../users/cluster-users.ts';
+import { SecretMemory } from '../users/secret-memory.ts';
 import { BackOff } from './back-off.ts';
 
-/** The steps of one cluster, each with what it remembers. Losing that only causes delays. */
+/** The steps of one cluster, each with what it remembers. Losing that only causes delays, unless a Secret is lost too. */
 export type ClusterMemory = ReturnType<typeof newMemory>;
 
 export function newMemory({ cluster, api, instance }: ClusterScope, connect: ConnectReplica) {
   const { uid, generation, namespace = '', name } = cluster.metadata;
   const secret = new AuthSecret({ namespace, name });
-  const certificates = new Certificates({ namespace, name });
+  const secrets = new SecretMemory();
+  const certificates = new Certificates({ namespace, name }, secrets);
   const diagnosis = new PodDiagnosis(api);
   return {
     uid,
     generation,
     secret,
+    secrets,
     certificates,
     replicas: new Replicas({ namespace, name }, (address, withTls) =>
       connect(address, () => secret.text, withTls ? certificates.tls : undefined),
@@ -36,7 +39,7 @@ export function newMemory({ cluster, api, instance }: ClusterScope, connect: Con
     recoveries: new Recoveries({ namespace, name }, instance),
     warnings: new SpecWarnings(),
     labels: new UncachedLabels(),
-    users: new ClusterUsers(),
+    users: new ClusterUsers(secrets),
     monitor: new ClusterMonitor(),
     executor: new ActionExecutor(diagnosis),
     writes: new FailedWrites(),

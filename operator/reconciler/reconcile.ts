@@ -123,7 +123,9 @@ export class ClusterReconciler {
       : { next: plan, users: undefined };
 
     // Report, and choose when to reconcile again.
-    await updateStatus({ ...observed, users, monitored: memory.monitor.view }, next, run);
+    memory.secrets.report(run);
+    const status = memory.secrets.withRenewals(observed.name, observed.status);
+    await updateStatus({ ...observed, status, users, monitored: memory.monitor.view }, next, run);
     const requeueAfterMs = Math.min(
       next.requeueAfterMs,
       recovery.requeueAfterMs ?? Infinity,
@@ -172,6 +174,8 @@ async function write({ observed, certificate, plan }: Planned, memory: ClusterMe
   await maintain(observed, run);
   memory.warnings.report(observed, run);
   await memory.labels.reconcile(observed, run);
+  // Secrets are often deleted together, and this one is read most often.
+  if (memory.secret.isMissing) memory.users.invalidate();
   await memory.secret.recreateIfMissing(run);
   const users = await memory.users.reconcile(observed, certificate.authority, run);
   await memory.monitor.reconcile(observed, run);

@@ -2,8 +2,11 @@ import { hashPassword } from '../../common/security/users-file.ts';
 import { usersSecretName } from '../api/names.ts';
 import type { Writing } from '../cluster/objects/write-attempts.ts';
 import { membersWithout } from '../observation/group/users-revision.ts';
+import { mayRunServer } from '../observation/kubernetes-objects.ts';
 import type { Observed, UsersView } from '../observation/observed.ts';
 import { secretDependencies } from './owned-secret.ts';
+import { renewalOf } from './renewal.ts';
+import type { SecretMemory } from './secret-memory.ts';
 import { syncUsers, type SyncDependencies, type SyncResult } from './sync-users.ts';
 import type { ClientTrust } from './user-secret.ts';
 
@@ -27,9 +30,14 @@ type LastSync = {
   readonly result: SyncResult;
 };
 
-/** Decides when to synchronize the users of one cluster. It keeps no password in memory. */
+/** Decides when to synchronize the users of one cluster. */
 export class ClusterUsers {
+  readonly #memory: SecretMemory;
   #last: LastSync | undefined;
+
+  constructor(memory: SecretMemory) {
+    this.#memory = memory;
+  }
 
   /** The CA certificates that every user's Secret has; empty if that is not certain. */
   get publishedAuthority(): string {
@@ -52,7 +60,13 @@ export class ClusterUsers {
     run: Writing & { readonly hashPassword?: typeof hashPassword },
   ): Promise<UsersView | undefined> {
     const { api, clock, objects, owner, signal, hashPassword: hash = hashPassword } = run;
-    const deps = { ...secretDependencies(objects, { api, owner }), signal, hashPassword: hash };
+    const deps = {
+      ...secretDependencies(objects, { api, owner, memory: this.#memory }),
+      signal,
+      hashPassword: hash,
+      renewal: renewalOf(objects.cluster, 'passwords'),
+      isRunning: objects.pods.some(mayRunServer),
+    };
     await run.attempts.write(`Secret ${usersSecretName(observed.name)}`, () =>
       this.#sync(observed, { authority, nowMs: clock.now() }, deps),
     );
@@ -76,7 +90,12 @@ export class ClusterUsers {
       endpoint,
       budgetBytes,
     };
-    const goalText = JSON.stringify([goal, deps.claims, deps.commonMetadata]);
+    const goalText = JSON.stringify([
+      goal,
+      deps.claims,
+      deps.commonMetadata,
+      deps.renewal.requested,
+    ]);
     if (this.#last?.goal === goalText && !isDue(this.#last, observed, nowMs)) return;
     this.#last = undefined;
     const isAccepted = (revision: string) => membersWithout(observed, revision).length === 0;

@@ -14,6 +14,7 @@ import { isForeignClaim } from '../observation/group/membership.ts';
 import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
 import { claimView } from '../observation/kubernetes-view.ts';
 import {
+  forSecrets,
   metadataPatch,
   ownedMetadata,
   withCustomMetadata,
@@ -21,18 +22,20 @@ import {
 } from '../resources/custom-metadata.ts';
 import { CLAIMS, SECRETS } from '../resources/resource-types.ts';
 import { textIn, type SecretObject } from '../resources/secret-content.ts';
+import type { SecretMemory } from './secret-memory.ts';
 
 export type SecretDependencies = OwnerDependencies & {
   readonly cluster: ClusterName;
   /** The claims that are to own the Secrets together with the cluster. */
   readonly claims: readonly OwnerReference[];
   readonly commonMetadata: CustomMetadata | undefined;
+  readonly memory: SecretMemory;
 };
 
 /** Returns the dependencies of a cluster's Secrets. `write` applies a change of them. */
 export function secretDependencies(
   objects: ClusterObjects,
-  deps: OwnerDependencies,
+  deps: OwnerDependencies & Pick<SecretDependencies, 'memory'>,
 ): SecretDependencies {
   const { metadata, spec, status } = objects.cluster;
   const claims = objects.claims.flatMap((claim) => {
@@ -59,6 +62,7 @@ export class OwnedSecret {
   readonly #name: string;
   readonly #deps: SecretDependencies;
   #live: SecretObject | undefined;
+  #isRestoration = false;
 
   private constructor(name: string, live: SecretObject | undefined, deps: SecretDependencies) {
     this.#name = name;
@@ -66,10 +70,25 @@ export class OwnedSecret {
     this.#deps = deps;
   }
 
-  /** @throws ApiError */
+  /** Reads the Secret, and restores a deleted one that the operator remembers. @throws ApiError */
   static async read(name: string, deps: SecretDependencies): Promise<OwnedSecret> {
     const key = { namespace: deps.cluster.namespace, name };
-    return new OwnedSecret(name, await deps.api.get<SecretObject>(SECRETS, key), deps);
+    const secret = new OwnedSecret(name, await deps.api.get<SecretObject>(SECRETS, key), deps);
+    const remembered = deps.memory.values.get(name);
+    if (secret.isMissing && remembered !== undefined) {
+      secret.expectRestoration();
+      await secret.write(remembered);
+    }
+    return secret;
+  }
+
+  get isMissing(): boolean {
+    return this.#live === undefined;
+  }
+
+  /** Declares that the Secret has existed, so that its creation is reported. */
+  expectRestoration(): void {
+    this.#isRestoration = true;
   }
 
   /** Returns the value of a key, or an empty string if it is missing or the Secret is foreign. */
@@ -83,10 +102,18 @@ export class OwnedSecret {
    * @throws ForeignObject, TerminatingObject, ApiError (a conflict if it changed after the read).
    */
   async write(values: Readonly<Record<string, string>>, custom?: CustomMetadata): Promise<void> {
+    const { memory } = this.#deps;
+    const isRestored = this.isMissing && this.#isRestoration;
+    await this.#store(values, custom);
+    memory.values.set(this.#name, values);
+    if (isRestored) memory.restored.add(this.#name);
+  }
+
+  async #store(values: Readonly<Record<string, string>>, custom?: CustomMetadata): Promise<void> {
     const { api, cluster, owner, claims, commonMetadata } = this.#deps;
     const live = this.#live;
     const own = ownedMetadata(cluster, owner, this.#name);
-    const metadata = withCustomMetadata(own, commonMetadata, custom);
+    const metadata = withCustomMetadata(own, forSecrets(commonMetadata), custom);
     const data = Object.fromEntries(
       Object.entries(values).map(([key, text]) => [key, Buffer.from(text).toString('base64')]),
     );
@@ -122,6 +149,7 @@ export class OwnedSecret {
 
   /** Deletes the Secret if it is the cluster's own. @throws ApiError */
   async delete(): Promise<void> {
+    this.#deps.memory.values.delete(this.#name);
     const metadata = this.own()?.metadata;
     if (metadata === undefined) return;
     const { uid = '', resourceVersion = '' } = metadata;

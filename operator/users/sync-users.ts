@@ -6,6 +6,7 @@ import type { UsersView } from '../observation/observed.ts';
 import { withFittingLimits } from './memory-limits.ts';
 import { OwnedSecret } from './owned-secret.ts';
 import { formatStoredPasswords, parseStoredPasswords } from './passwords.ts';
+import { RENEWAL_KEY, renewalStep, SecretLost, type Renewal } from './renewal.ts';
 import { UserCredentials, type CredentialDependencies } from './user-credentials.ts';
 import type { Endpoint } from './user-secret.ts';
 
@@ -22,6 +23,9 @@ export type SyncDependencies = CredentialDependencies & {
   readonly isAccepted: (revision: string) => boolean;
   /** The users in the cluster's status. */
   readonly reported: readonly UserStatus[];
+  readonly renewal: Renewal;
+  /** True if a server runs, and so has the passwords that were published. */
+  readonly isRunning: boolean;
   readonly signal: AbortSignal;
 };
 
@@ -36,12 +40,14 @@ export type SyncResult = UsersView & {
  *
  * @throws ForeignObject, TerminatingObject or ApiError if a Secret that all users share cannot be
  * read or written. The members then keep their users.
+ * @throws SecretLost, before any change, if a password of running members is no longer known.
  */
 export async function syncUsers(goal: UsersGoal, deps: SyncDependencies): Promise<SyncResult> {
   // Read first: its version then keeps a superseded operator from writing an older file.
   const file = await OwnedSecret.read(usersSecretName(deps.cluster.name), deps);
   const state = await OwnedSecret.read(usersStateSecretName(deps.cluster.name), deps);
   const stored = parseStoredPasswords(state.text(STATE_KEY));
+  const renewal = renewalStep(deps.renewal, state.text(RENEWAL_KEY));
   const users = goal.users.map((user) => new UserCredentials(user, deps));
   const removed = [...stored.keys()]
     .filter((name) => !goal.users.some((user) => user.name === name))
@@ -49,15 +55,17 @@ export async function syncUsers(goal: UsersGoal, deps: SyncDependencies): Promis
   const all = [...users, ...removed];
   const store = (some: readonly UserCredentials[]): Promise<void> => {
     const passwords = new Map(some.map((one) => [one.user.name, one.passwords]));
-    return state.write({ [STATE_KEY]: formatStoredPasswords(passwords) });
+    return state.write({ [STATE_KEY]: formatStoredPasswords(passwords), ...renewal.values });
   };
 
   for (const one of all) {
     deps.signal.throwIfAborted();
     const { name } = one.user;
     const reported = deps.reported.find((user) => user.name === name);
-    await one.choosePasswords(stored.get(name), reported?.passwordKey);
+    const isRenewed = renewal.isDue && one.user.passwordSecretName === undefined;
+    await one.choosePasswords(isRenewed ? [] : stored.get(name), reported?.passwordKey);
   }
+  if (deps.isRunning && !renewal.isDue) checkPublished(all, { file, state }, deps);
   // An entry without passwords would keep a later attempt from recovering the published one.
   const known = all.filter((one) => stored.has(one.user.name) || one.passwords.length > 0);
   await store(known);
@@ -84,4 +92,18 @@ export async function syncUsers(goal: UsersGoal, deps: SyncDependencies): Promis
     limitProblem: fitting.problem,
     canContinue: hasChanged && !isComplete,
   };
+}
+
+/** Prepares the restoration of deleted Secrets. @throws SecretLost if that would change a password. */
+function checkPublished(
+  users: readonly UserCredentials[],
+  { file, state }: Readonly<Record<'file' | 'state', OwnedSecret>>,
+  { reported, cluster }: SyncDependencies,
+): void {
+  for (const one of users) {
+    if (reported.find(({ name }) => name === one.user.name)?.secretName === undefined) continue;
+    if (state.isMissing && !one.hasEveryPassword)
+      throw new SecretLost(cluster, usersStateSecretName(cluster.name), 'passwords');
+    for (const secret of [file, state, one]) secret.expectRestoration();
+  }
 }

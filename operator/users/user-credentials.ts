@@ -40,6 +40,7 @@ export class UserCredentials {
   /** The password that applications have; empty if there is none. */
   #inUse = '';
   #problem: string | undefined;
+  #knownKeys: readonly string[] = [];
 
   constructor(user: UserSpec, deps: CredentialDependencies) {
     this.user = user;
@@ -49,6 +50,16 @@ export class UserCredentials {
   /** The passwords for the users file. */
   get passwords(): readonly StoredPassword[] {
     return this.#passwords;
+  }
+
+  /** True if `choosePasswords` has found a password for each key, and has generated none. */
+  get hasEveryPassword(): boolean {
+    return this.user.passwordKeys.every((key) => this.#knownKeys.includes(key));
+  }
+
+  /** Declares that the user's Secret has existed, so that its creation is reported. */
+  expectRestoration(): void {
+    this.#secret?.expectRestoration();
   }
 
   get hashes(): readonly string[] {
@@ -96,6 +107,7 @@ export class UserCredentials {
     // If the stored passwords were lost, the one that applications use continues to work.
     const current = stored ?? (checkPassword(published.password) === undefined ? [published] : []);
     const supplied = await this.#readSupplied();
+    this.#knownKeys = [...current.map(({ key }) => key), ...supplied.keys()];
     const reported = current.find(({ key }) => key === reportedKey)?.password ?? '';
     this.#inUse = published.password || reported;
     const facts = { user, current, supplied, published: this.#inUse };

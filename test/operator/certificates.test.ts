@@ -5,6 +5,7 @@ import { CertificateIssuer } from '../../operator/certificates/certificate-issue
 import { validityOf } from '../../operator/certificates/validity.ts';
 import { createLeaf } from '../../operator/certificates/x509.ts';
 import { ForeignObject } from '../../operator/cluster/objects/ownership.ts';
+import { SecretLost } from '../../operator/users/renewal.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
 import type { TlsParts } from '../../common/security/tls-identity.ts';
 import { TestAuthority } from '../../scripts/certificate-authority.ts';
@@ -134,8 +135,8 @@ describe('a new CA', () => {
 
   it('works with the shortest lifetimes', async () => {
     rig.tls = { certificateLifetime: '5m', caLifetime: '10m' };
-    rig.remove(ISSUED);
-    rig.remove(AUTHORITIES);
+    rig.renewal = { requested: 'first' };
+    await rig.step(0);
     rig.usersBundle = '';
     const certificates = await rig.run(40, 10_000);
     expect([certificates.length, issuersOf(certificates).length]).toEqual([4, 2]);
@@ -174,6 +175,7 @@ describe('after a loss', () => {
   it("the members' Secret returns with the same CA", async () => {
     const { ca } = rig.parts();
     rig.remove(ISSUED);
+    rig.memory.values.clear();
     await rig.run(1, MINUTE_MS);
     expect(rig.parts().ca).toBe(ca);
     expect(rig.trusts(ca, rig.parts().cert)).toBe(true);
@@ -189,31 +191,33 @@ describe('after a loss', () => {
     },
   );
 
-  it.each([
-    [
-      'deleted',
-      () => {
-        rig.remove(AUTHORITIES);
-      },
-    ],
-    [
-      'corrupt',
-      () => {
-        rig.put(AUTHORITIES, { 'tls.key': 'corrupt' });
-      },
-    ],
-  ])('a %s CA is replaced without a failed call', async (_, lose) => {
-    lose();
+  it('a corrupt CA is replaced without a failed call', async () => {
+    rig.put(AUTHORITIES, { 'tls.key': 'corrupt' });
     expect(issuersOf(await rig.run(40, DAY_MS))).toHaveLength(2);
   });
 
-  it('of both Secrets, nothing of the old CA is trusted', async () => {
-    const [old] = trusted();
+  it('of both Secrets, they return from memory', async () => {
+    const before = [rig.parts(), rig.parts(AUTHORITIES)];
     rig.remove(ISSUED);
     rig.remove(AUTHORITIES);
     await rig.step(MINUTE_MS);
+    expect([rig.parts(), rig.parts(AUTHORITIES)]).toEqual(before);
+  });
+
+  it('of the CA and the memory, only a fresh request gives a new CA, without the old one', async () => {
+    const [old] = trusted();
+    rig.remove(AUTHORITIES);
+    rig.memory.values.clear();
+    rig.renewal = { requested: 'first', reported: 'first' };
+    await expect(rig.step(MINUTE_MS)).rejects.toThrow(SecretLost);
+    expect(trusted()).toEqual([old]);
+    rig.renewal = { requested: 'second', reported: 'first' };
+    await rig.step(0);
+    const renewed = rig.parts();
     expect(trusted()).toEqual([leaf().issuer]);
     expect(trusted()).not.toContain(old);
+    await rig.step(MINUTE_MS);
+    expect(rig.parts()).toEqual(renewed);
   });
 
   it.each([

@@ -7,6 +7,7 @@ import { SECRETS } from '../../resources/resource-types.ts';
 import type { OwnerDependencies } from './ownership.ts';
 import type { Writing } from './write-attempts.ts';
 import {
+  forSecrets,
   ownedMetadata,
   withCustomMetadata,
   type CustomMetadata,
@@ -38,6 +39,11 @@ export class AuthSecret {
   /** The secret to send to servers; empty until it is known. */
   get text(): string {
     return this.#text;
+  }
+
+  /** True from a read that found no Secret until it is recreated. */
+  get isMissing(): boolean {
+    return this.#isMissing;
   }
 
   /** Reads the Secret, unless it was just read. Once known, it matters only to pods with a node. */
@@ -94,7 +100,7 @@ async function createSecret(
   secret: string,
 ): Promise<boolean> {
   const own = ownedMetadata(cluster, owner, authSecretName(cluster.name));
-  const metadata = withCustomMetadata(own, commonMetadata);
+  const metadata = withCustomMetadata(own, forSecrets(commonMetadata));
   try {
     await api.create<SecretObject>(SECRETS, { metadata, stringData: { secret } });
     return true;

@@ -1,3 +1,4 @@
+import { conditionOf } from '../../api/condition.ts';
 import { hasNetworkPolicy } from '../../api/network-policy.ts';
 import { REPLICAS_MAX } from '../../api/voters.ts';
 import type {
@@ -41,7 +42,9 @@ export function desiredObjects(
   const cluster = { ...observed, spec };
   // A lost status is no evidence that the group has no voters to protect.
   const voters = observed.group?.voters.length ?? observed.status.voters ?? spec.replicas;
-  const sizes = { voters, replicas: spec.replicas, isAtRisk: claimsAtRisk(observed).length > 0 };
+  const lacksSecret = conditionOf(observed.status, 'Stalled')?.reason === 'SecretLost';
+  const isAtRisk = lacksSecret || claimsAtRisk(observed).length > 0;
+  const sizes = { voters, replicas: spec.replicas, isAtRisk };
   const { podDisruptionBudget } = spec.disruption;
   const desired = [
     { type: SERVICE_ACCOUNTS, object: serviceAccount(observed, owner) },

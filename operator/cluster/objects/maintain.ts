@@ -11,6 +11,7 @@ import {
 import type { MergePatch } from '../../controller/merge-patch.ts';
 import {
   claimMetadata,
+  forSecrets,
   metadataPatch,
   ownClaimAnnotations,
   withCustomMetadata,
@@ -287,7 +288,7 @@ async function labelUncached({ namespace, name, spec }: Observed, { api, owner }
   for (const job of items) await relabel(api, JOBS, job, common);
   const secret = await api.get(SECRETS, { namespace, name: authSecretName(name) });
   if (secret !== undefined && isControlledBy(secret, owner.uid)) {
-    await relabel(api, SECRETS, secret, common);
+    await relabel(api, SECRETS, secret, withCustomMetadata({}, forSecrets(spec.commonMetadata)));
   }
 }
 

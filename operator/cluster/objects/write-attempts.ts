@@ -1,5 +1,6 @@
 import { ApiError } from '../../controller/api-error.ts';
 import { recordEvent, type Reconciliation } from '../../observation/reconciliation.ts';
+import { SecretLost } from '../../users/renewal.ts';
 import type { Plan } from '../plan/action.ts';
 import { FieldNotStored } from './gated-fields.ts';
 import { ForeignObject, TerminatingObject } from './ownership.ts';
@@ -9,6 +10,7 @@ import { REQUEUE_LATER_MS } from '../plan/waiting.ts';
 export const WRITE_RETRY_MS = 10_000;
 /** HTTP statuses of transient failures: conflict, throttling, server errors and timeout. */
 const TRANSIENT_CODES = [409, 429, 500, 502, 503, 504];
+const STALLS_ABOUT_DATA = ['QuorumLost', 'HistoryConflict', 'ClaimDeleted'];
 
 export const REJECTION_REMEDY =
   'correct the spec, or the quota, admission policy or RBAC rule that rejects the request';
@@ -16,7 +18,7 @@ export const REJECTION_REMEDY =
 /** The reason why an object could not be written. */
 export type WriteFailure = {
   /** `Terminating` and `Transient` resolve without an administrator's intervention. */
-  readonly reason: 'ForeignObject' | 'Rejected' | 'Terminating' | 'Transient';
+  readonly reason: 'ForeignObject' | 'Rejected' | 'SecretLost' | 'Terminating' | 'Transient';
   readonly message: string;
   /** Earliest time of the next attempt, in monotonic milliseconds. */
   readonly retryAtMs: number;
@@ -115,6 +117,7 @@ export class FailedWrites {
 function reasonOf(error: unknown): WriteFailure['reason'] | undefined {
   if (error instanceof ForeignObject) return 'ForeignObject';
   if (error instanceof TerminatingObject) return 'Terminating';
+  if (error instanceof SecretLost) return 'SecretLost';
   if (error instanceof FieldNotStored) return 'Rejected';
   if (!(error instanceof ApiError) || error.code === 0) return undefined;
   return TRANSIENT_CODES.includes(error.code) ? 'Transient' : 'Rejected';
@@ -122,8 +125,8 @@ function reasonOf(error: unknown): WriteFailure['reason'] | undefined {
 
 function needsAdministrator(
   reason: WriteFailure['reason'],
-): reason is 'ForeignObject' | 'Rejected' {
-  return reason === 'ForeignObject' || reason === 'Rejected';
+): reason is 'ForeignObject' | 'Rejected' | 'SecretLost' {
+  return reason !== 'Terminating' && reason !== 'Transient';
 }
 
 /** Returns the plan with the write failures added to its operation or stall reason. */
@@ -137,6 +140,12 @@ function withWriteFailures(plan: Plan, failures: WriteFailures): Plan {
   const operation = waiting && ({ type: 'Repair', message: waiting.message } as const);
   const requeueAfterMs = Math.min(plan.requeueAfterMs, waiting ? REQUEUE_LATER_MS : Infinity);
   const reported = { ...(operation && { operation }), ...plan, requeueAfterMs };
+  const lost = blocking.filter(({ reason }) => reason === 'SecretLost');
+  // The disruption budget depends on this reason, and most others would only be its consequences.
+  if (lost.length > 0 && !STALLS_ABOUT_DATA.includes(plan.stalled?.reason ?? '')) {
+    const message = lost.map((one) => one.message).join('. Also, ');
+    return { ...reported, stalled: { reason: 'SecretLost', message } };
+  }
   if (first === undefined || plan.stalled !== undefined) return reported;
   const more = blocking.length > 1 ? ` (and ${blocking.length - 1} more)` : '';
   const remedy = first.reason === 'Rejected' ? `; ${REJECTION_REMEDY}` : '';

@@ -64,6 +64,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
     }),
     ...historyOf(observed),
     ...usersOf(observed),
+    ...(status.renewals !== undefined && { renewals: status.renewals }),
     ...(status.restore !== undefined && { restore: status.restore }),
     ...(backup !== undefined && { backup }),
     ...(status.sequences !== undefined && { sequences: status.sequences }),

@@ -33,6 +33,8 @@ const FOR_STALLED: Readonly<
   StatefulSetEdited: () => 'make the change in the AtomicCluster instead, or undo it',
   ClaimDeleted: () =>
     'follow the steps shown above; delete a pod only while all members participate, and never two together',
+  SecretLost: () =>
+    'restore the Secret or request new credentials as shown above; restart no pod until then',
   MembersUnreachable: () =>
     "restore the operator's access to the pods; recover and restore nothing, because the members are ready",
   PodFailing: (observed) =>

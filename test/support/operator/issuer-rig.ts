@@ -6,6 +6,8 @@ import { ApiError } from '../../../operator/controller/api-error.ts';
 import type { PodObject } from '../../../operator/observation/kubernetes-objects.ts';
 import { SECRETS } from '../../../operator/resources/resource-types.ts';
 import { tlsPartsIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
+import type { Renewal } from '../../../operator/users/renewal.ts';
+import { SecretMemory } from '../../../operator/users/secret-memory.ts';
 import { certificateTexts, type TlsParts } from '../../../common/security/tls-identity.ts';
 import { FakeClock } from '../kubernetes/fake-clock.ts';
 import { containerStatus } from '../kubernetes/fixtures.ts';
@@ -28,6 +30,8 @@ const OWNER = {
 export class IssuerRig {
   readonly kubernetes = new FakeKubernetes(new FakeClock());
   issuer = new CertificateIssuer();
+  memory = new SecretMemory();
+  renewal: Renewal = {};
   tls: object = {};
   /** The Secret that each member mounts. */
   mounts = [ISSUED, ISSUED, ISSUED];
@@ -44,24 +48,33 @@ export class IssuerRig {
   /** Reconciles once after some time. A failed request restarts the operator. */
   async step(afterMs: number): Promise<void> {
     this.nowMs += afterMs;
+    // No server runs before its Secret has first been issued.
+    const isNew = this.kubernetes.api.writes.every(({ key }) => key?.name !== ISSUED);
     const tls = tlsSchema.unwrap().parse(this.tls);
-    const objects = { statefulSet: undefined, pods: this.mounts.map((name) => this.#pod(name)) };
+    const objects = {
+      statefulSet: undefined,
+      pods: this.mounts.map((name) =>
+        this.#pod(name, this.isRunning && !(isNew && name === ISSUED)),
+      ),
+    };
     const deps = {
       api: this.kubernetes.api,
       owner: OWNER,
       cluster: CLUSTER,
       claims: [],
       commonMetadata: undefined,
+      memory: this.memory,
     };
     try {
       await this.issuer.reconcile(
-        { tls, objects, usersBundle: this.usersBundle },
+        { tls, objects, usersBundle: this.usersBundle, renewal: this.renewal },
         this.nowMs,
         deps,
       );
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       this.issuer = new CertificateIssuer();
+      this.memory = new SecretMemory();
     }
     if (this.canWriteUsers) this.usersBundle = this.parts().ca || this.usersBundle;
   }
@@ -124,8 +137,8 @@ export class IssuerRig {
     return this.issuer.explain({ reason: 'CertificateActive', message: '' }, isPaused).message;
   }
 
-  #pod(secretName: string): PodObject {
-    const state = this.isRunning ? { running: {} } : {};
+  #pod(secretName: string, isRunning: boolean): PodObject {
+    const state = isRunning ? { running: {} } : {};
     return {
       metadata: CLUSTER,
       spec: { containers: [], volumes: [{ name: 'tls', secret: { secretName } }] },

@@ -139,24 +139,22 @@ scenario(
 );
 
 scenario(
-  'replaces each deleted Secret, and both at once',
+  'restores deleted Secrets, and replaces the CA on request',
   { replicas: 3, tls: { certificateLifetime: '5m' } },
   async (cluster) => {
     const instances = await cluster.podInstances();
     const { subject } = await certificateIn(cluster, AUTHORITY);
     await using callers = await startCallers(cluster);
 
-    await cluster.kubectl('delete', 'secret', MEMBERS);
-    const replaced = await certificateIn(cluster, MEMBERS);
-    expect(replaced.issuer).toBe(subject);
-    await callers.see('the new certificate', (one) => one.serialNumber === replaced.serialNumber);
-
-    // The members' certificate stays valid until members and users trust the next CA.
-    await cluster.kubectl('delete', 'secret', AUTHORITY);
-    await callers.see('another CA', ({ issuer }) => issuer !== subject);
+    await cluster.kubectl('delete', 'secret', AUTHORITY, MEMBERS);
+    expect((await certificateIn(cluster, MEMBERS)).issuer).toBe(subject);
+    expect((await certificateIn(cluster, AUTHORITY)).subject).toBe(subject);
 
     callers.allowFailures();
-    await cluster.kubectl('delete', 'secret', AUTHORITY, MEMBERS);
+    await cluster.kubectl('annotate', `ac/${cluster.name}`, 'atomicraft.dev/renew-ca=1');
+    await cluster.eventually('the CA is replaced', async () => {
+      return (await certificateIn(cluster, MEMBERS)).issuer !== subject;
+    });
     const { issuer } = await certificateIn(cluster, MEMBERS);
     await callers.see('a CA without predecessors', (one) => one.issuer === issuer);
     await callers.finish();

@@ -53,6 +53,11 @@ function objects(): Readonly<Record<string, ObjectMeta>> {
   return Object.fromEntries(all);
 }
 
+/** Secrets get only the labels. */
+function expectedOn(object: string) {
+  return object.startsWith('Secret') ? { labels: commonMetadata.labels } : commonMetadata;
+}
+
 function customOf({ labels = {}, annotations = {} }: ObjectMeta): object {
   return { labels, annotations };
 }
@@ -67,7 +72,8 @@ describe('spec.commonMetadata', () => {
     const written = rig.api.writes.filter(
       ({ verb, type }) => (verb === 'create' || verb === 'apply') && type.kind !== 'Event',
     );
-    for (const { body } of written) expect(body).toMatchObject({ metadata: commonMetadata });
+    for (const { body, type } of written)
+      expect(body).toMatchObject({ metadata: expectedOn(type.kind) });
     for (const { body } of written.filter(({ type }) => type === types.JOBS)) {
       expect(body).toMatchObject({ spec: { template: { metadata: commonMetadata } } });
     }
@@ -110,7 +116,8 @@ describe('spec.commonMetadata', () => {
 
     rig.configure({}, { ...EVERY_OBJECT, commonMetadata });
     await rig.poll();
-    for (const metadata of Object.values(objects())) expect(metadata).toMatchObject(commonMetadata);
+    for (const [name, metadata] of Object.entries(objects()))
+      expect(metadata).toMatchObject(expectedOn(name));
     expect(statefulSet()?.spec?.template.metadata).toMatchObject(commonMetadata);
 
     await rig.stop();
@@ -163,6 +170,6 @@ describe('spec.commonMetadata', () => {
     rig.kubernetes.beforeRequest = () => undefined;
     await rig.clock.advance(30_000);
     const all = [...rig.api.peekAll(types.CLAIMS), ...rig.api.peekAll(types.SECRETS)];
-    for (const { metadata } of all) expect(metadata).toMatchObject(commonMetadata);
+    for (const { metadata } of all) expect(metadata.labels).toMatchObject(commonMetadata.labels);
   });
 });
