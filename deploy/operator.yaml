@@ -118,7 +118,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 27
+          title: Schema revision 28
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -4544,6 +4544,10 @@ spec:
                       description: Hash of the last answered value of atomicraft.dev/renew-passwords.
                       type: string
                       maxLength: 64
+                defaultMemory:
+                  description: The memory request and limit that the operator has chosen, while the members have it.
+                  type: string
+                  maxLength: 64
                 selector:
                   description: Label selector of the pods.
                   type: string
@@ -5164,7 +5168,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 27
+          title: Schema revision 28
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5765,7 +5769,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 27
+          title: Schema revision 28
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -653,6 +653,10 @@ export const atomicClusterStatusSchema = z
       })
       .optional()
       .describe('The requests for new credentials that the operator has answered.'),
+    defaultMemory: optionalText(
+      64,
+      'The memory request and limit that the operator has chosen, while the members have it.',
+    ),
     selector: optionalText(1024, 'Label selector of the pods.'),
     endpoint: optionalText(320, 'Address that clients connect to.'),
     respEndpoint: optionalText(

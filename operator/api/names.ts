@@ -62,7 +62,9 @@ export function hostOf({ name, labels }: Pick<ObjectMeta, 'name' | 'labels'>): s
 export const ANNOTATIONS = {
   /** On the StatefulSet: hash of the pod template that was applied. */
   template: 'atomicraft.dev/template',
-  /** On a pod template: the memory request and limit that the operator chose for a new cluster. */
+  /** On claims: the image with which the cluster was last rolled out. */
+  image: 'atomicraft.dev/image',
+  /** On a pod template and claims: the memory request and limit that the operator chose for a new cluster. */
   defaultMemory: 'atomicraft.dev/default-memory',
   /** On objects that the operator applies: hash of the fields that it applied. */
   applied: 'atomicraft.dev/applied',

@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 27,
-  hash: '00a5a291262345d789741e4c903986812311394867b78d0852e245b6968ad4f2',
+  revision: 28,
+  hash: '29ed7fd9538dea7378df810ebd22029a16fef49cb50797c7dabe59cc3f4fe12f',
 };

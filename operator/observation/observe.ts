@@ -26,7 +26,7 @@ import type { CallErrors, InspectedReplica, Replicas } from './group/replicas.ts
 import { exposesResp } from './template/resp-port.ts';
 import { desiredSize } from './pods/claim-state.ts';
 import { withPostponedHibernation } from './pods/deleted-claims.ts';
-import { withAdoptedImage } from './template/adopted-image.ts';
+import { imageDisagreement, withRecordedChoices } from './template/recorded-choices.ts';
 import { withVolumeAccess } from './pods/volume-access.ts';
 
 /** Thrown when an object changed after it was observed. No action was taken; reconcile again. */
@@ -72,7 +72,7 @@ export async function observe(
   const { cluster } = objects;
   const { name, namespace = '', annotations, deletionTimestamp, generation } = cluster.metadata;
   const spec = atomicClusterSpecSchema.parse(cluster.spec ?? {});
-  const status = withAdoptedImage(objects);
+  const status = withRecordedChoices(objects);
   const tls = desiredTls(objects, spec, certificate);
   const source = {
     namespace,
@@ -80,11 +80,13 @@ export async function observe(
     spec,
     image: serverImage(spec, status, operatorImage),
     tls,
-    hasDefaultMemory: hasDefaultMemory(objects, spec, isEmpty),
+    hasDefaultMemory: hasDefaultMemory(status, spec, isEmpty),
   };
   const servers = await queryServers(objects, replicas);
   const pods = podViews(objects, servers, spec, now);
-  const imageRejection = releaseRejection({ name, pods }, source.image, operatorImage);
+  const imageRejection =
+    imageDisagreement(objects, spec) ??
+    releaseRejection({ name, pods }, source.image, operatorImage);
   const desired = await checkedTemplate(source, objects, {
     imageRejection,
     recordedImage: recordedReference(status),

@@ -32,7 +32,7 @@ export function imageReference({ repository, tag, digest }: ImageName): string {
 }
 
 /** Returns whether the spec chooses the version instead of leaving it to the operator. */
-function namesVersion({ version, image }: ImageSpec): boolean {
+export function namesVersion({ version, image }: ImageSpec): boolean {
   return version !== undefined || image.digest !== undefined;
 }
 

@@ -152,14 +152,13 @@ describe('a cluster with the default', () => {
     expect(resources()).toEqual(DEFAULT);
   });
 
-  it('loses it, with a warning, if its StatefulSet and all pods are gone', async () => {
+  it('keeps it if its StatefulSet and all pods are gone', async () => {
     run.kubernetes.applyClusters(1, { hibernate: true });
     await run.until(() => pods().length === 0);
     await run.step();
     run.kubernetes.api.remove(STATEFUL_SETS, CLUSTER);
     await apply();
-    expect(resources()).toEqual(UNLIMITED);
-    expect(warnings()).toHaveLength(1);
+    expect([resources(), warnings()]).toEqual([DEFAULT, []]);
   });
 
   it('keeps it for a budget that fits, and warns when a larger one ends it', async () => {

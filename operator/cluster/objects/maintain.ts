@@ -51,6 +51,7 @@ import {
 } from './ownership.ts';
 import { isForeignClaim, podOf, recordedVoters } from '../../observation/group/membership.ts';
 import { claimLineage } from '../../observation/group/routing.ts';
+import { choiceAnnotations } from '../../observation/template/recorded-choices.ts';
 import { desiredObjects, desiredPodLabels, type DesiredObject } from './desired-objects.ts';
 
 /**
@@ -225,7 +226,7 @@ async function markClaims(
     const isOwned = isControlledBy(live, owner.uid);
     // The claim will be deleted with a former cluster, or has another owner.
     if (!isOwned && live !== undefined && controllerOf(live) !== undefined) continue;
-    const annotations = missingAnnotations(observed, claim);
+    const annotations = missingAnnotations(observed, claim, live);
     // A claim without the cluster ID may hold another cluster's data.
     if (annotations === undefined && (claim.clusterId === undefined || isOwned === owned)) continue;
     const metadata = { uid: claim.uid, annotations, ownerReferences: owned ? [owner] : [] };
@@ -237,14 +238,26 @@ async function markClaims(
 }
 
 /** A claim gets its first annotations once a group exists. Returns undefined if it lacks none. */
-function missingAnnotations(observed: Observed, claim: ClaimView) {
+function missingAnnotations(observed: Observed, claim: ClaimView, live: ClaimObject | undefined) {
   const { namespace, group } = observed;
   const lineage = claimLineage(observed, claim);
   const ofLineage = { [ANNOTATIONS.lineage]: lineage };
+  const choices = outdatedChoices(observed, claim, live);
   if (group !== undefined && claim.isOriginal !== true) {
-    return { ...ownClaimAnnotations({ namespace, uid: claim.uid }, group.clusterId), ...ofLineage };
+    const own = ownClaimAnnotations({ namespace, uid: claim.uid }, group.clusterId);
+    return { ...own, ...ofLineage, ...choices };
   }
-  return claim.clusterId === undefined || lineage === claim.lineage ? undefined : ofLineage;
+  if (claim.clusterId === undefined) return undefined;
+  return lineage === claim.lineage ? choices : { ...ofLineage, ...choices };
+}
+
+/** Without a StatefulSet, the claims may be the only record of the choices. */
+function outdatedChoices(observed: Observed, claim: ClaimView, live: ClaimObject | undefined) {
+  if (observed.statefulSet === undefined || claim.quarantinedAt !== undefined) return undefined;
+  const changed = Object.entries(choiceAnnotations(observed.status)).filter(
+    ([key, value]) => (live?.metadata.annotations?.[key] ?? null) !== value,
+  );
+  return changed.length === 0 ? undefined : Object.fromEntries(changed);
 }
 
 /** Gives the labels and annotations of the spec to the cached objects that are not applied. */

@@ -55,6 +55,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
     ...groupStatus(observed),
     ...placementStatus(observed, plan),
     ...(status.version !== undefined && { version: status.version }),
+    ...(status.defaultMemory !== undefined && { defaultMemory: status.defaultMemory }),
     selector: Object.entries(selectorLabels(name))
       .map(([label, value]) => `${label}=${value}`)
       .join(','),

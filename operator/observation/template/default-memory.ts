@@ -1,7 +1,7 @@
 // The default memory limit is only for clusters that start empty, because existing data may not fit.
-// An annotation of the pod template records the choice, so it survives the loss of the status.
+// recorded-choices.ts keeps the choice.
 import { derivedBudgetMib } from '../../../common/model/memory-budget.ts';
-import type { AtomicClusterSpec } from '../../api/atomic-cluster.ts';
+import type { AtomicClusterSpec, AtomicClusterStatus } from '../../api/atomic-cluster.ts';
 import { ANNOTATIONS, claimName } from '../../api/names.ts';
 import { memoryField, overriddenResources } from '../../api/pod-template/repeated-settings.ts';
 import { quantityBytes } from '../../api/quantity.ts';
@@ -56,7 +56,7 @@ function holdsData({ metadata, spec }: ClaimObject): boolean {
  * a setting of the spec, the data may have grown, so the default does not return.
  */
 export function hasDefaultMemory(
-  { statefulSet, pods }: ClusterObjects,
+  status: AtomicClusterStatus,
   spec: AtomicClusterSpec,
   isEmpty: boolean,
 ): boolean {
@@ -70,9 +70,7 @@ export function hasDefaultMemory(
   const budgetMib = memoryBudgetMiB ?? DEFAULT_BUDGET_MIB;
   const neededMib = budgetMib + (requestCapacityMiB ?? budgetMib * REQUEST_SHARE);
   if (neededMib > DEFAULT_BUDGET_MIB * (1 + REQUEST_SHARE)) return false;
-  return [statefulSet?.spec?.template, ...pods].some(
-    (one) => one?.metadata?.annotations?.[ANNOTATIONS.defaultMemory] !== undefined,
-  );
+  return status.defaultMemory !== undefined;
 }
 
 function setsPodMemory(spec: AtomicClusterSpec): boolean {
