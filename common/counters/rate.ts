@@ -17,6 +17,17 @@ export type RateArguments = {
 export type Ticks = readonly [perMs: bigint, perToken: bigint];
 
 /**
+ * Stands for the rate of a bucket from a format that stored none. No `Rate` has these ticks, because
+ * it reduces such a fraction.
+ */
+export const UNKNOWN_TICKS: Ticks = [2n, 2n];
+
+/** Returns undefined for `UNKNOWN_TICKS`. */
+export function knownTicks(ticks: Ticks | undefined): Ticks | undefined {
+  return ticks?.[0] === UNKNOWN_TICKS[0] && ticks[1] === UNKNOWN_TICKS[1] ? undefined : ticks;
+}
+
+/**
  * Computes in ticks, of which both a millisecond and a token take a whole number. While a tick is at
  * least a nanosecond, rounding the debt down to ticks recovers it exactly, so the rate never drifts.
  */

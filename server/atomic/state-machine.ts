@@ -4,7 +4,6 @@
 // terms.
 import { CANCELLED } from '../../common/counters/results.ts';
 import type { Raise } from '../../common/backup/raise.ts';
-import { OlderFormatError } from '../../common/files/older-format.ts';
 import {
   RaftError,
   fail,
@@ -27,7 +26,6 @@ import { RecentOutputs } from './recent-outputs.ts';
 import { executeEvaluated } from './state/batch-executor.ts';
 import { CheckpointLog } from './checkpoint-log.ts';
 import { EntryError, decodeCommand, type Command } from './state/command.ts';
-import { isOlderCommand } from './state/older-commands.ts';
 import { logWrites } from './service/operation-log.ts';
 import type { Proposal } from './proposal.ts';
 import {
@@ -317,11 +315,9 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   /** Decodes the current entry. If it cannot be applied, stops the node and returns undefined. */
   #decode(iterator: ApplyIterator<Proposal>): Command | undefined {
     try {
-      const command = decodeCommand(iterator.data());
-      if (!isOlderCommand(command, this.#state.opening.lineage !== undefined)) return command;
-      throw new OlderFormatError('it');
+      return decodeCommand(iterator.data());
     } catch (error) {
-      if (!(error instanceof EntryError || error instanceof OlderFormatError)) throw error;
+      if (!(error instanceof EntryError)) throw error;
       const problem = `the entry at index ${iterator.index()} cannot be applied: ${error.message}`;
       iterator.setErrorAndRollback(1, problem);
       return undefined;

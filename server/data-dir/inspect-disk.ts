@@ -16,7 +16,6 @@ import { hasLostDurableMark, LOST_MARK_MESSAGE } from '../raft/storage/lost-mark
 import { readDisk } from '../raft/storage/read-disk.ts';
 import { replicaToWire } from '../raft/admin/replica-status.ts';
 import { divergenceOnDisk } from './corruption-marker.ts';
-import { rejectOlderData } from './older-data.ts';
 import { packageVersion } from '../../common/process/version.ts';
 import { isAccessDenial } from '../../common/files/access-denial.ts';
 
@@ -62,7 +61,6 @@ export async function inspectDataPath(dataPath: string): Promise<readonly Inspec
  * @throws RaftError EINVAL if it has an older or a newer format.
  */
 export async function inspectDirectory(directory: string): Promise<InspectedDirectory> {
-  await rejectOlderData(directory);
   const content = await readDisk(nodeFileSystem, directory, validateSnapshotFiles);
   const { status, corruption: onDisk } = await inspectedDisk(content, NEWEST_FORMAT);
   const { incarnation } = content.identity;

@@ -20,7 +20,6 @@ import { openStoredSnapshot, readStoredEntries } from '../raft/storage/read-data
 import { readDisk } from '../raft/storage/read-disk.ts';
 import { divergenceOnDisk } from './corruption-marker.ts';
 import { checkUnused, dataDirectories } from './inspect-disk.ts';
-import { rejectOlderData } from './older-data.ts';
 
 /** The group of a directory that records none, as in braft's example. */
 const DEFAULT_GROUP = 'Atomic';
@@ -54,7 +53,6 @@ export async function replayState(
 ): Promise<Pick<BackupSource, 'description'> & { readonly state: AtomicState }> {
   const directory = await directoryOf(resolve(dataPath), options.group);
   await checkNotChanging(directory);
-  await rejectOlderData(directory);
   const content = await readDisk(nodeFileSystem, directory);
   const group = groupOf(directory, content, options.group);
   const { status, corruption } = await inspectedDisk(content, NEWEST_FORMAT);

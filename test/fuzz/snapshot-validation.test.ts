@@ -111,7 +111,6 @@ describe('snapshot validation', () => {
 
   it.each([
     [4, 'has an older data format'],
-    [6, 'has an older data format'],
     [NEWEST_FORMAT + 1, `version ${NEWEST_FORMAT + 1}: upgrade`],
   ])('rejects format version %i', async (version, message) => {
     await using folder = await SnapshotFolder.create();

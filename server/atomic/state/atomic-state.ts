@@ -2,6 +2,7 @@
 // in keyspaces (keyspaces.ts, keyspace.ts). A batch of writes passes through batch-executor.ts,
 // which detects duplicates, to counters.ts, which executes its operations.
 import { isDeepStrictEqual } from 'node:util';
+import { OLDEST_FORMAT, supports } from '../../../common/counters/format.ts';
 import type { SetResult } from '../../../common/counters/sequences.ts';
 import { executeBatch } from './batch-executor.ts';
 import { TableDigest, combinedHash, type StateScalars } from './digest.ts';
@@ -15,9 +16,10 @@ import { ScratchResults, type Results } from './results.ts';
 import type { Registration } from './retries/sessions.ts';
 import type { Settings } from './settings.ts';
 import type { Pausable } from './pausable.ts';
-import { OpeningState } from './opening.ts';
+import { formatOfOpening, OpeningState } from './opening.ts';
 import type { SequenceChange, SequencesImage } from './sequences/sequence-encoding.ts';
 import { Sequences, type OnRaised } from './sequences/sequences.ts';
+import { markBuckets } from './values/key-scan.ts';
 
 /** The seed until the first `configure` entry. Only imported counters exist before it. */
 const NO_SEED: Seed = { low: 0, high: 0 };
@@ -55,7 +57,7 @@ export class AtomicState {
   /** @param capacity - number of counters to preallocate memory for. This is not a limit. */
   constructor(capacity = 0) {
     this.keyspaces = new Keyspaces(this, capacity);
-    this.sequences = new Sequences(this.keyspaces);
+    this.sequences = new Sequences(this.keyspaces, this.opening);
   }
 
   /** Whether a keyspace had more expired reservations at the last stamp than that entry could end. */
@@ -169,6 +171,10 @@ export class AtomicState {
   /** Applies an opening, and returns whether it starts a lineage. For other changes, see `Sequences.apply`. */
   *applyChange(change: SequenceChange, onRaised?: OnRaised): Pausable<boolean | SetResult[]> {
     if (change.type !== 'open') return yield* this.sequences.apply(change);
+    // Only this release opens such a state in format 8, so no stored entry changes its meaning.
+    if (this.format < OLDEST_FORMAT && supports(formatOfOpening(change), 'strictKinds')) {
+      for (const keyspace of this.keyspaces.all) yield* markBuckets(keyspace);
+    }
     const isNewLineage = this.opening.apply(change);
     yield* this.sequences.open(change, isNewLineage, onRaised);
     return isNewLineage;

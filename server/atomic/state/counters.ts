@@ -2,6 +2,7 @@
 // one encoded operation (common/counters/rows.ts). An operation on a reservation has further rows,
 // its parts, and goes to reservations/. Any other row goes to key-operations.ts. Linked rows are
 // undone together.
+import { supports } from '../../../common/counters/format.ts';
 import type { Key } from '../../../common/counters/operation.ts';
 import type { Ticks } from '../../../common/counters/rate.ts';
 import {
@@ -40,7 +41,7 @@ import { sequenceOf, type Sequence } from './sequences/sequence.ts';
 import { Settlements } from './reservations/settlements.ts';
 import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
-import { raiseSequence } from './sequences/sequence-writes.ts';
+import { beforeAdministration, raiseSequence } from './sequences/sequence-writes.ts';
 import { rateOf, reportDebt } from './values/bucket.ts';
 import { KEY_OPERATIONS, type KeyOperation } from './key-operations.ts';
 import { HAS_NUMBER, type Kind } from './values/kind.ts';
@@ -359,9 +360,14 @@ export class Counters<Table extends RecordTable = KeyTable> {
       if (!isRead) return USED_BY_LOCKS;
       if (current.isStrict) return HOLDS_LOCK;
     }
-    if (isFenceKey(current) && !operation.onFenceKey(row, current)) return USED_BY_LOCKS;
-    const sequence = sequenceOf(this.#environment.sequences, current.record);
-    const status = sequence && operation.onSequence(row, current, sequence);
+    const { format, sequences } = this.#environment;
+    if (isFenceKey(current, format) && !operation.onFenceKey(row, current)) return USED_BY_LOCKS;
+    const sequence = sequenceOf(sequences, current.record);
+    const status =
+      sequence &&
+      (supports(format, 'administeredSequences')
+        ? operation.onSequence(row, current, sequence)
+        : beforeAdministration(row, current, sequence));
     return status ?? refusalOf(operation, row, current) ?? operation.apply(current, row);
   }
 

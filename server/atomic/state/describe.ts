@@ -7,7 +7,7 @@ import {
 } from '../../../common/counters/descriptions.ts';
 import { unpackHash } from '../../../common/counters/hashes.ts';
 import { INT64_MAX, type Key } from '../../../common/counters/operation.ts';
-import { NANOS_PER_MS, Rate } from '../../../common/counters/rate.ts';
+import { knownTicks, NANOS_PER_MS, Rate } from '../../../common/counters/rate.ts';
 import { DATABASES } from '../../../common/counters/rows.ts';
 import { largest } from '../../../common/counters/sequences.ts';
 import type { Counters, KeyDescription } from './counters.ts';
@@ -81,7 +81,8 @@ function fieldsOf(packed: string): Description['fields'] {
   }));
 }
 
-function rateOf({ value, ticks }: KeyDescription, nowMs: number): Description['rate'] {
+function rateOf({ value, ticks: stored }: KeyDescription, nowMs: number): Description['rate'] {
+  const ticks = knownTicks(stored);
   if (ticks === undefined) return undefined;
   const usedTokens = Rate.tokensOf(largest(0n, value - BigInt(nowMs) * NANOS_PER_MS), ticks);
   // Debt can exceed what a message holds.

@@ -90,7 +90,7 @@ export class OverwrittenWrites {
   readonly #canRestate = ({ at, isRemoval }: Change): boolean => {
     const environment = this.#environment;
     const record = this.#table.changedRecords.subarray(at);
-    if (isFenceKey({ record })) return false;
+    if (isFenceKey({ record }, environment.format)) return false;
     if (sequenceOf(environment.sequences, record) !== undefined) return false;
     if (isRemoval) return true;
     const ttlMs = this.#ttlMsAt(at);

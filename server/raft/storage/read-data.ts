@@ -13,20 +13,17 @@ const BATCH_ENTRIES = 1_000;
 /**
  * Opens the newest snapshot in the data directory of a stopped member, without modifying anything.
  *
- * @param verifies - whether it reads all files to verify their checksums. Default: true.
  * @throws RaftError EIO if it is corrupt, or the error of the file system.
  */
 export async function openStoredSnapshot(
   fileSystem: FileSystem,
   dataPath: string,
-  { verifies = true } = {},
 ): Promise<SnapshotReader | undefined> {
   const name = snapshotsAmong(await namesIn(fileSystem, `${dataPath}/snapshot`)).pop();
   if (name === undefined) return undefined;
   const path = `${dataPath}/snapshot/${name}`;
   const { meta, files } = await loadMeta(fileSystem, path);
-  const expected = verifies ? files : files.map((file) => ({ ...file, checksum: '' }));
-  const checked = await checkFiles(fileSystem, path, expected);
+  const checked = await checkFiles(fileSystem, path, files);
   return { meta, ...snapshotFiles(fileSystem, path, checked), close: () => Promise.resolve() };
 }
 

@@ -108,7 +108,7 @@ export class ServiceModel {
         break;
       // The simulator has no rules, so the opening of a lineage changes no key.
       case 'sequences':
-        if (command.change.type === 'open') this.#upgrade(command.change.format);
+        if (command.change.type === 'open') this.#upgrade(command.change.format ?? OLDEST_FORMAT);
         break;
       case 'checkpoint':
       case 'verdict':

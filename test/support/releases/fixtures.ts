@@ -1,4 +1,5 @@
 // Each release has a folder with what it wrote and accepted, which this version must accept.
+import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -36,7 +37,6 @@ export function formatFixturesOf(format: 5 | 6 | 7) {
   return {
     data: path('data'),
     backup: path('backup'),
-    /** Only for format 7, which this version reads. */
     contents: path('contents.json'),
     /** For the formats 5 and 6: a data directory that was prepared from `backup`. */
     pendingRestore: path('pending-restore'),
@@ -45,13 +45,42 @@ export function formatFixturesOf(format: 5 | 6 | 7) {
   };
 }
 
-/** Returns the data that this version must read: that of format 7, and that of each release. */
+function migratedFixturesOf(format: 1 | 3) {
+  const folder = join('test/fixtures/formats', String(format));
+  const member = (number: number): string => join(folder, `member-${number}`);
+  /** All were killed: the first after the backup and one more write, the others after a second. */
+  const members = [member(0), member(1), member(2)] as const;
+  return { format, folder, backup: join(folder, 'backup'), members };
+}
+
+/** The data of 0.1.0, which no server opens. */
+export const MIGRATED_FIXTURES = [migratedFixturesOf(1), migratedFixturesOf(3)] as const;
+
+/** Describes every file in a folder. A server locks a directory before it reads it, so `lock` files do not count. */
+export function digestsOf(folder: string): string[] {
+  return readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && !entry.name.startsWith('lock'))
+    .map((entry) => join(entry.parentPath, entry.name))
+    .map((path) => `${path} ${createHash('sha256').update(readFileSync(path)).digest('hex')}`);
+}
+
+/** Returns the data that a server must open: that of the formats 5 to 7, and that of each release. */
 export function readableFixtures() {
+  const earlier = ([5, 6, 7] as const).map((format) => ({
+    name: `format ${format}`,
+    ...formatFixturesOf(format),
+  }));
   const released = releasedVersions().map((version) => ({
     name: `version ${version}`,
     ...fixturesOf(version),
   }));
-  return [{ name: 'format 7', ...formatFixturesOf(7) }, ...released];
+  return [...earlier, ...released].map((one) => ({ ...one, format: formatOfBackup(one.backup) }));
+}
+
+/** Returns the version in the header of a backup's snapshot. */
+function formatOfBackup(backup: string): number {
+  const file = readFileSync(join(backup, 'counters.bin'));
+  return file.readUInt8(file.indexOf('ATOMICR') + 'ATOMICR'.length);
 }
 
 export function linesOf(file: string): string[] {

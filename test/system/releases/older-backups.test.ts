@@ -12,17 +12,17 @@ import { openLocation } from '../../../server/backup/location.ts';
 import { saveSample } from '../../support/backup/backup-samples.ts';
 import { S3Server } from '../../support/backup/s3-server.ts';
 import { ClusterProcess, runProgram } from '../../support/processes/cluster-process.ts';
-import { formatFixturesOf } from '../../support/releases/fixtures.ts';
+import { MIGRATED_FIXTURES } from '../../support/releases/fixtures.ts';
 import { requires } from '../../support/requires.ts';
 
 const Bucket = 'backups';
-const FIXTURE = formatFixturesOf(6).backup;
-/** The cluster ID, the lineage and the time are those in the fixture's manifest. */
-const OLDER = 'fixture/20261229T163047Z-older';
+const FIXTURE = MIGRATED_FIXTURES[1].backup;
+/** The cluster ID and the time are those in the fixture's manifest. */
+const OLDER = 'fixture/20270108T074207Z-older';
 const SOURCE = {
   clusterId: 'fixture',
   group: 'Atomic',
-  lineage: 'a940933ecdc722c85f5b3fe0b386b39f',
+  lastIncludedTerm: 1,
 };
 const RANGE_END = 5_000;
 const timeoutMs = 60_000;
@@ -99,7 +99,7 @@ it('refuses to restore it, selects no other backup and changes nothing', async (
     [...restore, ...raise, `--into=${destination}`],
     [...restore, ...raise, `--into=${destination}-other`],
     [...find, '--if-present'],
-    [...find, '--select=2026-12-30T00:00:00Z'],
+    [...find, '--select=2027-01-09T00:00:00Z'],
   ]) {
     const { message } = new OlderFormatError(`the backup ${destination}/${OLDER}`);
     expect({ args, ...(await job(args)) }).toEqual({ args, ok: false, reason: 'Failed', message });

@@ -13,11 +13,13 @@ import {
   FixtureServer,
   KEYSPACES,
   PARTS,
+  PEER,
   RATE,
   RULE,
 } from '../../support/releases/fixture-server.ts';
 import {
   fixturesOf,
+  formatFixturesOf,
   linesOf,
   readableFixtures,
   releasedVersions,
@@ -30,6 +32,7 @@ const builds = await oldAndNewBuilds(OLDEST_PEER);
 const GOING_BACK = {
   name: `version ${packageVersion()}, after going back to ${OLDEST_PEER.version}`,
   ...fixturesOf(packageVersion()),
+  format: OLDEST_PEER.format,
   build: builds.old,
 };
 const CASES = [...readableFixtures().map((one) => ({ ...one, build: builds.new })), GOING_BACK];
@@ -47,7 +50,29 @@ it.each(releasedVersions())('has all Redis commands of version %s', async (versi
   expect(released.filter((one) => !commands.includes(one))).toEqual([]);
 });
 
-describe.each(CASES)('$name', ({ build, ...fixtures }) => {
+it.each([
+  { name: 'a pending restore of format 5', format: 5, folder: 'pendingRestore' },
+  { name: 'a pending restore of format 6', format: 6, folder: 'pendingRestore' },
+  { name: 'a log that continues from format 6 in 7', format: 6, folder: 'upgraded' },
+] as const)('starts on $name, and keeps it after a write and a restart', async (one) => {
+  const fixtures = formatFixturesOf(one.format);
+  const expected = JSON.parse(readFileSync(fixtures.contents, 'utf8')) as string[];
+  await using server = new FixtureServer();
+  cpSync(fixtures[one.folder], server.dataPath, { recursive: true });
+  await server.start();
+  const contents = await server.contents();
+  expect(contents).toEqual(expect.arrayContaining(expected));
+  await server.redis('default', ['INCR', 'new']);
+  await server.admin().snapshot(PEER);
+  await server.cluster.kill(server.process);
+  server.cluster.restart(server.process);
+  await server.cluster.serving(server.process);
+  expect(await server.contents()).toEqual([...contents, 'default: counter new = 1, no TTL'].sort());
+  const rate = await server.client('default').throttle('log:rate', RATE);
+  expect(rate).toMatchObject({ applied: true, remaining: 3n });
+});
+
+describe.each(CASES)('$name', ({ build, format, ...fixtures }) => {
   describe.each(['data directory', 'backup'])('a server on its %s', (source) => {
     let server: FixtureServer;
 
@@ -90,6 +115,8 @@ describe.each(CASES)('$name', ({ build, ...fixtures }) => {
         expect(await client.get(`${part}:jobs`)).toBe(1n);
       });
 
+      if (format < 6) return;
+
       it('has the other databases, the settlements and the debt', async () => {
         const commands = [
           ['SELECT', DATABASE],
@@ -101,6 +128,8 @@ describe.each(CASES)('$name', ({ build, ...fixtures }) => {
         const larger = { count: 1, periodMs: RATE.periodMs, burst: 20 };
         expect(await client.throttle(`${part}:debt`, larger)).toMatchObject({ remaining: 6n });
       });
+
+      if (format < 7) return;
 
       it("keeps a lock's holder and its fencing number, and continues above all numbers", async () => {
         const lock = (token: string) =>
@@ -118,6 +147,8 @@ describe.each(CASES)('$name', ({ build, ...fixtures }) => {
         expect(result).toMatchObject({ remaining: 3n });
       });
     });
+
+    if (format < 6) return;
 
     // A single member cannot confirm that its directory is not an older copy.
     it('stops a sequence until its next range', async () => {

@@ -1,4 +1,5 @@
 // The keys that locks use: one for each held lock, and the counter of fencing numbers.
+import { supports } from '../../../../common/counters/format.ts';
 import { FENCE_KEY } from '../../../../common/model/keyspace.ts';
 import {
   DONE,
@@ -26,8 +27,8 @@ const FENCE_RECORD = new Int32Array(KEY_AT + keyWords(FENCE_KEY.length));
 setHeader(FENCE_RECORD, FENCE_KEY.length, INT64_WORDS);
 setKey(FENCE_RECORD, new TextEncoder().encode(FENCE_KEY), 0, FENCE_KEY.length);
 
-export function isFenceKey({ record }: { readonly record: Int32Array }): boolean {
-  return compareKeys(record, 0, FENCE_RECORD, 0) === 0;
+export function isFenceKey({ record }: { readonly record: Int32Array }, format: number): boolean {
+  return compareKeys(record, 0, FENCE_RECORD, 0) === 0 && supports(format, 'locks');
 }
 
 /** Returns DONE if the current key is free or a lock. A key that will end by itself counts as taken. */

@@ -320,7 +320,7 @@ export class Reservations {
     const counter = this.#counter;
     if (sequenceOf(this.#environment.sequences, counter.record) !== undefined)
       return NOT_FOR_SEQUENCE;
-    if (isFenceKey(counter)) return USED_BY_LOCKS;
+    if (isFenceKey(counter, this.#environment.format)) return USED_BY_LOCKS;
     if (isLock) return checkLockKey(counter);
     if (counter.isStrict && counter.isLock) return USED_BY_LOCKS;
     if (counter.isStrict && counter.kind === 'bucket') return NOT_FOR_RATE;

@@ -1,6 +1,7 @@
 // A settlement's record has the ID of its reservation as the key, and expires after the request
 // window. Its value is a number that gives its order (2 words), and the actual amounts (2 each), of
 // which equal ones are stored once.
+import { supports } from '../../../../common/counters/format.ts';
 import { NAME_BYTES_MAX } from '../../../../common/counters/operation.ts';
 import { HOLDS_MAX } from '../../../../common/counters/operations/reservation-rows.ts';
 import type { Environment } from '../environment.ts';
@@ -45,7 +46,8 @@ export class Settlements {
 
   /** @param id - a record with the reservation's ID. */
   add(id: Int32Array, amounts: readonly bigint[]): void {
-    const { timeMs, requestWindowMs } = this.#environment;
+    const { format, timeMs, requestWindowMs } = this.#environment;
+    if (!supports(format, 'rememberedSettlements')) return;
     // An expiry time of 0 would mean that the record never expires.
     const expiresAt = Math.max(1, timeMs + requestWindowMs);
     const at = this.#table.find(NEWEST);

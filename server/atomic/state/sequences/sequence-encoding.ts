@@ -1,7 +1,7 @@
 // The rules of sequences in log entries and snapshots. They are small and rarely change, so they are JSON.
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
-import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
+import { FORMAT_OF, NEWEST_FORMAT } from '../../../../common/counters/format.ts';
 import { raisesSchema } from '../../../../common/backup/raise.ts';
 import {
   keyPrefixSchema,
@@ -36,8 +36,8 @@ const key = z
     `not a text of 1 to ${NAME_BYTES_MAX} bytes`,
   );
 const lineage = z.string().max(LINEAGE_LENGTH_MAX);
-/** The format version of the state. */
-const format = z.int().min(OLDEST_FORMAT).max(NEWEST_FORMAT);
+/** The format version of the state; absent before the feature `recordedFormat`. */
+const format = z.int().min(FORMAT_OF.recordedFormat).max(NEWEST_FORMAT).optional();
 
 /** What a restore or a recovery has prepared for the start of a lineage. */
 export const preparationSchema = z.object({
@@ -48,13 +48,7 @@ export const preparationSchema = z.object({
 });
 
 const changeSchema = z.discriminatedUnion('type', [
-  preparationSchema.extend({
-    type: z.literal('open'),
-    // Format 6 names no version. See `isOlderCommand`.
-    format: format.default(6),
-    token,
-    rules: sequenceRulesSchema,
-  }),
+  preparationSchema.extend({ type: z.literal('open'), format, token, rules: sequenceRulesSchema }),
   z.object({ type: z.literal('setRules'), token, rules: sequenceRulesSchema }),
   z.object({ type: z.literal('close'), token }),
   keyPrefixSchema.extend({

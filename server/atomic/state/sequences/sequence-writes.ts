@@ -1,13 +1,17 @@
 // The writes to the keys that a rule covers.
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
-import { DONE, NOT_FOR_SEQUENCE } from '../../../../common/counters/results.ts';
+import { DONE, NOT_FOR_SEQUENCE, RANGE_EXHAUSTED } from '../../../../common/counters/results.ts';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
-import type { SetResult } from '../../../../common/counters/sequences.ts';
+import {
+  largest,
+  SEQUENCE_SET_MAX,
+  type SetResult,
+} from '../../../../common/counters/sequences.ts';
 import { readInt64 } from '../../../../common/counters/words.ts';
 import type { CounterCursor } from '../values/cursor.ts';
 import { NEVER } from '../table/record.ts';
 import type { Sequence } from './sequence.ts';
-import { matches } from '../values/any-kind.ts';
+import { exchange, matches } from '../values/any-kind.ts';
 import { add } from '../values/counter.ts';
 import { HAS_NUMBER } from '../values/kind.ts';
 
@@ -61,6 +65,32 @@ export const deleteUnderRule: UnderRule = (_row, current, sequence) =>
 
 export const expireUnderRule: UnderRule = (row, current, sequence) =>
   exemptIf(isSequence(current, sequence) ? row.ttlMs === undefined : !HAS_NUMBER[current.kind]);
+
+/** Decides every row before the feature `administeredSequences`, when users could set a sequence. */
+export const beforeAdministration: UnderRule = (row, current, sequence) => {
+  const { type, isRead } = row.layout;
+  if (isRead) return undefined;
+  if (row.ttlMs !== undefined || current.expiresAt !== NEVER) return NOT_FOR_SEQUENCE;
+  if (!HAS_NUMBER[current.kind]) return NOT_FOR_SEQUENCE;
+  if (type === 'exchange' && !row.hasField(EXCHANGE.text)) return setByUser(current, sequence, row);
+  if (type !== 'add' || row.hasField(ADD.saturate)) return NOT_FOR_SEQUENCE;
+  return current.value > sequence.highest ? NOT_FOR_SEQUENCE : issue(current, sequence, row);
+};
+
+/** Executes an exchange if no number was issued from its value on. */
+function setByUser(current: CounterCursor, sequence: Sequence, row: RowReader): number {
+  const next = readInt64(row.bytes, row.offsetOf(EXCHANGE.value));
+  const { state, ceiling } = sequence.image;
+  const lowest = state === 'pending' ? largest(current.value, 1n) : ceiling + 1n;
+  if (next < lowest || next > SEQUENCE_SET_MAX) return NOT_FOR_SEQUENCE;
+  // Other histories may have issued numbers beyond the ceiling of a closed rule.
+  if (state === 'closed') return RANGE_EXHAUSTED;
+  // The new value does not contain the held amounts.
+  if (!row.hasField(EXCHANGE.ifAbsent)) current.holds = 0;
+  const status = exchange(current, row);
+  if (status === DONE) sequence.reach(next);
+  return status;
+}
 
 /** Whether a row that stores 0 finds 0, and sets no TTL. */
 function staysZero(row: RowReader, current: CounterCursor): boolean {

@@ -1,6 +1,7 @@
 // One rule, which covers the keys with a prefix. A grant gives the rule a range of numbers. An add
 // starts from the key's value or the rule's floor, whichever is larger, and may not pass its
 // ceiling. An image is the rule as plain data, as in a snapshot.
+import { supports } from '../../../../common/counters/format.ts';
 import { INT64_MAX } from '../../../../common/counters/operation.ts';
 import {
   ADD_TOO_LARGE,
@@ -95,11 +96,11 @@ export class Sequence {
   }
 
   /** Takes over an existing counter. Returns it without the TTL and the holds that could lower it, if it has any. */
-  adopt(record: Int32Array): Int32Array | undefined {
+  adopt(record: Int32Array, format: number): Int32Array | undefined {
     const at = valueAt(record, 0);
     const value = int64At(record, at);
     if (value > ADOPTED_MAX) return undefined;
-    if (value < TIMESTAMP_MIN) this.reach(value);
+    if (value < TIMESTAMP_MIN || !supports(format, 'administeredSequences')) this.reach(value);
     if (expiryOf(record, 0) === NEVER && recordEnd(record, 0) === at + INT64_WORDS)
       return undefined;
     setHeader(record, keyBitsOf(record, 0), INT64_WORDS);

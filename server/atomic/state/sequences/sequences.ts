@@ -1,4 +1,5 @@
 import { byPrefix, endFor } from '../../../../common/backup/sequence-rules.ts';
+import { supports } from '../../../../common/counters/format.ts';
 import { canonicalKey } from '../../../../common/counters/operation.ts';
 import {
   covers,
@@ -35,8 +36,10 @@ export class Sequences {
   #removed: KeyPrefix[] = [];
   #former = NO_FORMER_RANGES;
   readonly #keyspaces: Keyspaces;
+  readonly #opening: { readonly format: number };
 
-  constructor(keyspaces: Keyspaces) {
+  constructor(keyspaces: Keyspaces, opening: { readonly format: number }) {
+    this.#opening = opening;
     this.#keyspaces = keyspaces;
   }
 
@@ -61,7 +64,10 @@ export class Sequences {
   }
 
   image(): RulesImage {
-    return { rules: this.rules, removed: this.#removed, former: this.#former };
+    const image = { rules: this.rules, removed: this.#removed };
+    return supports(this.#opening.format, 'formerRanges')
+      ? { ...image, former: this.#former }
+      : image;
   }
 
   restore(image: RulesImage): void {
@@ -103,7 +109,7 @@ export class Sequences {
   #close(token: string): void {
     for (const sequence of this.#all) {
       sequence.close(token);
-      sequence.invalidateRequests();
+      if (supports(this.#opening.format, 'continuity')) sequence.invalidateRequests();
     }
   }
 
@@ -119,7 +125,7 @@ export class Sequences {
   }
 
   #remember(ends: FormerRanges['ends']): void {
-    this.#former = withEnds(this.#former, ends);
+    if (supports(this.#opening.format, 'formerRanges')) this.#former = withEnds(this.#former, ends);
   }
 
   /** The state may be older than the leader's rules, and any rule may have issued numbers that it lacks. */
@@ -190,7 +196,7 @@ export class Sequences {
       const { sequences } = keyspace;
       if (sequences.length === 0) continue;
       yield* updateCounters(keyspace, sequences, (record) =>
-        sequenceOf(sequences, record)?.adopt(record),
+        sequenceOf(sequences, record)?.adopt(record, this.#opening.format),
       );
     }
   }

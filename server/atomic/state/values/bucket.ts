@@ -1,7 +1,7 @@
 // The operations on token buckets. A bucket's value is the group time at which it is full, in
 // nanoseconds, and it expires then. Its debt is the time until then.
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
-import { NANOS_PER_MS, Rate } from '../../../../common/counters/rate.ts';
+import { knownTicks, NANOS_PER_MS, Rate } from '../../../../common/counters/rate.ts';
 import {
   DONE,
   MEMORY_FULL,
@@ -58,8 +58,8 @@ function storeDebt(current: CounterCursor, rate: Rate, nextDebtNs: bigint): numb
 
 /** Reports the bucket's debt at a rate in place of the current key's value, and returns it. */
 export function reportDebt(current: CounterCursor, rate: Rate): bigint {
-  const { value, ticks = rate.ticks } = current;
-  const debtNs = value - BigInt(current.timeMs) * NANOS_PER_MS;
+  const ticks = knownTicks(current.ticks) ?? rate.ticks;
+  const debtNs = current.value - BigInt(current.timeMs) * NANOS_PER_MS;
   return (current.value = debtNs > 0n ? rate.converted(debtNs, ticks) : 0n);
 }
 

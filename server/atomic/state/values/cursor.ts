@@ -198,9 +198,10 @@ export class CounterCursor {
     return this.#putWithoutHolds(expiresAt);
   }
 
-  /** As `store` for the current value, with its rate. In format 7, a stored key gets that only if it fits. */
+  /** As `store` for the current value, with its rate. In the formats 6 and 7, a stored key gets that only if it fits. */
   storeBucket(ticks: Ticks, expiresAt: number): boolean {
     const { record, low, high } = this;
+    if (!supports(this.#environment.format, 'storedRates')) return this.store(low, high, expiresAt);
     if (this.storeWithRate(ticks, expiresAt)) return true;
     if (this.isStrict) return false;
     setHeader(record, keyBitsOf(record, 0), INT64_WORDS);

@@ -1,21 +1,25 @@
 // Visits the counters of a table that have given prefixes, for the rare changes that affect many keys.
 import { Buffer } from 'node:buffer';
+import { UNKNOWN_TICKS } from '../../../../common/counters/rate.ts';
 import { DIGIT_NINE } from '../../../../common/counters/operation.ts';
 import { NO_RECORD } from '../table/key-chunk.ts';
 import type { KeyTable } from '../table/key-table.ts';
 import type { KeyVersions } from '../table/key-versions.ts';
 import {
   expiryOf,
+  INT64_WORDS,
   isExpired,
   KEY_AT,
+  keyBitsOf,
   keyText,
   nameLength,
   recordEnd,
+  setHeader,
   setInt64,
   valueAt,
 } from '../table/record.ts';
 import type { Pausable } from '../pausable.ts';
-import { isLock, kindOf, type Kind } from './kind.ts';
+import { isLock, kindOf, RATED_VALUE_WORDS, storedRateOf, type Kind } from './kind.ts';
 
 /** `throttle` would reject a bucket once it has changed. */
 const IS_UPDATED: Readonly<Record<Kind, boolean>> = {
@@ -33,6 +37,9 @@ type Scanned = {
   readonly timeMs: number;
   readonly format: number;
 };
+
+/** Returns the record to store in place of this copy, or undefined to keep the stored one. */
+type Update = (record: Int32Array) => Int32Array | undefined;
 
 /** Tests the keys of records. For a name, it allocates nothing. */
 export class PrefixTest {
@@ -63,10 +70,40 @@ export class PrefixTest {
  * Passes a copy of each live counter that a test matches to `update`, and stores the record that it
  * returns, in all databases. It skips locks, which would never become free after a change.
  */
-export function* updateCounters(
-  { counters: { table, versions }, timeMs, format }: Scanned,
+export function updateCounters(
+  keyspace: Scanned,
   tests: readonly Pick<PrefixTest, 'matches'>[],
-  update: (record: Int32Array) => Int32Array | undefined,
+  update: Update,
+): Pausable {
+  const isSelected = (words: Int32Array, at: number): boolean =>
+    tests.some((test) => test.matches(words, at)) &&
+    IS_UPDATED[kindOf(words, at, keyspace.format)] &&
+    !isLock(words, at);
+  return updateRecords(keyspace, isSelected, update);
+}
+
+/**
+ * Gives `UNKNOWN_TICKS` to each bucket that has no rate, as in format 5. With the feature
+ * `strictKinds`, it would otherwise become a counter, which `throttle` rejects.
+ */
+export function markBuckets(keyspace: Scanned): Pausable {
+  const lacksRate = (words: Int32Array, at: number): boolean =>
+    kindOf(words, at, keyspace.format) === 'bucket' && storedRateOf(words, at) === undefined;
+  return updateRecords(keyspace, lacksRate, (record) => {
+    const value = valueAt(record, 0);
+    const marked = new Int32Array(value + RATED_VALUE_WORDS);
+    marked.set(record);
+    setHeader(marked, keyBitsOf(record, 0), RATED_VALUE_WORDS);
+    setInt64(marked, value + INT64_WORDS, UNKNOWN_TICKS[0]);
+    setInt64(marked, value + 2 * INT64_WORDS, UNKNOWN_TICKS[1]);
+    return marked;
+  });
+}
+
+function* updateRecords(
+  { counters: { table, versions }, timeMs }: Scanned,
+  isSelected: (words: Int32Array, at: number) => boolean,
+  update: Update,
 ): Pausable {
   for (const chunk of table.chunks()) {
     const { words } = chunk;
@@ -74,9 +111,7 @@ export function* updateCounters(
     for (let slot = 0; slot < chunk.slotCount; slot++) {
       const at = chunk.recordAt(slot);
       if (at === NO_RECORD || isExpired(expiryOf(words, at), timeMs)) continue;
-      if (!tests.some((test) => test.matches(words, at)) || !IS_UPDATED[kindOf(words, at, format)])
-        continue;
-      if (!isLock(words, at)) records.push(words.slice(at, recordEnd(words, at)));
+      if (isSelected(words, at)) records.push(words.slice(at, recordEnd(words, at)));
     }
     for (const record of records) {
       const updated = update(record);

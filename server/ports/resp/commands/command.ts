@@ -1,6 +1,6 @@
 import type { ResultReader } from '../../../../common/counters/result-reader.ts';
 import { REJECTIONS } from '../../../../common/counters/status-table.ts';
-import { NEWEST_FORMAT } from '../../../../common/counters/format.ts';
+import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../common/counters/format.ts';
 import type { LockRequest, LockResult } from '../../../../common/counters/locks.ts';
 import type { RowWriter } from '../../../../common/counters/row-writer.ts';
 import type { CounterPage, ListQuery } from '../../../../common/counters/service.ts';
@@ -239,7 +239,8 @@ export const WRITES_KEY = { ...READS_KEY, access: 'write' } as const;
 
 /** Whether the forming batch needs a format version that the group is not known to have. */
 export function needsUpgrade({ rows, server }: CommandContext): boolean {
-  const format = server.format();
+  // A state in a format that is only stored is opened before the first write.
+  const format = Math.max(server.format(), OLDEST_FORMAT);
   return format < NEWEST_FORMAT && formatOfRows(rows) > format;
 }
 

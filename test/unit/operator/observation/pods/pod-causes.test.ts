@@ -94,6 +94,6 @@ it('explains that an image no longer reads the format of the data', () => {
   const down = brokenPod(0, { problem: undefined });
   expect(withImageProblem(down, exited('server', { message }))).toMatchObject({
     hasWrongImage: true,
-    problem: expect.stringMatching(/data is intact.*upgrades\.md.*0\.6\.0/),
+    problem: expect.stringMatching(/data is intact.*compatibility\.md#data-formats/),
   });
 });
