@@ -1,4 +1,4 @@
-/** The cause and the remedy of the error for data in a format that was never released. */
+/** The cause and the remedy of the error for data in a format that no server reads. */
 export const DEVELOPMENT_DATA =
-  'a development build wrote it, and this version cannot read that format; list the counters with ' +
-  'that build, and write them to a new group that starts with empty data directories';
+  'version 0.1.0 wrote it; copy its counters into an empty group with `npm run migrate` ' +
+  '(docs/guides/upgrades.md#data-of-010)';

@@ -151,7 +151,7 @@ export async function readManifest(reader: BackupReader): Promise<BackupManifest
   }
   const parsed = manifestSchema.safeParse(manifest);
   if (parsed.success) return parsed.data;
-  const text = `${location} has no valid format 1 manifest; a newer version may have made it`;
+  const text = `${location} has no valid format 1 manifest; a newer version may have made it (for a backup of 0.1.0, use \`npm run migrate\`)`;
   throw new BackupError('Corrupt', text);
 }
 

@@ -11,7 +11,7 @@ import { run } from '../../scripts/local-kubernetes/command.ts';
 import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
-import { extract } from '../support/releases/commit-build.ts';
+import { extract } from '../../scripts/commit-sources.ts';
 import { LATEST_RELEASE } from '../support/releases/releases.ts';
 import { BareApiServer } from '../cluster/support/bare-api-server.ts';
 import { CLUSTER_CHART, OPERATOR_CHART } from '../cluster/support/helm.ts';

@@ -10,7 +10,7 @@ import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { BareApiServer } from '../cluster/support/bare-api-server.ts';
 import { CLUSTER_CHART } from '../cluster/support/helm.ts';
-import { extract } from '../support/releases/commit-build.ts';
+import { extract } from '../../scripts/commit-sources.ts';
 import { LATEST_RELEASE } from '../support/releases/releases.ts';
 
 const MINUTES = 60_000;

@@ -161,7 +161,7 @@ describe('the identity file', () => {
     ['a string of the wrong type', { group: 7 }, /"group" is missing or invalid/],
     ['no format version', { formatVersion: undefined }, /"formatVersion" is missing or invalid/],
     ['an incomplete prepared reset', { prepared: {} }, /"prepared" is missing or invalid/],
-    ['the format of a development build', { formatVersion: 2 }, /a development build wrote it/],
+    ['a format of 0.1.0', { formatVersion: 2 }, /npm run migrate/],
     ['a newer format', { formatVersion: 4 }, /format version 4, .* cannot read; upgrade it/],
   ])('is rejected if it has %s', async (_, change, message) => {
     await expect(open(planted({ ...IDENTITY, ...change }))).rejects.toThrow(message);

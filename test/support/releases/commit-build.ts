@@ -1,8 +1,14 @@
-import { existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { existsSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { MembershipClient } from '../../../client/admin/index.ts';
 import type { connect } from '../../../client/index.ts';
+import {
+  buildOnce,
+  commitOf,
+  extract,
+  installDependencies,
+} from '../../../scripts/commit-sources.ts';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 
 const ROOT = resolve(import.meta.dirname, '../../..');
@@ -10,14 +16,6 @@ const CACHE = join(ROOT, '.cache/commits');
 const SOURCES = [
   ...['.npmrc', 'package.json', 'package-lock.json', 'tsconfig.json'],
   ...['client', 'common', 'proto', 'scripts', 'server'],
-];
-const INSTALL = [
-  'ci',
-  '--omit=dev',
-  '--workspaces=false',
-  '--ignore-scripts',
-  '--prefer-offline',
-  '--loglevel=error',
 ];
 const BUNDLE = `
   const { bundleProgram } = await import('./scripts/bundle-programs.ts');
@@ -57,7 +55,7 @@ export async function buildCommit(
   await buildOnce(folder, async (cwd) => {
     print?.(`building ${commit}, once ...`);
     await extract(commit, SOURCES, cwd);
-    await run('npm', [...INSTALL, `--prefix=${cwd}`], { cwd });
+    await installDependencies(cwd);
     // Only esbuild comes from this clone, because imports also search the folders above.
     await run(process.execPath, ['--input-type=module', '--eval', BUNDLE], { cwd });
   });
@@ -106,43 +104,4 @@ export async function sourcesOf(revision: string): Promise<string> {
   const folder = join(ROOT, '.cache/sources', commit);
   await buildOnce(folder, (cwd) => extract(commit, [], cwd));
   return folder;
-}
-
-async function commitOf(revision: string): Promise<string> {
-  const args = ['rev-parse', '--short=8', '--verify', '--end-of-options', `${revision}^{commit}`];
-  try {
-    return (await run('git', args, { cwd: ROOT })).trim();
-  } catch (cause) {
-    const remedy = 'use a Git clone with the whole history (git fetch --unshallow)';
-    throw new Error(`cannot find the commit ${revision} to build it; ${remedy}`, { cause });
-  }
-}
-
-/** Writes files of a commit to `cwd`; all of them if `paths` is empty. */
-export async function extract(
-  commit: string,
-  paths: readonly string[],
-  cwd: string,
-): Promise<void> {
-  const archive = join(cwd, 'sources.tar');
-  await run('git', ['archive', `--output=${archive}`, commit, ...paths], { cwd: ROOT });
-  await run('tar', ['-xf', archive], { cwd });
-  rmSync(archive);
-}
-
-/** Unless `folder` exists, lets `build` fill an empty folder and then gives it that name. */
-async function buildOnce(folder: string, build: (cwd: string) => Promise<void>): Promise<void> {
-  if (existsSync(folder)) return;
-  mkdirSync(dirname(folder), { recursive: true });
-  // npm rejects the lock file if its prefix contains a symbolic link.
-  const cwd = realpathSync(mkdtempSync(`${folder}.unfinished-`));
-  try {
-    await build(cwd);
-    renameSync(cwd, folder);
-  } catch (error) {
-    // Another process may have finished first.
-    if (!existsSync(folder)) throw error;
-  } finally {
-    rmSync(cwd, { recursive: true, force: true });
-  }
 }

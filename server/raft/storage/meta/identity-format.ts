@@ -8,7 +8,7 @@ import { sealedJson, unsealedJson } from '../../../../common/files/sealed-json.t
 import { corruptFile } from '../storage-error.ts';
 import type { Identity } from './identity-storage.ts';
 
-/** Development builds wrote versions 1 and 2. */
+/** Release 0.1.0 wrote versions 1 and 2. */
 const FORMAT_VERSION = 3;
 
 const term = z.int().nonnegative().transform(Term);

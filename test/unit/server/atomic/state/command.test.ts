@@ -74,8 +74,8 @@ describe('decodeCommand', () => {
     expect(() => decodeCommand(bytes(text))).toThrow(EntryError);
   });
 
-  it.each([16, 24, 33, 39])('rejects the type %i of a development build', (type) => {
-    expect(() => decodeCommand(Uint8Array.of(type))).toThrow(/a development build wrote it/);
+  it.each([16, 24, 33, 39])('rejects the type %i of 0.1.0', (type) => {
+    expect(() => decodeCommand(Uint8Array.of(type))).toThrow(/npm run migrate/);
   });
 
   it('rejects writes that are truncated or hold an invalid row', () => {
