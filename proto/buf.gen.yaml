@@ -17,5 +17,5 @@ plugins:
       - oneof=unions
       - enumsAsLiterals=true
       - outputJsonMethods=false
-      # TypeScript 7 rejects the declaration of `Exact`; see findings/ts-proto-exact-typescript-7.sh.
+      # TypeScript 7.1.2 rejects the declaration of `Exact` that ts-proto 2.18.0 writes.
       - useExactTypes=false

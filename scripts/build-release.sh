@@ -41,7 +41,7 @@ cp deploy/argocd-health.yaml deploy/crd.yaml deploy/operator.yaml deploy/example
 sed -i -e '1,/^[^#]/{/^#/d}' -e "s|$PLACEHOLDER|$REPOSITORY|g" "$release/operator.yaml"
 
 # `npm sbom --omit=dev` also omits the production dependencies that a development dependency uses
-# (findings/npm-sbom-omit-dev.sh), so remove the development dependencies from a copy instead.
+# (npm 11.19.1), so remove the development dependencies from a copy instead.
 mkdir "$work/atomicraft"
 cp package.json package-lock.json .npmrc "$work/atomicraft"
 (

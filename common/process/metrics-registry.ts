@@ -7,7 +7,7 @@ const OMITTED = [
   'nodejs_active_handles_total',
   'nodejs_active_requests_total',
   'nodejs_active_resources_total',
-  // These names contain their type; see findings/prometheus-client-default-names.sh.
+  // In @prometheus-io/client 0.16.1, these names end in their type, which Prometheus's linter rejects.
   'nodejs_eventloop_utilization_histogram',
   'nodejs_eventloop_utilization_summary',
 ];

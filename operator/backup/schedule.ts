@@ -69,7 +69,7 @@ export type ParsedSchedule =
  * run are rejected. The message of a rejection gives the cause and the remedy.
  *
  * Two errors of CronJob are not reproduced: it adds a run on an unlisted day where daylight saving
- * skips midnight, and misses one where it shifts by half an hour (findings/robfig-cron-dst.sh).
+ * skips midnight, and misses one where it shifts by half an hour (robfig/cron 3.0.1).
  */
 export function parseSchedule(text: string, timeZone: string): ParsedSchedule {
   try {

@@ -3,7 +3,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 const FOLDERS =
-  '{.github,client,common,deploy,docs,examples,findings,helm,operator,proto,scripts,server,test}';
+  '{.github,client,common,deploy,docs,examples,helm,operator,proto,scripts,server,test}';
 const SOURCES = `${FOLDERS}/**/{Dockerfile,*.{go,html,java,js,json,mjs,proto,py,sh,tpl,ts,txt,yaml,yml}}`;
 /** The fixtures of a release name the pages of that release. */
 const EXCLUDED = ['**/dist', '**/node_modules', 'test/fixtures'];

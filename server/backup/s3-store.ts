@@ -277,7 +277,7 @@ type Cursor = Pick<ListObjectsV2Request, 'ContinuationToken' | 'StartAfter'>;
 
 /**
  * Returns how to request the next page. A token of SeaweedFS 4.09 is the last key with its folder
- * repeated, and would skip keys; see findings/seaweedfs-continuation-token.sh.
+ * repeated, and would skip keys.
  */
 function cursorOf(token: string, prefix: string, isListed: (name: string) => boolean): Cursor {
   const repeated = `${prefix}${prefix.split('/').at(-2) ?? ''}/`;

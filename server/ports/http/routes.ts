@@ -17,10 +17,7 @@ export type MonitoringSource = {
   readonly notReady: () => readonly string[];
   /** Returns undefined if the group does not exist. */
   readonly view: (group: string, samplesMax: number) => Promise<ClusterView> | undefined;
-  /**
-   * Returns a group's status in braft's text format ("
-   * " line ends), or undefined if the group does not exist.
-   */
+  /** Returns a group's status in braft's text format, with LF line ends, or undefined if the group does not exist. */
   readonly raftStat: (group: string) => string | undefined;
   readonly metrics: () => Promise<{ readonly contentType: string; readonly body: string }>;
 };

@@ -51,7 +51,7 @@ export class CallBursts {
     // The HTTP/2 library then rejects the other requests by itself, which costs almost nothing.
     session.settings({ maxConcurrentStreams: 0 });
     // After GOAWAY, gRPC clients repeat them on a new connection. For REFUSED_STREAM alone, grpcio
-    // 1.86 does not; see findings/grpcio-no-transparent-retry.sh.
+    // 1.86 does not.
     session.close();
   }
 

@@ -47,7 +47,7 @@ const STATUSES = [
   'changed', // A watched key has changed.
   'aborted', // The step has exceeded a limit. The only reply is the message.
   'needsScripts', // The leader lacks one of the digests.
-  'omitted', // As `done`, without the replies; see `abridged`. It needs `abridgedOutputs`.
+  'omitted', // As `done`, without the replies; see `abridged`.
 ] as const;
 const STATUS_BY_WORD = new Map(STATUSES.map((status) => [status.toLowerCase(), status]));
 
