@@ -119,7 +119,7 @@ func unlockCall(token string) (*call, *Error) {
 	return one, failure
 }
 
-// A lockWait follows docs/reference/locks.md#writing-your-own-client.
+// A lockWait follows docs/guides/locks.md#writing-your-own-client.
 type lockWait struct {
 	client    *Client
 	message   *atomicv1.LockRequest
