@@ -5752,7 +5752,9 @@ type SequenceStatus struct {
 	IsRecorded bool `protobuf:"varint,9,opt,name=is_recorded,json=isRecorded,proto3" json:"is_recorded,omitempty"`
 	// True if the rule is closed and the leader's --sequences lacks it. The rule is removed once it
 	// is open.
-	IsOrphaned    bool `protobuf:"varint,10,opt,name=is_orphaned,json=isOrphaned,proto3" json:"is_orphaned,omitempty"`
+	IsOrphaned bool `protobuf:"varint,10,opt,name=is_orphaned,json=isOrphaned,proto3" json:"is_orphaned,omitempty"`
+	// True if no user of the leader has the rule's keyspace.
+	LacksUser     bool `protobuf:"varint,11,opt,name=lacks_user,json=lacksUser,proto3" json:"lacks_user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5853,6 +5855,13 @@ func (x *SequenceStatus) GetIsRecorded() bool {
 func (x *SequenceStatus) GetIsOrphaned() bool {
 	if x != nil {
 		return x.IsOrphaned
+	}
+	return false
+}
+
+func (x *SequenceStatus) GetLacksUser() bool {
+	if x != nil {
+		return x.LacksUser
 	}
 	return false
 }
@@ -8165,7 +8174,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\fSequenceRule\x12\x1a\n" +
 	"\bkeyspace\x18\x01 \x01(\tR\bkeyspace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x16\n" +
-	"\x04step\x18\x03 \x01(\x04B\x020\x02R\x04step\"\x94\x02\n" +
+	"\x04step\x18\x03 \x01(\x04B\x020\x02R\x04step\"\xb3\x02\n" +
 	"\x0eSequenceStatus\x12\x1a\n" +
 	"\bkeyspace\x18\x01 \x01(\tR\bkeyspace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x16\n" +
@@ -8179,7 +8188,9 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"isRecorded\x12\x1f\n" +
 	"\vis_orphaned\x18\n" +
 	" \x01(\bR\n" +
-	"isOrphaned\",\n" +
+	"isOrphaned\x12\x1d\n" +
+	"\n" +
+	"lacks_user\x18\v \x01(\bR\tlacksUser\",\n" +
 	"\x14ListSequencesRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"P\n" +
 	"\x15ListSequencesResponse\x127\n" +
