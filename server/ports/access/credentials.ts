@@ -31,6 +31,14 @@ export function interpretationsOf(sent: Credentials): readonly [Credentials, ...
   return [{ user, password: sent.password.slice(colon + 1) }, sent];
 }
 
+/**
+ * Returns whether credentials ask for a user other than `default`. A server without users must reject
+ * them, or it would give the callers of all users the same keys.
+ */
+export function namesOtherUser(sent: Credentials): boolean {
+  return interpretationsOf(sent)[0].user !== DEFAULT_USER;
+}
+
 /** Parses `Basic BASE64` (RFC 7617) or `Bearer TOKEN`. Returns undefined for any other header. */
 export function credentialsOfHeader(header: string): Credentials | undefined {
   const [, scheme, value] = AUTHORIZATION.exec(header) ?? [];

@@ -1,4 +1,5 @@
 import type { Clock } from '../../raft/index.ts';
+import { namesOtherUser } from '../access/credentials.ts';
 import type { Identity } from '../access/identity.ts';
 import type { PendingLogin, Users } from '../access/users.ts';
 import { CallReport } from '../calls/call-report.ts';
@@ -75,8 +76,15 @@ export class Login implements LoginState {
   /** Makes a change and passes its reply to `done`, possibly at once. */
   execute({ credentials, reply }: LoginChange, done: (reply: () => Reply) => void): void {
     const tooMany = (): Reply => TOO_MANY_CLIENTS;
-    if (credentials === undefined) {
+    // Without users, any password is right for `default`, as in Valkey.
+    if (credentials === undefined || (!this.hasUsers && !namesOtherUser(credentials))) {
       done(this.reset() ? reply : tooMany);
+      return;
+    }
+    if (!this.hasUsers) {
+      // Commands that are pipelined behind the login must not run in the keyspace `default`.
+      this.#identity = undefined;
+      done(() => error(WRONG_PASSWORD));
       return;
     }
     const named = this.#context.users.namedBy(credentials);

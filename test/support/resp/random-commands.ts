@@ -213,7 +213,8 @@ const scanOptions = upTo(
   words('type', keyword('string hash list set zset stream foo')),
   unknownOption,
 );
-const credentials = words(oneOf('default', 'Default', 'other'), text);
+// Unlike in Valkey, another user's name logs the connection out; see no-users.test.ts.
+const credentials = words(oneOf('default'), text);
 const helloOptions = upTo(2, words('auth', credentials), words('setname', text), unknownOption);
 
 const watch = words('watch', key, upTo(2, key));

@@ -9,7 +9,7 @@ import {
 import { SECRET_METADATA } from '../../../../common/security/secret-file.ts';
 import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
 import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
-import { credentialsOfHeader, type Credentials } from '../../access/credentials.ts';
+import { credentialsOfHeader, namesOtherUser, type Credentials } from '../../access/credentials.ts';
 import { Identity } from '../../access/identity.ts';
 import type { Users } from '../../access/users.ts';
 import { checkRole } from '../../tls/caller-role.ts';
@@ -30,6 +30,9 @@ const MALFORMED_CREDENTIALS =
   '"Bearer USER:PASSWORD"';
 const WRONG_PASSWORD =
   "authentication failed: the user name or the password is wrong; compare them with the user's credentials";
+const NO_USERS =
+  'authentication failed: the credentials name a user, but this server has no users; start it with ' +
+  '--users-file, or connect without a user and password';
 const CLOSING = 'too many wrong credentials were sent on this connection; open a new one';
 
 export type Denial = {
@@ -100,8 +103,12 @@ export class Authorizer {
   /** A password comes first, then an administrator's credentials, then the certificate's user. */
   #identify(connection: Http2Connection, headers: IncomingHttpHeaders): Authorization {
     const { users } = this.#deps;
-    if (users.hasFile && headers.authorization !== undefined) {
-      return this.#byPassword(connection, headers, headers.authorization);
+    if (headers.authorization !== undefined) {
+      if (users.hasFile) return this.#byPassword(connection, headers, headers.authorization);
+      const credentials = credentialsOfHeader(headers.authorization);
+      if (credentials !== undefined && namesOtherUser(credentials)) {
+        return this.#refuseLogin(connection, headers, NO_USERS);
+      }
     }
     if (this.#claimsAdministrator(connection, headers)) {
       if (connection.logins.isExhausted) return this.#closing(CLOSING);

@@ -1,6 +1,6 @@
 // Commands that set up a connection.
 import { DEFAULT_USER } from '../../../../common/security/users-file.ts';
-import type { Credentials } from '../../access/credentials.ts';
+import { namesOtherUser, type Credentials } from '../../access/credentials.ts';
 import { CommandError, LimitError, syntaxError } from '../protocol/errors.ts';
 import {
   OK,
@@ -48,7 +48,7 @@ function hello(request: Request, client: Client): Reply | LoginChange {
   const protocol = request.length === 1 ? client.protocol : protocolOf(request);
   const { credentials, name = client.name } = parseHelloOptions(request);
   const reply = (): Reply => completeHello(client, protocol, name);
-  if (credentials !== undefined) return logIn({ type: 'login', credentials, reply }, client);
+  if (credentials !== undefined) return logIn(credentials, reply, client);
   if (client.login.identity !== undefined) return reply();
   throw new CommandError(
     'NOAUTH HELLO must be called with the client already authenticated; send AUTH first, or ' +
@@ -95,24 +95,28 @@ function parseHelloOptions(request: Request): { credentials?: Credentials; name?
 function auth(request: Request, client: Client): Reply | LoginChange {
   if (request.length > 3) throw syntaxError();
   const [first = '', password] = request.texts(1);
-  if (password === undefined && !client.login.hasUsers) {
+  const credentials = {
+    user: password === undefined ? DEFAULT_USER : first,
+    password: password ?? first,
+  };
+  // ioredis continues after this error, so `USER:PASSWORD` must not get it.
+  if (password === undefined && !client.login.hasUsers && !namesOtherUser(credentials)) {
     throw new CommandError(
       'ERR AUTH <password> called without any password configured for the default user. Are you ' +
         'sure your configuration is correct?',
     );
   }
-  const credentials = {
-    user: password === undefined ? DEFAULT_USER : first,
-    password: password ?? first,
-  };
-  return logIn({ type: 'login', credentials, reply: () => OK }, client);
+  return logIn(credentials, () => OK, client);
 }
 
-/** Without users, any password is right for `default`, as in Valkey. */
-function logIn(change: LoginChange, { login }: Client): Reply | LoginChange {
-  if (login.hasUsers) return change;
-  if (change.credentials?.user === DEFAULT_USER) return change.reply();
-  throw new CommandError(WRONG_PASSWORD);
+/** A login that changes nothing is answered at once, so that a transaction may contain it. */
+function logIn(
+  credentials: Credentials,
+  reply: () => Reply,
+  { login }: Client,
+): Reply | LoginChange {
+  const changesNothing = !login.hasUsers && login.isInitial && !namesOtherUser(credentials);
+  return changesNothing ? reply() : { type: 'login', credentials, reply };
 }
 
 function setName(request: Request, client: Client): Reply {
