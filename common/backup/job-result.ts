@@ -1,6 +1,6 @@
 // What `atomic admin backup`, `restore` and `check_destination` write to `--termination-log`.
 import * as z from 'zod';
-import { keptSchema } from './retention.ts';
+import { keptSchema, packedKeptSchema } from './retention.ts';
 
 /** Why a backup or a restore failed. The operator uses these as the reasons of conditions. */
 export const FAILURE_REASONS = [
@@ -25,7 +25,9 @@ export const FAILURE_REASONS = [
 
 export type FailureReason = (typeof FAILURE_REASONS)[number];
 
-/** Kubernetes truncates a termination message at 4,096 bytes, so a result must be shorter. */
+/** The kubelet divides 12 KiB among the termination messages of a pod. This allows for 8 containers. */
+export const RESULT_BYTES_MAX = 1_499;
+
 export const jobResultSchema = z.discriminatedUnion('ok', [
   z.object({
     ok: z.literal(true),
@@ -40,6 +42,8 @@ export const jobResultSchema = z.discriminatedUnion('ok', [
     oldestKept: z.string().optional(),
     /** With `--keep`: which backups remain. */
     kept: keptSchema.optional(),
+    /** Replaces `kept` in a result that would be too long. */
+    packedKept: packedKeptSchema.optional(),
     /** Another cluster with the same owner name has recently written to the destination. */
     destinationShared: z.literal(true).optional(),
     /** The name of the newest backup in the destination whose writes the group lacks. */

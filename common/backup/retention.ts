@@ -5,6 +5,8 @@ export const HOURLY_MAX = 72;
 export const DAILY_MAX = 180;
 /** More than the hourly and daily backups, and few enough for a termination message. */
 const LISTED_MAX = 256;
+/** IDs are random hex digits, so fewer than 1 in 250 deleted backups resemble one that is listed. */
+const PACKED_ID_LENGTH = 4;
 
 /** Which of a cluster's backups remain. A backup remains if any of the rules selects it. */
 export type Retention = {
@@ -19,7 +21,7 @@ export type Retention = {
 /** The oldest backups that remain in a folder. Retention leaves no gaps among the later ones. */
 export const keptSchema = z.object({
   ids: z.array(z.string().max(255)).max(LISTED_MAX).meta({
-    description: 'The part of each name after the time.',
+    description: 'The part of each name after the time, or its first characters.',
     'x-kubernetes-list-type': 'atomic',
   }),
   until: z.string().max(255).meta({ description: 'Name of the last backup in the list.' }),
@@ -33,9 +35,27 @@ export function keptOf(names: readonly string[]): Kept {
   return { ids: listed.map(idOf), until: listed.at(-1) ?? '' };
 }
 
+/** A `Kept` in a third of the space: `ids` joins the first characters of the IDs. */
+export const packedKeptSchema = z.object({
+  ids: z.string().max(LISTED_MAX * PACKED_ID_LENGTH),
+  until: keptSchema.shape.until,
+});
+
+type PackedKept = z.output<typeof packedKeptSchema>;
+
+export function packKept({ ids, until }: Kept): PackedKept {
+  const starts = ids.map((id) => id.slice(0, PACKED_ID_LENGTH).padEnd(PACKED_ID_LENGTH));
+  return { ids: starts.join(''), until };
+}
+
+export function unpackKept({ ids, until }: PackedKept): Kept {
+  const starts = ids.match(new RegExp(`.{${PACKED_ID_LENGTH}}`, 'g')) ?? [];
+  return { ids: starts.map((start) => start.trimEnd()), until };
+}
+
 /** Returns whether the backup with this name did not exist when the summary was made. */
 export function isMissingFrom({ ids, until }: Kept, name: string): boolean {
-  return name <= until && !ids.includes(idOf(name));
+  return name <= until && !ids.some((id) => idOf(name).startsWith(id));
 }
 
 function idOf(name: string): string {

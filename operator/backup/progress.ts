@@ -1,4 +1,5 @@
 // Derives the next state of a running backup from its Job.
+import { unpackKept } from '../../common/backup/retention.ts';
 import type { JobResult } from '../../common/backup/job-result.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
@@ -94,7 +95,8 @@ function completed(
   }: { readonly job: ObservedJob; readonly result: JobResult & { readonly ok: true } },
   nowMs: number,
 ): Transition {
-  const { sizeBytes, index, counters, oldestKept, kept, destinationShared, warnings } = result;
+  const { sizeBytes, index, counters, oldestKept, destinationShared, warnings } = result;
+  const kept = result.packedKept ? unpackKept(result.packedKept) : result.kept;
   const location = status?.destination && reportedLocation(status.destination, result.location);
   if (location === undefined) {
     const cause = `the Job reported the location ${result.location}`;

@@ -1,8 +1,8 @@
 // Finds the backups that `atomic admin backup --into` stores as DESTINATION/CLUSTER_ID/NAME.
 import { randomBytes } from 'node:crypto';
-import { isPlainName, type BackupManifest } from '../../common/backup/manifest.ts';
+import { isPlainName, MANIFEST_FILE, type BackupManifest } from '../../common/backup/manifest.ts';
 import { messageOf } from '../../common/model/error.ts';
-import { isAccessFailure, reasonOf } from './backup-error.ts';
+import { BackupError, isAccessFailure, reasonOf } from './backup-error.ts';
 import { readManifest } from './backup.ts';
 import type { BackupFolder } from './store.ts';
 
@@ -19,14 +19,20 @@ export type CatalogEntry = {
   | { readonly state: 'complete'; readonly manifest: BackupManifest }
   /** It has no manifest: the attempt is running or was killed. */
   | { readonly state: 'incomplete' }
-  /** Its manifest is corrupt, or of a newer version. */
-  | { readonly state: 'unreadable'; readonly problem: string }
+  /** Its manifest is corrupt or of a newer version, or the storage refuses it with `denial`. */
+  | { readonly state: 'unreadable'; readonly problem: string; readonly denial?: BackupError }
 );
 
 export type CompleteEntry = Extract<CatalogEntry, { state: 'complete' }>;
 
 export function isComplete(entry: CatalogEntry): entry is CompleteEntry {
   return entry.state === 'complete';
+}
+
+/** Returns the storage's refusal if it withholds the last backup among `entries`, which are sorted by time. */
+export function denialOfLast(entries: readonly CatalogEntry[]): BackupError | undefined {
+  const last = entries.findLast(({ state }) => state !== 'incomplete');
+  return last?.state === 'unreadable' ? last.denial : undefined;
 }
 
 /** Returns a unique name, `YYYYMMDDTHHMMSSZ-RANDOM`. */
@@ -74,15 +80,32 @@ async function entriesAmong(
   return entries.sort(byAge);
 }
 
+/** Stores answer 403 or 404 for a missing file, so only the listing tells that a manifest is missing. */
 async function entryOf(parent: BackupFolder, name: string): Promise<CatalogEntry> {
   const place = { name, folder: parent.child(name), parent: parent.location };
+  const read = (): Promise<CatalogEntry> =>
+    readManifest(place.folder).then(
+      (manifest) => ({ ...place, state: 'complete', manifest }),
+      (error: unknown) => ({ ...place, ...unreadable(error) }),
+    );
+  const entry = await read();
+  if (isComplete(entry)) return entry;
   try {
-    return { ...place, state: 'complete', manifest: await readManifest(place.folder) };
+    const { files } = await place.folder.list();
+    if (!files.includes(MANIFEST_FILE)) return { ...place, state: 'incomplete' };
   } catch (error) {
-    if (isAccessFailure(error)) throw error;
-    if (reasonOf(error) === 'NotFound') return { ...place, state: 'incomplete' };
-    return { ...place, state: 'unreadable', problem: messageOf(error) };
+    return { ...place, ...unreadable(error) };
   }
+  // The backup may have been completed since the first read.
+  return read();
+}
+
+/** @throws `cause` if the storage has failed, which says nothing about one backup. */
+function unreadable(cause: unknown) {
+  const state = { state: 'unreadable', problem: messageOf(cause) } as const;
+  if (!isAccessFailure(cause)) return state;
+  if (reasonOf(cause) !== 'AccessDenied') throw cause;
+  return { ...state, denial: new BackupError('AccessDenied', state.problem, { cause }) };
 }
 
 function byAge(a: CatalogEntry, b: CatalogEntry): number {

@@ -13,7 +13,7 @@ import { raiseCounters } from '../atomic/state/raise.ts';
 import { isOfRestore, raisedLineage } from '../data-dir/restored-lineage.ts';
 import { findAncestors, withParent } from './ancestry.ts';
 import { checkedReader, saveBackup } from './backup.ts';
-import { clusterEntries, isComplete, newBackupName } from './catalog.ts';
+import { clusterEntries, denialOfLast, isComplete, newBackupName } from './catalog.ts';
 import { latestAmong, positionOf } from './order.ts';
 import { findBackup, type FoundBackup } from './selection.ts';
 import type { BackupFolder } from './store.ts';
@@ -42,6 +42,8 @@ export type LoadedState = {
 export async function findEarlierAttempt(task: RaiseTask): Promise<FoundBackup | undefined> {
   const folder = task.destination.child(task.clusterId);
   const entries = await clusterEntries(folder);
+  const denial = denialOfLast(entries);
+  if (denial !== undefined) throw denial;
   const own = entries
     .filter(isComplete)
     .filter(({ manifest }) => isOfRestore(manifest.lineage ?? '', task.restoreId));

@@ -37,8 +37,11 @@ export async function applyRetention(
     const entries = await clusterEntries(clusterFolder);
     const { history, others, isDisputed } = partition(name, entries.filter(isComplete));
     remaining = new Set([...history, ...others].map((backup) => backup.name));
-    for (const entry of entries) {
-      if (entry.state === 'unreadable') warnings.push(`retention skips a backup: ${entry.problem}`);
+    const skipped = entries.filter((entry) => entry.state === 'unreadable');
+    const last = skipped.at(-1);
+    if (last !== undefined) {
+      const which = skipped.length === 1 ? 'a backup' : `${skipped.length} backups, such as this`;
+      warnings.push(`retention skips ${which}: ${last.problem}`);
     }
     const other = others.at(-1);
     if (other !== undefined && !isDisputed) {

@@ -41,6 +41,7 @@ const CONNECT_TIMEOUT_MS = 10_000;
 const IDLE_TIMEOUT_MS = 30_000;
 
 const CHECK_CREDENTIALS = 'check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+const CHECK_KEY = 'check that the KMS key exists and is enabled';
 
 type Diagnosis = readonly [reason: FailureReason, remedy: string];
 
@@ -56,6 +57,10 @@ const DIAGNOSES: Readonly<Record<string, Diagnosis>> = {
   ExpiredToken: ['AccessDenied', 'renew the credentials'],
   RequestTimeTooSkewed: ['AccessDenied', 'correct the clock of this machine'],
   AuthorizationHeaderMalformed: ['AccessDenied', 'check the region and the credentials'],
+  InvalidObjectState: ['AccessDenied', 'the object is archived; restore it in S3 first'],
+  'KMS.DisabledException': ['AccessDenied', CHECK_KEY],
+  'KMS.KMSInvalidStateException': ['AccessDenied', CHECK_KEY],
+  'KMS.NotFoundException': ['AccessDenied', CHECK_KEY],
   PermanentRedirect: ['NotFound', 'check the region of the bucket'],
   NoSuchBucket: ['NotFound', 'create the bucket or correct its name'],
   PreconditionFailed: ['TargetNotEmpty', 'the object exists; choose a new or empty prefix'],

@@ -166,15 +166,21 @@ async function onlyBackup(
   );
 }
 
-/** Returns the problem of an unreadable manifest that may be that of the newest backup, if any. */
+/**
+ * Returns the problem of a corrupt manifest that may be that of the newest backup, if any.
+ *
+ * @throws BackupError AccessDenied if the storage withholds such a manifest.
+ */
 function unreadableNewest(
   entries: readonly CatalogEntry[],
   newest: CompleteEntry | undefined,
 ): string | undefined {
   const backups = entries.filter(isComplete);
-  return entries
+  const found = entries
     .filter((entry) => entry.state === 'unreadable')
-    .findLast((entry) => !isSuperseded(entry, newest, backups))?.problem;
+    .findLast((entry) => !isSuperseded(entry, newest, backups));
+  if (found?.denial !== undefined) throw found.denial;
+  return found?.problem;
 }
 
 /**

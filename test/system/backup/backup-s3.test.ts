@@ -436,6 +436,58 @@ describe('a destination in S3', () => {
   });
 });
 
+describe('a destination that withholds manifests', () => {
+  /** Opens a destination whose store answers 403 for the manifests of the given backups. */
+  async function withholding(path: string, codes: Record<string, string>): Promise<BackupFolder> {
+    const endpoint = await proxy(
+      () => false,
+      undefined,
+      ({ method, url = '' }) => {
+        const code = codes[/([^/]+)\/manifest\.json/.exec(url)?.[1] ?? ''];
+        if (method !== 'GET' || code === undefined) return undefined;
+        return [403, `<Error><Code>${code}</Code><Message>refused</Message></Error>`];
+      },
+    );
+    return open(path, { endpoint });
+  }
+
+  it('restores and applies retention despite archived and interrupted backups', async () => {
+    const cluster = await open('archived/a');
+    const archived = await saveSample(cluster, '2026-03-01');
+    const killed = await saveLeftover(cluster, '2026-03-02');
+    await saveSample(cluster, '2026-03-03');
+    const name = await saveSample(cluster, '2026-03-09');
+    const running = await saveLeftover(cluster, '2026-03-10');
+    const destination = await withholding('archived', {
+      [archived]: 'InvalidObjectState',
+      [killed]: 'AccessDenied',
+      [running]: 'AccessDenied',
+    });
+    expect((await findBackup(destination)).folder.location).toContain(name);
+    const { warnings } = await applyRetention(destination.child('a'), { name, count: 1 });
+    expect(warnings).toEqual([expect.stringContaining('the object is archived')]);
+    const folders = (await keysIn('archived/a')).map((key) => key.split('/')[0]);
+    expect([...new Set(folders)]).toEqual([archived, name, running]);
+  });
+
+  it('never takes an older backup instead of a listed one', async () => {
+    const cluster = await open('withheld/a');
+    await saveSample(cluster, '2026-03-01');
+    const newest = await saveSample(cluster, '2026-03-02');
+    const codes: Record<string, string> = {};
+    const destination = await withholding('withheld', codes);
+    for (const [code, reason] of [
+      ['InvalidObjectState', 'AccessDenied'],
+      ['AccessDenied', 'AccessDenied'],
+      ['NoSuchKey', 'Corrupt'],
+    ] as const) {
+      codes[newest] = code;
+      const message = expect.stringContaining(newest);
+      await expect(findBackup(destination)).rejects.toMatchObject({ reason, message });
+    }
+  });
+});
+
 describe('the commands', () => {
   function newCluster(clusterId: string, ...more: string[]): ClusterProcess {
     const flags = [`--cluster_id=${clusterId}`, ...more];

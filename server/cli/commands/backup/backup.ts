@@ -10,6 +10,7 @@ import { findAncestors } from '../../../backup/ancestry.ts';
 import { saveBackup, sizeOf, warningsOf, validateContent } from '../../../backup/backup.ts';
 import {
   isComplete,
+  denialOfLast,
   listEntries,
   newBackupName,
   type CompleteEntry,
@@ -244,12 +245,17 @@ async function saveInto(destination: BackupFolder, run: BackupRun): Promise<Save
 
 /** A backup without the comparison is better than none, unless it has to record a choice. */
 async function earlierBackups(destination: BackupFolder, flags: HistoryFlags): Promise<Earlier> {
+  let backups: Earlier['backups'] = [];
   try {
-    return { backups: (await listEntries(destination)).filter(isComplete), warnings: [] };
+    const entries = await listEntries(destination);
+    backups = entries.filter(isComplete);
+    const denial = denialOfLast(entries);
+    if (denial !== undefined) throw denial;
+    return { backups, warnings: [] };
   } catch (error) {
     if ((flags.chooseLineage ?? flags.abandon) !== undefined) throw error;
     const warning = `cannot compare the backup with the earlier ones: ${messageOf(error)}`;
-    return { backups: [], warnings: [warning] };
+    return { backups, warnings: [warning] };
   }
 }
 

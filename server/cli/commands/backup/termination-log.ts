@@ -1,16 +1,16 @@
 import { writeFile } from 'node:fs/promises';
 import { Option } from 'commander';
-import type { JobResult } from '../../../../common/backup/job-result.ts';
+import { RESULT_BYTES_MAX, type JobResult } from '../../../../common/backup/job-result.ts';
 import type { BackupManifest } from '../../../../common/backup/manifest.ts';
-import type { Kept } from '../../../../common/backup/retention.ts';
+import { packKept, type Kept } from '../../../../common/backup/retention.ts';
 import { messageOf } from '../../../../common/model/error.ts';
 import { shortened } from '../../../../common/text/shortened.ts';
 import { DestinationInUseError, reasonOf } from '../../../backup/backup-error.ts';
 import { sizeOf } from '../../../backup/backup.ts';
 import type { TakenRanges } from '../../../backup/ranges/take-ranges.ts';
 
-/** Kubernetes truncates a longer termination message, which would no longer be JSON. */
-const RESULT_BYTES_MAX = 4_095;
+/** Shorter messages no longer tell the cause and the remedy. */
+const MESSAGE_LENGTH_MIN = 150;
 const WARNINGS_MAX = 5;
 
 /** A backup that was saved or restored. */
@@ -88,14 +88,37 @@ function successOf(outcome: Outcome): JobResult {
   };
 }
 
-/** Shortens the messages until the JSON fits. */
+/** Returns the fullest form that fits. Kubernetes would truncate a longer one, which is then no JSON. */
 function resultText(result: JobResult): string {
-  for (let length = RESULT_BYTES_MAX; ; length = Math.floor(0.8 * length)) {
-    const text = JSON.stringify(
-      result.ok
-        ? { ...result, warnings: result.warnings.map((warning) => shortened(warning, length)) }
-        : { ...result, message: shortened(result.message, length) },
-    );
-    if (Buffer.byteLength(text) <= RESULT_BYTES_MAX || length === 0) return text;
+  let text = '';
+  for (const form of formsOf(result)) {
+    text = JSON.stringify(form);
+    if (Buffer.byteLength(text) <= RESULT_BYTES_MAX) break;
+  }
+  return text;
+}
+
+/** Yields a result in ever shorter forms. The command's output has the whole messages. */
+function* formsOf(result: JobResult): Generator<JobResult> {
+  if (!result.ok) {
+    for (const length of lengths()) yield { ...result, message: shortened(result.message, length) };
+    yield { ...result, message: shortened(result.message, MESSAGE_LENGTH_MIN), newest: undefined };
+    return;
+  }
+  yield result;
+  const { kept, ...rest } = result;
+  const packed = { ...rest, packedKept: kept && packKept(kept) };
+  const cut = (length: number) => result.warnings.map((warning) => shortened(warning, length));
+  for (const length of lengths()) yield { ...packed, warnings: cut(length) };
+  const brief = cut(MESSAGE_LENGTH_MIN);
+  for (let count = brief.length; count > 0; count--) {
+    yield { ...packed, warnings: brief.slice(0, count) };
+  }
+  yield { ...rest, warnings: brief.slice(0, 1) };
+}
+
+function* lengths(): Generator<number> {
+  for (let length = RESULT_BYTES_MAX; length >= MESSAGE_LENGTH_MIN; length *= 0.9) {
+    yield Math.floor(length);
   }
 }

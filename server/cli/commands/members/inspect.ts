@@ -12,7 +12,8 @@ type InspectFlags = {
 
 /** Maximum size of a container's termination message in Kubernetes. */
 const TERMINATION_BYTES_MAX = 4_096;
-const CORRUPTION_LENGTH_MAX = 512;
+/** Leaves room for the rest of a report in a pod with sidecars, which share the space. */
+const CORRUPTION_LENGTH_MAX = 256;
 
 /** Creates `atomic admin inspect`, which summarizes a data directory offline. */
 export function inspectCommand(terminal: Terminal, inspect = inspectDataPath): Command {
