@@ -19,8 +19,8 @@ export type CallsView = {
   readonly total: RecentCalls;
   /** The same for each keyspace that had calls or lock waiters. */
   readonly keyspaces: readonly (RecentCalls & { readonly name: string })[];
-  /** The rates of one second ago, two seconds ago, and so on. */
-  readonly history: readonly CallRates[];
+  /** The rates of one second ago, two seconds ago, and so on. A `partial` one lacks a member's calls. */
+  readonly history: readonly (CallRates & { readonly partial: boolean })[];
   /** The members whose callers are missing from the sums. */
   readonly uncounted: readonly { readonly peer: string; readonly reason: string }[];
 };
@@ -48,9 +48,10 @@ export function callsView(members: readonly Member[]): CallsView {
   return {
     total,
     keyspaces: Array.from(byKeyspace, ([name, own]) => ({ name, ...recentCalls(own) })),
-    history: Array.from({ length: Math.min(seconds, HISTORY_SECONDS_MAX) }, (_, index) =>
-      ratesOf(logs.flatMap((samples) => partAt(samples, (index + 1) * 1_000) ?? [])),
-    ),
+    history: Array.from({ length: Math.min(seconds, HISTORY_SECONDS_MAX) }, (_, index) => {
+      const known = logs.flatMap((samples) => partAt(samples, (index + 1) * 1_000) ?? []);
+      return { ...ratesOf(known), partial: known.length < members.length };
+    }),
     uncounted: members.flatMap(({ peer, activity }) => {
       if (activity === undefined) return { peer, reason: 'no response' };
       const isOlder = activity.samples.some(({ calls }) => calls === undefined);

@@ -38,7 +38,7 @@ export function clusterView(facts: ClusterFacts): ClusterView {
     group: facts.group,
     groups: facts.groups,
     server: facts.server,
-    health: healthOf({ leader, term, members: judged }),
+    health: healthOf({ group: facts.group, leader, term, members: judged }),
     calls: callsView(members),
     leader,
     term,

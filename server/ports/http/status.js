@@ -4,6 +4,8 @@ const WINDOW_SECONDS = 300;
 const POLL_MS = 1000;
 const EVENTS_MAX = 12;
 const SILENT_MS = 3000;
+const TIMEOUT_MS = 5000;
+const RECENT_SECONDS = 5;
 const OUTCOMES = ['reads', 'writes', 'denials', 'errors'];
 const NO_CALLS = { reads: 0, writes: 0, denials: 0, errors: 0, errorKinds: [], lockWaiters: 0 };
 const NO_DATA = { keys: 0, reservations: 0, usedBytes: 0 };
@@ -11,24 +13,34 @@ const element = (id) => document.getElementById(id);
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
 
-// Maps Unix time in seconds to the measurements of that second.
+// Maps Unix time in seconds to the measurements of that second, or to null for a gap.
 const seconds = new Map();
 const charts = {};
 let group = new URLSearchParams(location.search).get('group') ?? '';
-let loaded = false;
+// The time of the last view of this group, in Unix milliseconds; 0 before the first.
+let answeredAt = 0;
 let before;
 
 // ---- what to show -------------------------------------------------------------------
 
+// A member takes its statistics with it when it stops. Sums without them are drawn only as they
+// happen, because that member may have served most of the earlier calls.
 function remember({ calls }) {
   const now = Math.round(Date.now() / 1000);
-  calls.history.forEach((rates, index) => seconds.set(now - index - 1, rates));
+  const isLive = Date.now() - answeredAt < POLL_MS + TIMEOUT_MS;
+  calls.history.forEach((rates, index) => {
+    const at = now - index - 1;
+    if (!rates.partial) seconds.set(at, rates);
+    else if (!seconds.has(at))
+      seconds.set(at, isLive && at >= answeredAt / 1000 - 1 ? rates : null);
+  });
   for (const at of seconds.keys()) if (at < now - WINDOW_SECONDS) seconds.delete(at);
 }
 
 function series() {
-  const times = [...seconds.keys()].sort((a, b) => a - b);
-  const of = (name) => times.map((at) => seconds.get(at)[name] ?? null);
+  const first = Math.round(Date.now() / 1000) - WINDOW_SECONDS;
+  const times = Array.from({ length: WINDOW_SECONDS }, (_, index) => first + index);
+  const of = (name) => times.map((at) => seconds.get(at)?.[name] ?? null);
   return {
     throughput: [times, ...OUTCOMES.map(of)],
     latency: [times, of('p50Ms'), of('p99Ms')],
@@ -257,12 +269,13 @@ function drawProblems(view) {
 
 function noteEvents(view) {
   const roles = Object.fromEntries(view.members.map((member) => [member.peer, badgeOf(member)[1]]));
-  const now = { leader: view.leader, term: view.term, roles };
+  const leader = roles[view.leader] === 'Unreachable' ? null : view.leader;
+  const now = { leader, term: view.term, roles };
   if (before !== undefined) {
     if (now.leader !== before.leader) {
       note(
         now.leader === null
-          ? 'The group has no leader'
+          ? 'No leader responds'
           : `${shortPeerIds(now.leader)} leads term ${now.term}`,
       );
     }
@@ -277,7 +290,11 @@ function noteEvents(view) {
       if (roles[peer] === undefined) note(`${shortPeerIds(peer)} is no longer a member`);
     }
   } else
-    note(now.leader === null ? 'No leader' : `${shortPeerIds(now.leader)} leads term ${now.term}`);
+    note(
+      now.leader === null
+        ? 'No leader responds'
+        : `${shortPeerIds(now.leader)} leads term ${now.term}`,
+    );
   before = now;
 }
 
@@ -369,13 +386,37 @@ function makeChart(id, lines, format, colour) {
   charts[id] = { plot, note };
 }
 
-function draw(view) {
-  const { level, title, text } = view.health;
+function drawHealth({ level, title, text }, name) {
   element('health').dataset.level = level;
   setText('health-title', title);
   setText('health-text', text);
+  document.title = [title, name, 'Atomicraft'].filter(Boolean).join(' · ');
+}
+
+// Removes what describes the present, and marks the rest as old.
+function drawStale(title, advice) {
+  const time = new Date(answeredAt).toLocaleString('en-GB');
+  const age = answeredAt === 0 ? '' : ` The data below is stale: the last answer was at ${time}.`;
+  drawHealth({ level: 'bad', title, text: advice + age }, group);
+  document.body.classList.add('stale');
+  for (const id of [...OUTCOMES, 'tail', 'budget']) {
+    figure(id, '–');
+    element(id).classList.remove('occurring');
+  }
+  for (const row of element('members').rows) {
+    row.cells[1].firstChild.className = 'badge';
+    cell(row, 1, 'Unknown');
+  }
+  element('keyspaces').closest('section').hidden = true;
+  element('uncounted').hidden = true;
+  setText('footer', '');
+  drawCharts();
+}
+
+function draw(view) {
+  document.body.classList.remove('stale');
+  drawHealth(view.health, view.group);
   setText('where', `group ${view.group}, seen from ${shortPeerIds(view.server.peer)}`);
-  document.title = `${title} · ${view.group} · Atomicraft`;
   const changing = view.changing ? ', being changed' : '';
   setText(
     'configuration',
@@ -408,37 +449,44 @@ function drawGroups(view) {
 // ---- polling ------------------------------------------------------------------------
 
 async function poll() {
-  const samples = loaded ? 5 : WINDOW_SECONDS;
+  const asked = group;
+  const missed = Math.max(0, Math.floor((Date.now() - answeredAt) / 1000));
+  const samples = Math.min(WINDOW_SECONDS, missed + RECENT_SECONDS);
   const query = new URLSearchParams({ samples, ...(group === '' ? {} : { group }) });
   try {
-    const response = await fetch(`/status.json?${query}`, { signal: AbortSignal.timeout(5000) });
-    if (!response.ok) throw new Error(`status ${response.status}`);
-    const view = await response.json();
-    loaded = true;
-    remember(view);
-    draw(view);
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const response = await fetch(`/status.json?${query}`, { signal });
+    const body = await response.text();
+    if (asked !== group) return;
+    if (response.ok) {
+      const view = JSON.parse(body);
+      remember(view);
+      answeredAt = Date.now();
+      draw(view);
+    } else if (response.status === 404) {
+      const advice = `This server has no group "${group}". Correct or remove ?group= in the address.`;
+      drawStale('No such group', advice);
+    } else drawStale('No status', `The server answered ${response.status}: ${body.trim()}.`);
   } catch {
-    loaded = false;
-    element('health').dataset.level = 'bad';
-    setText('health-title', 'This server is not responding');
-    setText('health-text', 'Retrying every second. The other members also serve this page.');
+    const advice = 'Retrying every second. The other members also serve this page.';
+    drawStale('This server is not responding', advice);
   }
 }
 
+// A hidden page polls too, because its tab shows the health.
 async function run() {
   for (;;) {
-    // A hidden page misses samples, so it loads the whole window again.
-    if (document.hidden) loaded = false;
-    else await poll();
+    await poll();
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }
 
+document.addEventListener('freeze', () => drawStale('Paused', 'The browser has paused this page.'));
 element('group').addEventListener('change', (event) => {
   group = event.target.value;
   history.replaceState(null, '', `?group=${encodeURIComponent(group)}`);
   seconds.clear();
-  loaded = false;
+  answeredAt = 0;
   before = undefined;
   void poll();
 });

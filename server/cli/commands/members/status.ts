@@ -44,7 +44,7 @@ export function statusCommand(terminal: Terminal): Command {
     const leading = leaderOf(rows);
     const leader = leading?.peerId;
     const severalGroups = leading && severalGroupsIn(rows, leading);
-    const health = severalGroups ?? healthOfRows(rows, leading);
+    const health = severalGroups ?? healthOfRows(group, rows, leading);
     const summary = `${health.title}: ${health.text}`;
     if (json === true)
       terminal.print(jsonOf({ group, leader: leader ?? null, health, members: rows }));
@@ -97,7 +97,11 @@ function severalGroupsIn(rows: readonly Row[], leader: MemberStatus): Health | u
   };
 }
 
-function healthOfRows(rows: readonly Row[], leader: MemberStatus | undefined): Health {
+function healthOfRows(
+  group: string,
+  rows: readonly Row[],
+  leader: MemberStatus | undefined,
+): Health {
   const statuses = rows.flatMap(({ status }) => status ?? []);
   if (
     statuses.length === 0 ||
@@ -112,7 +116,7 @@ function healthOfRows(rows: readonly Row[], leader: MemberStatus | undefined): H
   const members = rows
     .map((row) => ({ ...row, isVoter: voting.has(row.peer) }))
     .filter(({ peer, status, isVoter }) => status !== undefined || isVoter || others.has(peer));
-  return healthOf({ leader: leader?.peerId ?? null, term: leader?.term ?? 0, members });
+  return healthOf({ group, leader: leader?.peerId ?? null, term: leader?.term ?? 0, members });
 }
 
 /**
