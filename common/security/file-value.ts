@@ -57,10 +57,10 @@ export class FileValue<Value> {
   }
 }
 
-/** Reads a text file. @throws Error with a short cause that omits the path. */
-export function textOf(path: string): string {
+/** Reads a file. @throws Error with a short cause that omits the path. */
+export function bytesOf(path: string): Buffer {
   try {
-    return readFileSync(path, 'utf8');
+    return readFileSync(path);
   } catch (cause) {
     throw new Error(
       systemErrorCode(cause) === 'ENOENT' ? 'it does not exist' : 'it cannot be read',

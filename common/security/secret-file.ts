@@ -1,6 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { decodeText, filledLines } from '../files/decode-text.ts';
 import { RaftError, messageOf } from '../model/error.ts';
-import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
+import { bytesOf, FileValue, type FileValueOptions } from './file-value.ts';
 
 /** Metadata key in which a caller of raft.v1 sends the cluster's shared secret. */
 export const SECRET_METADATA = 'atomic-auth';
@@ -49,11 +50,11 @@ function readSecrets(path: string): readonly string[] {
   };
   let text: string;
   try {
-    text = textOf(path);
+    text = decodeText(bytesOf(path));
   } catch (error) {
     throw unusable(messageOf(error), error);
   }
-  const lines = text.split(/\r?\n/).filter((line) => line.trim() !== '');
+  const lines = filledLines(text);
   if (lines.length === 0) throw unusable('it is empty');
   if (lines.length > SECRETS_MAX) throw unusable(`it has more than ${SECRETS_MAX} lines`);
   const secrets = lines.map((line) => line.trim());

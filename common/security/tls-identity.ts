@@ -8,10 +8,11 @@ import {
 } from 'node:tls';
 import { RaftError, messageOf } from '../model/error.ts';
 import { expiryMs, issuersOf, type CertificateChain } from './certificate-expiry.ts';
-import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
+import { bytesOf, FileValue, type FileValueOptions } from './file-value.ts';
 import { namesIn, type NameRule } from './name-rule.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const PEM_REMEDY = 'save it as PEM in UTF-8, not in UTF-16 or DER';
 
 /**
  * The weakest protocol and keys that a connection may use. From Node 24, OpenSSL's security level is 2
@@ -97,16 +98,27 @@ export function trustFromFile(
 ): FileValue<Pick<TlsIdentity, 'dialing'>> {
   const paths = caFile === undefined ? [] : [caFile];
   const read = () => {
-    const trusted = caFile === undefined ? {} : { ca: authoritiesIn(caFile) };
+    const trusted = caFile === undefined ? {} : { ca: certificatesFromFile(caFile) };
     return { dialing: createSecureContext({ ...trusted, ...TLS_MINIMUMS }) };
   };
   return new FileValue(paths, read, options);
 }
 
-function authoritiesIn(path: string): string {
+/** Returns the certificates in a file as PEM. @throws RaftError EINVAL that names it and the cause. */
+export function certificatesFromFile(path: string): string {
+  return pemOf(certificatesIn(path, pemIn(path)));
+}
+
+/** Returns the private key in a file as PEM. @throws as `certificatesFromFile`. */
+export function keyFromFile(path: string): string {
   const pem = pemIn(path);
-  certificatesIn(path, pem);
+  privateKey(path, pem);
   return pem;
+}
+
+/** In files that were joined, OpenSSL would overlook a certificate that does not start its line. */
+function pemOf(certificates: readonly X509Certificate[]): string {
+  return certificates.map((certificate) => certificate.toString()).join('');
 }
 
 /**
@@ -122,7 +134,8 @@ export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): Tls
   }
   const issuers = issuersOf(certificate, trusted, intermediates);
   const root = issuers.at(-1) ?? certificate;
-  const shared = { cert, key, ca, ...TLS_MINIMUMS };
+  const chain = pemOf([certificate, ...intermediates]);
+  const shared = { cert: chain, key, ca: pemOf(trusted), ...TLS_MINIMUMS };
   try {
     return {
       certificate,
@@ -171,9 +184,10 @@ export function validateCertificate(
   );
 }
 
+/** PEM is ASCII, and the comments around it may have any encoding. */
 function pemIn(path: string): string {
   try {
-    return textOf(path);
+    return bytesOf(path).toString();
   } catch (error) {
     throw unusable(path, messageOf(error));
   }
@@ -197,7 +211,7 @@ function certificatesIn(
     // OpenSSL's error message is not helpful here.
     throw unusable(path, 'it contains a corrupt certificate');
   }
-  throw unusable(path, 'it contains no certificate in PEM format');
+  throw unusable(path, `it contains no certificate in PEM format; ${PEM_REMEDY}`);
 }
 
 function privateKey(path: string, pem: string): ReturnType<typeof createPrivateKey> {
@@ -206,7 +220,7 @@ function privateKey(path: string, pem: string): ReturnType<typeof createPrivateK
   } catch {
     throw unusable(
       path,
-      'it contains no private key in PEM format, or the key requires a password',
+      `it contains no private key in PEM format, or the key requires a password; ${PEM_REMEDY}`,
     );
   }
 }

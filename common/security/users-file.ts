@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import * as z from 'zod';
 // Using `z.core` would put all of zod, with every locale, into the bundles.
 import { toDotPath } from 'zod/v4/core';
+import { checkUniqueKeys } from '../files/parse-json.ts';
 import { RaftError } from '../model/error.ts';
 import { checkKeyspaceName } from '../model/keyspace.ts';
 import { printableLine } from '../text/printable.ts';
@@ -95,8 +96,8 @@ export function parseUsersFile(text: string): UsersFile {
     throw new RaftError('EINVAL', printableLine(fault, 300));
   }
   const { users } = parsed.data;
-  const fault = checkUniqueNames(users) ?? checkLimitConflicts(users);
-  if (fault !== undefined) throw new RaftError('EINVAL', fault);
+  const fault = checkUniqueKeys(text) ?? checkUniqueNames(users) ?? checkLimitConflicts(users);
+  if (fault !== undefined) throw new RaftError('EINVAL', printableLine(fault, 300));
   return parsed.data;
 }
 

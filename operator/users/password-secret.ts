@@ -34,6 +34,6 @@ export function suppliedPasswords(
 const MISSING_KEY = 'it does not exist; add it, or correct passwordKeys';
 
 function faultOf(bytes: Buffer): string | undefined {
-  if (isUtf8(bytes) && !/\p{Cc}/u.test(bytes.toString())) return checkPassword(bytes);
-  return 'it has a line break, a control character or binary data; store only the password as text';
+  if (isUtf8(bytes) && !/^\uFEFF|\p{Cc}/u.test(bytes.toString())) return checkPassword(bytes);
+  return 'it has a line break, a byte-order mark, a control character or binary data; store only the password, as UTF-8 text';
 }

@@ -1,6 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { Command, CommanderError } from 'commander';
+import { checkExpanded } from '../../common/files/unexpanded-path.ts';
 import { packageVersion } from '../../common/process/version.ts';
 import { adminCommand } from './commands/admin.ts';
 import { argumentsOf } from './commands/arguments.ts';
@@ -61,7 +62,10 @@ export function programOf(terminal: Terminal, argv: readonly string[]): Command 
     .description('Read, write and benchmark replicated counters, and administer their servers.')
     .version(packageVersion(), '-V, --version', 'Print the version and exit.')
     .addHelpText('afterAll', EXIT_CODES_HELP)
-    .addHelpText('afterAll', 'In the name of a flag, an underscore may replace a hyphen.');
+    .addHelpText('afterAll', 'In the name of a flag, an underscore may replace a hyphen.')
+    .hook('preAction', (_program, command) => {
+      checkPaths(command);
+    });
   const commands = [
     ...dataCommands(terminal),
     ...reservationCommands(terminal),
@@ -78,6 +82,15 @@ export function programOf(terminal: Terminal, argv: readonly string[]): Command 
     completionCommand(terminal),
   ];
   return throwOnError(addGroupedCommands(program, commands, ATOMIC_HELP));
+}
+
+/** @throws ExitError if a flag would read or create a folder named `~`. */
+function checkPaths(command: Command): void {
+  for (const option of command.options) {
+    if (!/<(file|folder|location)>/.test(option.flags)) continue;
+    const fault = checkExpanded(String(command.getOptionValue(option.attributeName())));
+    if (fault !== undefined) throw new ExitError(`--${option.name()}: ${fault}`, EXIT.badInput);
+  }
 }
 
 /** Makes commander throw instead of exiting, so that `runCommandLine` prints each error once. */

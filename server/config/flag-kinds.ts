@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { checkExpanded } from '../../common/files/unexpanded-path.ts';
 
 /** Metadata of a flag, used by --help and by the command-line parser. */
 export type FlagMeta = {
@@ -75,10 +76,13 @@ export function text(
   help: string,
 ) {
   const { fallback, placeholder, check } = options;
+  const checkPath = placeholder === 'file' || placeholder === 'folder' ? checkExpanded : undefined;
   const schema = z
     .string()
     .superRefine((value, context) => {
-      const wrong = value.includes('\0') ? 'must not contain NUL' : check?.(value);
+      const wrong = value.includes('\0')
+        ? 'must not contain NUL'
+        : (checkPath?.(value) ?? check?.(value));
       if (wrong !== undefined) context.addIssue(wrong);
     })
     .prefault(fallback);

@@ -1,5 +1,6 @@
+import { decodeText } from '../../common/files/decode-text.ts';
 import { RaftError, messageOf } from '../../common/model/error.ts';
-import { FileValue, textOf } from '../../common/security/file-value.ts';
+import { bytesOf, FileValue } from '../../common/security/file-value.ts';
 import {
   checkLimitSum,
   keyspaceLimitsOf,
@@ -75,7 +76,7 @@ function openFile(path: string, budgetBytes: number, logger: Logger): FileValue<
 
 function readUsers(path: string): LoadedUsers {
   try {
-    const text = textOf(path);
+    const text = decodeText(bytesOf(path));
     return { file: parseUsersFile(text), revision: usersRevisionOf(text) };
   } catch (cause) {
     throw new RaftError('EINVAL', `cannot use ${path}: ${messageOf(cause)}`, { cause });

@@ -1,8 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { env } from 'node:process';
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
 import { messageOf } from '../../../common/model/error.ts';
+import { certificatesFromFile, keyFromFile } from '../../../common/security/tls-identity.ts';
 import { EXIT, ExitError } from '../exit-code.ts';
 
 export type Address = { readonly host: string; readonly port: number };
@@ -66,10 +66,10 @@ function redisUrlOf(text: string): URL {
 function tlsOf(host: string, folder?: string, caFile?: string): ConnectionOptions {
   const ca = caFile ?? (folder === undefined ? undefined : join(folder, 'ca.crt'));
   return {
-    ...(ca !== undefined && { ca: readFileSync(ca) }),
+    ...(ca !== undefined && { ca: certificatesFromFile(ca) }),
     ...(folder !== undefined && {
-      cert: readFileSync(join(folder, 'tls.crt')),
-      key: readFileSync(join(folder, 'tls.key')),
+      cert: certificatesFromFile(join(folder, 'tls.crt')),
+      key: keyFromFile(join(folder, 'tls.key')),
     }),
     // The nodes of a cluster often announce IP addresses, and share a certificate for the URL's host.
     checkServerIdentity: (node, certificate) =>

@@ -234,6 +234,14 @@ describe('the command line', () => {
     expect(await verifyPassword(PASSWORD, user?.passwordHashes[0] ?? '')).toBe(true);
   });
 
+  it.each([`\uFEFF${PASSWORD}\r\n`, `${PASSWORD}\r`, `${PASSWORD}\n\n`])(
+    'hashes only the password in %j',
+    async (input) => {
+      const { stdout } = await atomic({}, ['admin', 'hash_password'], input);
+      expect(await verifyPassword(PASSWORD, stdout.trim())).toBe(true);
+    },
+  );
+
   it.each([
     ['has 0 bytes', '\n'],
     ['several lines', 'hunter2\nhunter2\n'],

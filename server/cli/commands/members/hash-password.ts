@@ -1,6 +1,8 @@
 import process from 'node:process';
 import { createInterface } from 'node:readline';
 import { Command, Option } from 'commander';
+import { decodeText, filledLines } from '../../../../common/files/decode-text.ts';
+import { messageOf } from '../../../../common/model/error.ts';
 import {
   PASSWORD_BYTES_MAX,
   checkPassword,
@@ -13,7 +15,8 @@ import { keyspaceName } from '../access-flags.ts';
 
 type HashFlags = { readonly user?: string; readonly keyspace?: string; readonly access?: Access };
 
-const LINE_END_BYTES = 2;
+/** Leaves room for a byte-order mark and blank lines. */
+const INPUT_BYTES_MAX = PASSWORD_BYTES_MAX + 64;
 
 /** Creates `atomic admin hash_password`, which needs no server. */
 export function hashPasswordCommand(terminal: Terminal): Command {
@@ -71,18 +74,26 @@ async function typedLine(terminal: Terminal): Promise<Buffer> {
   }
 }
 
-/** Returns the input without its final line break. Latin-1 preserves every byte. */
+/** Returns the only line of the input that is not blank. */
 async function pipedLine(): Promise<Buffer> {
-  let text = '';
-  for await (const chunk of process.stdin.setEncoding('latin1')) {
-    text += String(chunk);
-    if (text.length > PASSWORD_BYTES_MAX + LINE_END_BYTES) {
+  let bytes = Buffer.alloc(0);
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    bytes = Buffer.concat([bytes, chunk]);
+    if (bytes.length > INPUT_BYTES_MAX) {
       throw invalid(`the input is too long; use a password of at most ${PASSWORD_BYTES_MAX} bytes`);
     }
   }
-  const line = text.replace(/\r?\n$/, '');
-  if (line.includes('\n')) throw invalid('the input has several lines; send only the password');
-  return Buffer.from(line, 'latin1');
+  const [line = '', ...others] = filledLines(textOf(bytes));
+  if (others.length > 0) throw invalid('the input has several lines; send only the password');
+  return Buffer.from(line);
+}
+
+function textOf(input: Buffer): string {
+  try {
+    return decodeText(input);
+  } catch (error) {
+    throw invalid(`cannot use the input: ${messageOf(error)}`);
+  }
 }
 
 function invalid(message: string): ExitError {

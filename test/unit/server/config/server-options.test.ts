@@ -34,7 +34,7 @@ async function usageError(...argv: string[]): Promise<string> {
   return '';
 }
 
-function configFile(content: string): string {
+function configFile(content: string | Buffer): string {
   const folder = mkdtempSync(join(tmpdir(), 'flags-'));
   folders.push(folder);
   const path = join(folder, 'server.yaml');
@@ -221,7 +221,33 @@ describe('parseServerFlags', () => {
     expect((await usageError('--port=a', '--log-level=b')).split('\n')).toHaveLength(2);
   });
 
+  it.each(['007', '1.10', '12345678901234567890', '0x1f', 'true'])(
+    'keeps the cluster ID %s of a config file as it is written',
+    async (id) => {
+      const path = configFile(`\uFEFF# A comment\rcluster-id: ${id}\r\n`);
+      expect((await options(`--config=${path}`)).clusterId).toBe(id);
+    },
+  );
+
+  it('reads sequence rules as a YAML list, and keeps a prefix of digits as text', async () => {
+    const path = configFile('sequences:\n  - { keyspace: default, prefix: 007, step: 1000000 }\n');
+    expect((await options(`--config=${path}`)).sequences).toEqual([
+      { keyspace: 'default', prefix: '007', step: 1_000_000 },
+    ]);
+  });
+
+  it('rejects a path that only a shell would expand', async () => {
+    const path = configFile('data-path: ~/atomic');
+    expect(await usageError(`--config=${path}`)).toContain('only a shell expands');
+  });
+
   it.each([
+    ['data-path: a\ndata_path: b', '"data_path" repeats an earlier flag'],
+    ['data-path: [a, b]', 'expected one value'],
+    ['cluster-id: !a', 'not valid YAML'],
+    ['tls-peer-names: *.example.net', 'put the value in quotes'],
+    [Buffer.from('data-path: café', 'latin1'), 'save it as UTF-8'],
+    [Buffer.from('\uFEFFport: 1', 'utf16le'), 'save it as UTF-8'],
     ['port: [', 'not valid YAML'],
     ['- 1', 'expected lines such as'],
     ['prot: 1', 'unknown flag "prot"'],
