@@ -68,7 +68,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 28
+          title: Schema revision 29
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -5115,7 +5115,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 28
+          title: Schema revision 29
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5713,7 +5713,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 28
+          title: Schema revision 29
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -6000,7 +6000,7 @@ spec:
                       items:
                         type: string
                         maxLength: 255
-                      description: The part of each name after the time.
+                      description: The part of each name after the time, or its first characters.
                       x-kubernetes-list-type: atomic
                     until:
                       type: string

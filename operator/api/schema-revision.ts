@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 28,
-  hash: '29ed7fd9538dea7378df810ebd22029a16fef49cb50797c7dabe59cc3f4fe12f',
+  revision: 29,
+  hash: '4188eabf0ef122eb504ac8689f7ec09b6284b8d5c3534256a4b188345168ffc4',
 };
