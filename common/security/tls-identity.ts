@@ -184,10 +184,10 @@ export function validateCertificate(
   );
 }
 
-/** PEM is ASCII, and the comments around it may have any encoding. */
+/** PEM is ASCII, and the comments around it may have any encoding. OpenSSL ends no line at a lone CR. */
 function pemIn(path: string): string {
   try {
-    return bytesOf(path).toString();
+    return bytesOf(path).toString().replaceAll(/\r\n?/g, '\n');
   } catch (error) {
     throw unusable(path, messageOf(error));
   }
