@@ -1,6 +1,7 @@
 package atomicraft
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
@@ -94,6 +95,8 @@ func (a *access) tlsConfig(address string) (*tls.Config, error) {
 	config := a.tls.Clone()
 	if a.caFile != "" {
 		text, err := os.ReadFile(a.caFile)
+		// A byte-order mark would hide the certificate that follows it.
+		text = bytes.ReplaceAll(text, []byte("\uFEFF"), nil)
 		config.RootCAs = x509.NewCertPool()
 		if err != nil || !config.RootCAs.AppendCertsFromPEM(text) {
 			cause := cmp.Or(errors.Unwrap(err), errors.New("it has no certificate"))
