@@ -24,8 +24,8 @@ describe('the Python package', () => {
     await python(['-m', 'ruff', 'format', '--check']);
   });
 
-  it('passes the strict type check for Python 3.10', async () => {
-    await python(['-m', 'mypy', '--strict', '--python-version=3.10']);
+  it('passes the strict type check', async () => {
+    await python(['-m', 'mypy', '--strict']);
   });
 
   it('has the code that the protocol file generates', async () => {

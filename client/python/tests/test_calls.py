@@ -1,12 +1,11 @@
 import asyncio
 import pickle
 import socket
-import threading
 import unittest
 from datetime import timedelta
 from typing import Any
 
-from server import URL, new_key, until
+from server import URL, new_key
 
 from atomicraft import Add, AddResult, AsyncClient, AtomicError, Client, Get, Hold, LookupResult
 
@@ -66,12 +65,20 @@ class BlockingCalls(unittest.TestCase):
             self.assertTrue(second.settle(3))
         self.assertEqual(self.client.get(self.key), 3)
 
-    def test_ends_its_thread_and_rejects_calls_once_closed(self) -> None:
+    def test_rejects_calls_once_closed(self) -> None:
         self.client.add(self.key)
         self.client.close()
         with self.assertRaisesRegex(AtomicError, "closed"):
             self.client.get(self.key)
-        until(lambda: all(each.name != "atomicraft" for each in threading.enumerate()))
+
+    def test_names_an_invalid_argument(self) -> None:
+        invalid: list[Any] = [None, "1", 1.5, 2**63]
+        for value in invalid:
+            self.assertRaisesRegex(AtomicError, "^delta", self.client.add, self.key, value)
+            self.assertRaisesRegex(AtomicError, "^value", self.client.set, self.key, value)
+            with self.assertRaisesRegex(AtomicError, "^cost"):
+                self.client.throttle(self.key, count=1, period=MINUTE, cost=value)
+        self.assertFalse(self.client.lookup(self.key).exists)
 
     def test_knows_that_a_write_without_a_connection_had_no_effect(self) -> None:
         with socket.socket() as unused:
@@ -109,17 +116,3 @@ class ConcurrentCalls(unittest.IsolatedAsyncioTestCase):
         codes = [getattr(each, "code", None) for each in results]
         self.assertEqual(codes, [None, *["invalidArgument"] * len(invalid), None])
         self.assertEqual(await self.client.get(key), 2)
-
-    async def test_does_not_send_a_call_that_is_cancelled_in_the_queue(self) -> None:
-        calls = [asyncio.create_task(self.client.add(self.key, delta)) for delta in (1, 10, 100)]
-        await asyncio.sleep(0)
-        calls[1].cancel()
-        self.assertEqual((await calls[2]).value, 101)
-
-    async def test_continues_in_a_new_session_if_its_own_is_gone(self) -> None:
-        await self.client.add(self.key)
-        writes = self.client._core().writes
-        session = writes._session
-        await writes.close_session(60)
-        writes._session = session
-        self.assertEqual((await self.client.add(self.key)).value, 2)

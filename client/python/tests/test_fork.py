@@ -7,7 +7,7 @@ from datetime import timedelta
 
 from server import URL, new_key
 
-from atomicraft import AsyncClient, Client
+from atomicraft import AsyncClient, AtomicError, Client, Hold
 
 
 def in_children(work: Callable[[], None], count: int = 1) -> list[int | None]:
@@ -61,6 +61,16 @@ class ForkedWorkers(unittest.TestCase):
         with self.client.lock(self.key) as lock:
             self.assertEqual(in_children(leave), [0])
             self.assertFalse(self.client.lock(self.key, wait=timedelta(0)).acquire())
+
+    def test_does_not_spend_or_release_the_reservation_of_its_parent(self) -> None:
+        def leave() -> None:
+            self.assertRaisesRegex(AtomicError, "parent", hold.spend, 1)
+            hold.release()
+
+        with self.client.reserve([Hold(self.key, 9, max=9)], ttl=timedelta(hours=1)) as hold:
+            hold.spend(2)
+            self.assertEqual((in_children(leave), self.client.get(self.key)), ([0], 9))
+        self.assertEqual(self.client.get(self.key), 2)
 
     def test_uses_an_asyncio_client_of_its_parent(self) -> None:
         client = AsyncClient(URL)

@@ -1,6 +1,7 @@
 import asyncio
 import unittest
 from datetime import timedelta
+from unittest.mock import patch
 
 from server import URL, new_key
 
@@ -57,3 +58,17 @@ class CancelledLocks(unittest.IsolatedAsyncioTestCase):
                 task.cancel()
             await asyncio.wait(tasks)
             self.assertTrue(await client.lock(name, wait=timedelta(minutes=1)).acquire())
+
+    @patch("atomicraft._lock_turn._WAITS_MAX", 3)
+    async def test_refuses_more_waiters_but_not_a_free_lock(self) -> None:
+        name = new_key()
+        async with AsyncClient(URL) as client, client.lock(name):
+            tasks = [asyncio.create_task(client.lock(name).acquire()) for _ in range(3)]
+            while (await client.describe(name)).waiter_count < 3:
+                pass
+            with self.assertRaises(AtomicError) as caught:
+                await client.lock(name).acquire()
+            self.assertEqual(caught.exception.code, "busy")
+            async with client.lock(new_key()):
+                for task in tasks:
+                    task.cancel()

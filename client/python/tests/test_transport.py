@@ -1,151 +1,201 @@
-"""Failures that a real group cannot produce on demand."""
-
 import asyncio
-import math
+import socket
+import threading
 import time
-import unittest
-from collections.abc import Callable
 from datetime import timedelta
 from typing import Any
 from unittest.mock import patch
 
-from atomicraft import AsyncClient, AtomicError, Get
-from atomicraft._failure import Failure, failure_of_detail
-from atomicraft._generated import atomic_pb2 as pb
-from atomicraft._transport import Call
-from atomicraft._url import parse_url
+from relay import MINUTE, MOMENT, Failed, Forward, RelayTest, pass_on, refuse
+from server import until
 
-LOST = Failure("timeout", "lost", is_unknown=True, is_transient=True, blames_member=True)
-PROBE = "SessionBatch"
-MINUTE = timedelta(minutes=1)
-MOMENT = timedelta(seconds=0.5)
+from atomicraft import Add, AsyncClient, AtomicError, Client, Get, Hold
+from atomicraft._link import Link
 
 
-class Attempts(unittest.IsolatedAsyncioTestCase):
-    async def asyncSetUp(self) -> None:
-        self.sent: list[str] = []
-        #: The last request of each method.
-        self.requests: dict[str, Any] = {}
-        #: Returns the outcome of a method, or None for silence.
-        self.respond: Callable[[str], bytes | Failure | None] = lambda _: b""
-        patcher = patch("atomicraft._transport.Link")
-        self.dial = patcher.start()
-        self.addCleanup(patcher.stop)
-        self.link = self.dial.return_value
-        self.link.send = self.send
-        self.client = AsyncClient("atomicraft://127.0.0.1:1")
-        self.addAsyncCleanup(self.client.close)
+class Messages(RelayTest):
+    def test_carry_calls_of_every_kind_without_request_ids(self) -> None:
+        async def mix(client: AsyncClient, key: str) -> None:
+            await asyncio.gather(client.add(key), client.transaction([Add(key), Add(key)]))
+            await client.add(key, request_id=key[-60:])
+            async with client.lock(f"{key}/lock"):
+                await (await client.reserve([Hold(key, 9, max=99)], ttl=MINUTE)).settle(6)
 
-    def send(self, method: str, request: object, _: float) -> "asyncio.Future[Any]":
-        self.sent.append(method)
-        self.requests[method] = request
-        result = asyncio.get_running_loop().create_future()
-        outcome = self.respond(method)
+        async def main() -> None:
+            async with AsyncClient(self.relay.address, timeout=MINUTE) as client:
+                await asyncio.gather(*(mix(client, f"{self.key}/{at}") for at in range(200)))
 
-        def finish() -> None:
-            self.link.is_left = outcome is LOST
-            result.set_result(outcome)
+        asyncio.run(main())
+        self.assertEqual([each.value for each in self.observer.list(self.key)], [10] * 200)
+        self.assertLess(len(self.relay.seen), 6 * 200 / 2)
+        calls = [call for _, each in self.relay.seen for call in getattr(each, "calls", ())]
+        self.assertFalse([c for c in calls if c.transaction.request_id or c.reserve.request_id])
 
-        self.link.is_left = False
-        if outcome is not None:
-            result.get_loop().call_soon(finish)
-        return result
+    def test_stay_within_the_limits_of_the_server(self) -> None:
+        async def main(key: str) -> None:
+            async with AsyncClient(self.relay.address, timeout=MINUTE) as client:
+                await asyncio.gather(*(client.transaction([Add(key)] * 128) for _ in range(20)))
 
-    async def test_keeps_a_write_in_doubt_if_the_ca_file_disappears(self) -> None:
-        unreadable = AtomicError("invalidArgument", "no CA file")
-        self.dial.side_effect = unreadable
+        for key in (self.key, self.key.ljust(512, "x")):
+            asyncio.run(main(key))
+            self.assertEqual(self.observer.get(key), 20 * 128)
+
+    def test_do_not_carry_a_call_that_is_cancelled_in_the_queue(self) -> None:
+        is_cancelled = threading.Event()
+        self.relay.on_next("RegisterSession", lambda _, send: is_cancelled.wait(60) and send())
+
+        async def main() -> int:
+            async with AsyncClient(self.relay.address, timeout=MINUTE) as client:
+                calls = [asyncio.create_task(client.add(self.key, each)) for each in (1, 10, 100)]
+                await asyncio.sleep(0)
+                calls[1].cancel()
+                await asyncio.sleep(0)
+                is_cancelled.set()
+                return (await calls[2]).value
+
+        self.assertEqual(asyncio.run(main()), 101)
+
+    def test_carry_a_transaction_of_gets_as_a_read(self) -> None:
+        self.client.transaction([Get("a"), Get("b")])
+        self.assertEqual(self.relay.requests("transaction")[0].calls[0].sequence, 0)
+
+
+class Resends(RelayTest):
+    def test_keep_their_numbers(self) -> None:
+        self.relay.lose_reply("transaction")
+        self.client.transaction([Add(self.key), Add(self.key)])
+        self.assertEqual(self.client.add(self.key).value, 3)
+        self.assertEqual(
+            {each.calls[0].sequence for each in self.relay.requests("transaction")}, {1}
+        )
+
+    def test_continue_in_a_new_session_unless_a_write_is_in_doubt(self) -> None:
+        self.client.add(self.key)
+        self.relay.evict(self.relay.requests("write")[0])
+        self.assertEqual(self.client.add(self.key).value, 2)
+        self.relay.lose_reply("write", self.relay.evict)
         with self.assertRaises(AtomicError) as caught:
-            await self.client.settle("id", 1)
-        self.assertEqual(caught.exception.code, "invalidArgument")
-        self.dial.side_effect = [self.link, *[unreadable] * 100]
-        self.respond = lambda method: b"" if method == PROBE else LOST
-        with self.assertRaisesRegex(AtomicError, "no CA file") as caught:
-            await self.client.settle("id", 1, timeout=MOMENT)
+            self.client.add(self.key)
+        self.assertEqual(caught.exception.code, "sessionExpired")
         self.assertTrue(caught.exception.may_be_applied)
+        self.assertEqual(self.client.add(self.key).value, 4)
 
-    async def test_does_not_send_if_the_deadline_passes_during_the_probe(self) -> None:
-        call = Call(lambda: 0 if self.sent and not pending else math.inf, is_write=True)
-        pending = [None]
+    def test_do_not_pass_an_expired_grant_for_a_new_one(self) -> None:
+        other = self.observer.lock(self.key)
+        self.relay.lose_reply("lock", lambda _: other.acquire())
+        self.assertFalse(self.client.lock(self.key, ttl=MOMENT, wait=timedelta(0)).acquire())
+        until(lambda: other.fence)
+        self.assertTrue(other.release())
 
-        def respond(_: str) -> bytes:
-            asyncio.get_running_loop().call_soon(pending.clear)
-            return b""
+    def test_do_not_restart_the_ttl_of_a_reservation(self) -> None:
+        self.relay.lose_reply("reserve", lambda _: time.sleep(1))
+        hold = self.client.reserve([Hold(self.key, 1, max=1)], ttl=timedelta(seconds=1))
+        self.assertEqual((hold.applied, hold.lost), (True, True))
 
-        self.respond = respond
-        with self.assertRaises(AtomicError):
-            await self.client._core().transport.send("Add", pb.AddRequest, call)
-        self.assertEqual(self.sent, [PROBE])
+    def test_wait_for_a_full_disk_unless_the_write_has_a_request_id(self) -> None:
+        def full(_request: Any, _forward: Forward) -> None:
+            raise Failed("ENOSPC", status=8)
 
-    async def test_notices_a_deadline_that_a_suspend_has_moved(self) -> None:
-        self.respond = lambda _: None
-        resumes_at = time.monotonic() + 0.2
-        call = Call(lambda: resumes_at + 600 if time.monotonic() < resumes_at else 0, False)
-        transport = self.client._core().transport
-        with self.assertRaises(AtomicError):
-            await asyncio.wait_for(transport.send("Extend", pb.ExtendRequest, call), 30)
-
-    async def test_limits_the_settles_extends_and_unlocks_in_flight(self) -> None:
-        self.respond = lambda method: b"" if method == PROBE else None
-        client = self.client
-        calls = [client.settle("id", 1) for _ in range(128)]
-        calls += [client.extend("id", MINUTE), client.unlock("token")]
-        results = asyncio.gather(*calls, return_exceptions=True)
-        for _ in range(20):
-            await asyncio.sleep(0)
-        self.assertEqual(self.sent, [PROBE, *["Settle"] * 128])
-        await client.close()
-        await results
-
-    async def test_shares_the_delay_between_connections(self) -> None:
-        self.respond = lambda _: LOST
-        calls = [self.client.describe("k", timeout=MOMENT) for _ in range(200)]
-        await asyncio.gather(*calls, return_exceptions=True)
-        self.assertLess(self.dial.call_count, 16)
-
-    async def test_waits_for_a_lock_while_its_range_is_exhausted(self) -> None:
-        exhausted = Failure("rangeExhausted", "no number")
-        self.respond = lambda method: exhausted if method == "Lock" else b""
-        self.assertFalse(await self.client.lock("k", wait=MOMENT).acquire())
-        self.assertGreater(self.sent.count("Lock"), 1)
-
-    async def test_sends_a_transaction_of_gets_as_a_read(self) -> None:
-        outcomes = [Failure("rejected", "no"), LOST]
-        self.respond = lambda method: b"" if method == PROBE else outcomes.pop()
+        self.relay.on_next("write", full)
+        self.assertEqual(self.client.add(self.key).value, 1)
+        self.relay.on_next("write", full)
         with self.assertRaises(AtomicError) as caught:
-            await self.client.transaction([Get("a"), Get("b")], timeout=MINUTE)
-        self.assertFalse(caught.exception.may_be_applied)
-        # A read-only user may not send a request ID.
-        self.assertEqual(self.requests["Transaction"].request_id, "")
+            self.client.add(self.key, request_id="id")
+        self.assertEqual(caught.exception.code, "busy")
 
-    async def test_waits_for_a_full_disk_unless_the_write_has_a_request_id(self) -> None:
-        outcome = pb.OutcomeDetail.OUTCOME_NOT_PROPOSED
-        full = failure_of_detail(pb.OutcomeDetail(outcome=outcome, status=8, reason="ENOSPC"))
-        outcomes: list[bytes | Failure] = [b"", *[full] * 5]
-        self.respond = lambda method: b"" if method == PROBE else outcomes.pop()
-        with self.assertRaises(AtomicError) as caught:
-            await self.client.add("k", request_id="id", timeout=MINUTE)
-        self.assertEqual((caught.exception.code, self.sent.count("Add")), ("busy", 1))
-        await self.client.unlock("token", timeout=MINUTE)
-        self.assertEqual(self.sent.count("Unlock"), 5)
+    def test_wait_for_a_lock_while_its_range_is_exhausted(self) -> None:
+        def exhausted(_request: Any, _forward: Forward) -> None:
+            raise Failed("RANGE_EXHAUSTED", status=9)
+
+        self.relay.on_next("lock", exhausted)
+        with self.client.lock(self.key):
+            self.assertEqual(len(self.relay.requests("lock")), 2)
+
+    def test_let_no_release_overtake_an_abandoned_call(self) -> None:
+        async def abandon(kind: str, client: AsyncClient) -> None:
+            self.relay.on_next(kind, lambda _, send: self.relay.stopped.wait(0.3) or send())
+            holds = [Hold(self.key, 1, max=1)]
+            work: Any = client.lock(self.key, ttl=10 * MINUTE).acquire
+            if kind == "reserve":
+                work = lambda: client.reserve(holds, ttl=10 * MINUTE)  # noqa: E731
+            task = asyncio.create_task(work())
+            await asyncio.to_thread(until, lambda: self.relay.requests(kind))
+            task.cancel()
+            release = "unlock" if kind == "lock" else "settle"
+            await asyncio.to_thread(until, lambda: self.relay.requests(release))
+
+        client = AsyncClient(self.relay.address)
+        for kind in ("lock", "reserve"):
+            asyncio.run(abandon(kind, client))
+            time.sleep(0.3)
+            until(lambda: not list(self.observer.reservations(key=self.key)))
+        asyncio.run(client.close())
 
 
-class Addresses(unittest.TestCase):
-    def test_need_no_scheme(self) -> None:
-        self.assertEqual(parse_url("a:1,[::1]:2"), parse_url("atomicraft://a:1,[::1]:2"))
+class Connections(RelayTest):
+    def test_outlast_a_slow_start(self) -> None:
+        def slow(kinds: set[str], _request: Any, forward: Forward) -> Any:
+            return ("batch" in kinds and self.relay.stopped.wait(2.5)) or forward()
 
-    def test_need_a_scheme_with_a_password(self) -> None:
-        with self.assertRaises(AtomicError) as raised:
-            parse_url("shop:hunter2@a:1")
-        self.assertNotIn("hunter2", str(raised.exception))
+        self.relay.intercept = slow
+        self.assertEqual(self.client.add(self.key).value, 1)
 
+    @patch("atomicraft._transport._PATIENCE_SECONDS", 60)
+    def test_leave_a_frozen_member_in_time_for_a_renewal(self) -> None:
+        client = self.new_client(MINUTE, self.relay, self.new_relay())
+        with client.lock(self.key, ttl=timedelta(seconds=3)) as lock:
+            self.relay.intercept = lambda *_: self.relay.stopped.wait()
+            self.assertFalse(client.settle("in front of the renewal", 1))
+            self.assertFalse(lock.wait_lost(timedelta(seconds=2)))
 
-class ServerNames(unittest.TestCase):
-    def names(self, rest: str) -> list[str | None]:
-        return [target.server_name for target in parse_url(f"atomicrafts://{rest}").targets]
+    def test_share_the_delay_between_them(self) -> None:
+        async def main() -> None:
+            async with AsyncClient(self.relay.address, timeout=MOMENT) as client:
+                calls = [client.describe("k") for _ in range(300)]
+                errors = await asyncio.gather(*calls, return_exceptions=True)
+                self.assertEqual({getattr(each, "code", None) for each in errors}, {"timeout"})
 
-    def test_lets_the_first_host_name_stand_for_an_ip_address(self) -> None:
-        self.assertEqual(self.names("[::1]:1,a.test:1,b.test:1"), ["a.test", None, None, None])
+        self.relay.intercept = refuse
+        with patch("atomicraft._transport.Link", side_effect=Link) as dial:
+            asyncio.run(main())
+        self.assertLess(dial.call_count, 20)
 
-    def test_tries_each_name_of_the_operators_url(self) -> None:
-        names = self.names("c.demo.svc:1?serverNames=*.c-peers.demo.svc,c.demo.svc")
-        self.assertEqual(names, ["any.c-peers.demo.svc", "c.demo.svc"])
+    def test_keep_a_write_in_doubt_if_the_ca_file_disappears(self) -> None:
+        unreadable = AtomicError("invalidArgument", "no CA file")
+        with patch("atomicraft._transport.Link", side_effect=unreadable) as dial:
+            with self.assertRaises(AtomicError) as caught:
+                self.client.add(self.key)
+            self.assertEqual(caught.exception.code, "invalidArgument")
+            dial.side_effect = Link
+            self.client.add(self.key)
+            dial.side_effect = unreadable
+            self.relay.lose_reply("write")
+            with self.assertRaisesRegex(AtomicError, "no CA file") as caught:
+                self.client.add(self.key, timeout=timedelta(seconds=2))
+            self.assertTrue(caught.exception.may_be_applied)
+
+    @patch("atomicraft._transport._OUTAGE_SECONDS_MIN", 0.5)
+    def test_fail_new_calls_at_once_in_an_outage_but_not_settlements(self) -> None:
+        client = self.new_client(MOMENT, self.relay, other := self.new_relay())
+        self.relay.intercept = other.intercept = refuse
+
+        def error_of(call: Any) -> str:
+            with self.assertRaises(AtomicError) as caught:
+                call()
+            self.assertEqual(caught.exception.code, "timeout")
+            self.assertFalse(caught.exception.may_be_applied)
+            return str(caught.exception)
+
+        until(lambda: "was not sent" in error_of(lambda: client.add(self.key)))
+        self.assertIn("was not sent", error_of(lambda: client.describe(self.key)))
+        self.assertRegex(error_of(lambda: client.settle("id", 1)), "timed out: no leader$")
+        self.relay.intercept = pass_on
+        self.assertEqual(client.add(self.key, timeout=MINUTE).value, 1)
+
+    def test_give_no_advice_about_tls_without_it(self) -> None:
+        with socket.socket() as unused:
+            unused.bind(("127.0.0.1", 0))
+            with Client(f"127.0.0.1:{unused.getsockname()[1]}") as client:
+                with self.assertRaisesRegex(AtomicError, "check the address") as caught:
+                    client.get("k", timeout=timedelta(seconds=1))
+                self.assertNotIn("TLS", str(caught.exception))

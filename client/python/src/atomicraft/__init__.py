@@ -1,6 +1,7 @@
 """Exact counters, rate limits and locks. Start with `Client` or `AsyncClient`."""
 
 from ._async_client import AsyncClient
+from ._bill import Hold
 from ._client import Client, Lock, Reservation
 from ._errors import AtomicError, ErrorCode
 from ._lock import AsyncLock
@@ -15,7 +16,7 @@ from ._operations import (
     Operation,
     Throttle,
 )
-from ._reservation import AsyncReservation, Hold
+from ._reservation import AsyncReservation
 from ._results import (
     AddResult,
     ChangeResult,
@@ -26,6 +27,7 @@ from ._results import (
     Description,
     Holder,
     LookupResult,
+    OpenReservation,
     ThrottleResult,
     TransactionResult,
 )
@@ -55,6 +57,7 @@ __all__ = [
     "Key",
     "Lock",
     "LookupResult",
+    "OpenReservation",
     "Operation",
     "Reservation",
     "Throttle",

@@ -1,16 +1,16 @@
 """Checks only size and encoding, which could fail a whole batch. The server checks the rest."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sized
 from datetime import timedelta
-from typing import Any, TypeVar
+from typing import Any
 
 from ._errors import AtomicError
-
-Built = TypeVar("Built")
 
 
 def checked_text(name: str, text: object, bytes_max: int = 512) -> str:
     if isinstance(text, str) and 0 < len(text) <= bytes_max:
+        if text.isascii():
+            return text
         encoded = text.encode(errors="replace")
         if len(encoded) <= bytes_max and encoded.decode() == text:
             return text
@@ -27,17 +27,26 @@ def checked_time(name: str, time: object) -> timedelta:
     raise AtomicError("invalidArgument", f"{name}: use a datetime.timedelta that is not negative")
 
 
-def duration(name: str, time: timedelta | None) -> dict[str, int] | None:
-    if time is None:
-        return None
-    seconds = checked_time(name, time).days * 86_400 + time.seconds
-    return {"seconds": seconds, "nanos": time.microseconds * 1_000}
+def duration(name: str, time: object) -> dict[str, int]:
+    time = checked_time(name, time)
+    return {"seconds": time.days * 86_400 + time.seconds, "nanos": time.microseconds * 1_000}
 
 
-def encoded(build: Callable[[], Built]) -> Built:
+def build[Built](message: Callable[..., Built], /, **fields: Any) -> Built:
     """Reports a value that its protobuf field cannot hold as the caller's error."""
     try:
-        return build()
-    except (TypeError, ValueError) as error:
-        message = f"an argument has the wrong type, or does not fit in 64 bits: {error}"
-        raise AtomicError("invalidArgument", message) from None
+        return message(**fields)
+    except TypeError, ValueError:
+        for name, value in fields.items():
+            try:
+                message(**{name: value})
+            except (TypeError, ValueError) as error:
+                text = f"{name}: has the wrong type, or does not fit in 64 bits: {error}"
+                raise AtomicError("invalidArgument", text) from None
+        raise
+
+
+def checked_length(name: str, items: object, limit: int) -> None:
+    if not isinstance(items, Sized) or not 0 < len(items) <= limit:
+        given = len(items) if isinstance(items, Sized) else type(items).__name__
+        raise AtomicError("invalidArgument", f"{name}: got {given}; give 1 to {limit}")

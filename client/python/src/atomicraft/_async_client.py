@@ -1,44 +1,46 @@
-"""The client for asyncio. The blocking client runs it on a thread."""
+"""The calls of both clients. They check their arguments, submit to the core, and wait."""
 
-import asyncio
 import os
+import re
+import time
 import uuid
-from collections.abc import AsyncIterator, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Sequence
 from datetime import timedelta
-from typing import Any, TypeVar
+from typing import Any, Self, cast
 
 from . import _operations as op
 from . import _results as results
-from ._arguments import checked_text, checked_time, duration, encoded, key_fields
-from ._core import Core
-from ._errors import AtomicError, closed_error
+from ._arguments import build, checked_length, checked_text, checked_time, duration, key_fields
+from ._bill import Bill, Hold
+from ._call import Call
+from ._core import Handle
+from ._errors import AtomicError
 from ._generated import atomic_pb2 as pb
-from ._link import tls_credentials
+from ._lease import extension, follow_up
+from ._link import read_ca_file
 from ._lock import AsyncLock
+from ._once import marker_of
 from ._operations import Key
-from ._origin import Origin
-from ._process import Process, current_process
-from ._reservation import AsyncReservation, Hold
+from ._reservation import AsyncReservation
 from ._results import optional, time_in
-from ._transport import call_within
+from ._spent import counters_with_spent
 from ._url import parse_url
-
-Result = TypeVar("Result")
 
 DEFAULT_TIMEOUT = timedelta(seconds=10)
 DEFAULT_LOCK_TTL = timedelta(seconds=30)
 _TRANSACTION_OPERATIONS_MAX = 128
 _HOLDS_MAX = 16
+_POSITION = re.compile(r"^operations\[(\d+)\]")
 
 
 class AsyncClient:
-    """Share one client among the tasks of an event loop. It connects at the first call.
+    """Share one client among all tasks and event loops. It connects at the first call.
 
     Every call raises AtomicError if it fails. Its `timeout` includes retries, and defaults to the
     client's. A write counts once; a cancelled one may still be applied. With a `request_id` of 1 to
     64 bytes, the application can repeat a write too: within the group's request window (2 minutes
-    by default), it returns the first result. Values are signed 64-bit integers.
+    by default), it returns the first result. For an event that may come again later, use `once`.
+    Values are signed 64-bit integers.
 
     Args:
         url: atomicraft://USER:PASSWORD@HOST:PORT[,HOST:PORT...], or atomicrafts:// for TLS, with
@@ -50,14 +52,9 @@ class AsyncClient:
         if not url:
             message = "no server is given; pass a URL such as atomicraft://HOST:PORT"
             raise AtomicError("invalidArgument", f"{message}, or set ATOMIC_URL")
-        self._url = parse_url(url)
-        if self._url.ca_file is not None:
-            tls_credentials(self._url)
-        self._timeout = checked_time("timeout", timeout).total_seconds()
-        # A child keeps its parent's core, because finalizing it could affect shared descriptors.
-        self._cores: dict[Process, Core] = {}
-        self._origin = Origin()
-        self._is_closed = False
+        parsed = parse_url(url)
+        read_ca_file(parsed)
+        self._handle = Handle(parsed, checked_time("timeout", timeout).total_seconds())
 
     async def add(
         self,
@@ -68,15 +65,27 @@ class AsyncClient:
         max: int | None = None,
         ttl: timedelta | None = None,
         saturate: bool = False,
+        once: str | None = None,
+        once_ttl: timedelta | None = None,
         request_id: str | None = None,
         timeout: timedelta | None = None,
     ) -> results.AddResult:
         """Adds `delta`, unless the sum is outside the bounds; `saturate` stores the bound then.
 
         `ttl` applies only if the key has none, so repeated calls form a fixed window.
+
+        `once` is the ID of an event, which counts once for this key until `once_ttl` has passed. A
+        repeat returns `duplicate`, and no value. Each event takes memory on the servers until then.
         """
         operation = op.Add(key, delta, min=min, max=max, ttl=ttl, saturate=saturate)
-        return await self.execute(operation, request_id=request_id, timeout=timeout)
+        if once is None and once_ttl is None:
+            return await self.execute(operation, request_id=request_id, timeout=timeout)
+        outcome = await self.transaction(
+            [operation], once=once, once_ttl=once_ttl, request_id=request_id, timeout=timeout
+        )
+        if outcome.duplicate:
+            return results.AddResult(True, None, None, None, None, duplicate=True)
+        return cast(results.AddResult, outcome.results[0])
 
     async def get(self, key: Key, *, timeout: timedelta | None = None) -> int:
         """Returns the value, or 0 if the key is absent. Reads are linearizable."""
@@ -183,7 +192,7 @@ class AsyncClient:
         )
         return await self.execute(operation, request_id=request_id, timeout=timeout)
 
-    async def execute(
+    async def execute[Result](
         self,
         operation: op.Operation[Result],
         *,
@@ -191,35 +200,50 @@ class AsyncClient:
         timeout: timedelta | None = None,
     ) -> Result:
         """Runs one operation, such as `Add("views")`."""
-        core, seconds, case = self._core(), self._seconds(timeout), operation._case
-        message = operation._message()
-        if case == "get" or request_id is None:
-            batcher = core.reads if case == "get" else core.writes
-            return operation._result(getattr(await batcher.run(message, seconds), case))
-        method = case.title().replace("_", "")
-        data = await core.write(method, getattr(message, case), request_id, seconds)
-        return operation._result(getattr(pb, f"{method}Response").FromString(data))
+        message, is_write = operation._message(), operation._case != "get"
+        if is_write and request_id is not None:
+            request = pb.BatchRequest(operations=[message])
+            call = Call("batch", request, self._seconds(timeout), is_write=True)
+        else:
+            call = Call("operation", message, self._seconds(timeout), is_write=is_write)
+            request_id = None
+        call.keeps_trying = operation._corrects_rate()
+        return operation._result(getattr(await self._send(call, request_id), operation._case))
 
     async def transaction(
         self,
         operations: Sequence[op.Operation[Any]],
         *,
+        once: str | None = None,
+        once_ttl: timedelta | None = None,
         request_id: str | None = None,
         timeout: timedelta | None = None,
     ) -> results.TransactionResult:
-        """Runs 1 to 128 operations in order, all or nothing."""
-        _check_length("operations", operations, _TRANSACTION_OPERATIONS_MAX)
-        request = pb.TransactionRequest(operations=[each._message() for each in operations])
-        core, seconds = self._core(), self._seconds(timeout)
-        if request_id is None and all(each._case == "get" for each in operations):
-            # A request ID would make it a write, which a read-only user may not send.
-            data = await core.read("Transaction", request, seconds)
-        else:
-            data = await core.write("Transaction", request, request_id, seconds)
-        reply = pb.TransactionResponse.FromString(data)
-        pairs = zip(operations, reply.results, strict=True)
-        each_result = tuple(each._result(getattr(result, each._case)) for each, result in pairs)
-        failed_index = optional(reply, "failed_index")
+        """Runs 1 to 128 operations in order, all or nothing.
+
+        `once` and `once_ttl` are as in `add`, for this set of keys. They allow 127 operations.
+        """
+        markers = 0 if once is None and once_ttl is None else 1
+        checked_length("operations", operations, _TRANSACTION_OPERATIONS_MAX - markers)
+        messages = [each._message() for each in operations]
+        if markers:
+            messages.insert(0, marker_of(once, once_ttl, operations)._message())
+        # A read-only user may send only reads.
+        is_read = request_id is None and all(each.HasField("get") for each in messages)
+        request = pb.TransactionRequest(operations=messages)
+        call = Call("transaction", request, self._seconds(timeout), is_write=not is_read)
+        call.keeps_trying = any(each._corrects_rate() for each in operations)
+        try:
+            reply = await self._send(call, request_id)
+        except AtomicError as error:
+            text = _POSITION.sub(lambda at: f"operations[{int(at[1]) - markers}]", error.message)
+            text = text.replace("operations[-1]", "once")
+            raise AtomicError(error.code, text, error.may_be_applied, error.reason) from None
+        failed_index = None if reply.applied else reply.failed_index - markers
+        if failed_index == -1:
+            return results.TransactionResult(True, None, (), duplicate=True)
+        pairs = zip(operations, reply.results[markers:], strict=True)
+        each_result = tuple([each._result(getattr(result, each._case)) for each, result in pairs])
         return results.TransactionResult(reply.applied, failed_index, each_result)
 
     async def reserve(
@@ -229,37 +253,35 @@ class AsyncClient:
         ttl: timedelta,
         id: str | None = None,
         keep_on_expiry: bool = False,
+        renew: bool = False,
         timeout: timedelta | None = None,
     ) -> AsyncReservation:
         """Holds amounts in 1 to 16 keys, or in none, until they are settled or `ttl` has passed.
 
-        Repeating the `id` and the arguments of a live reservation adds nothing. Without `id`, a
-        call that fails or is cancelled releases its amounts in the background.
+        `renew` extends the reservation after each third of `ttl`, until you end it or drop the
+        result. Repeating the `id` and the arguments of a live reservation adds nothing. Without
+        `id`, a call that fails or is cancelled releases its amounts in the background.
         """
-        _check_length("holds", holds, _HOLDS_MAX)
+        checked_length("holds", holds, _HOLDS_MAX)
         name = str(uuid.uuid4()) if id is None else checked_text("id", id)
-        parts = [
-            dict(
-                key_fields(hold.key),
-                amount=hold.amount,
-                max=hold.max,
-                ttl=duration("ttl", hold.ttl),
-            )
-            for hold in holds
-        ]
-        lifetime = duration("ttl", ttl)
-        request = encoded(
-            lambda: pb.ReserveRequest(
-                reservation_id=name, ttl=lifetime, keep_on_expiry=keep_on_expiry, holds=parts
-            )
-        )
+        terms = {"ttl": duration("ttl", ttl), "keep_on_expiry": keep_on_expiry}
+        parts = [_hold_message(hold) for hold in holds]
+        request = build(pb.ReserveRequest, reservation_id=name, holds=parts, **terms)
+        call = Call("reserve", request, self._seconds(timeout), is_write=True)
+        core = self._handle.core()
+        bill = Bill(core, name, holds, keep_on_expiry, is_chosen=id is not None)
         try:
-            data = await self._core().write("Reserve", request, None, self._seconds(timeout))
-        except (AtomicError, asyncio.CancelledError) as error:
-            if id is None and getattr(error, "may_be_applied", True) and not self._is_closed:
-                self._settle_in_background(name, 0)
+            if id is None:
+                core.writes.submit(call)
+            else:
+                core.spawn(bill.reserve_in_turn(call))
+            await self._handle.result(core, call)
+            return AsyncReservation(self._handle, bill, call, ttl, renew)
+        except BaseException as error:
+            had_no_effect = isinstance(error, AtomicError) and not error.may_be_applied
+            if id is None and not had_no_effect and not core.scheduler.is_stopped:
+                core.spawn(bill.release_after(call), is_cleanup=True)
             raise
-        return AsyncReservation(self, name, holds, pb.ReserveResponse.FromString(data))
 
     async def settle(
         self,
@@ -270,9 +292,12 @@ class AsyncClient:
         timeout: timedelta | None = None,
     ) -> bool:
         """Ends a reservation with one amount for all keys, or one each. False if it had ended."""
-        request = _settlement(id, amounts)
-        data = await self._core().write("Settle", request, request_id, self._seconds(timeout))
-        return pb.SettleResponse.FromString(data).applied
+        each = amounts if isinstance(amounts, Sequence) else [amounts]
+        checked_length("amounts", each, _HOLDS_MAX)
+        request = build(pb.SettleRequest, reservation_id=checked_text("id", id), amounts=each)
+        return await self._follow_up(
+            follow_up("settle", request, self._seconds(timeout)), request_id
+        )
 
     async def extend(
         self,
@@ -283,9 +308,8 @@ class AsyncClient:
         timeout: timedelta | None = None,
     ) -> bool:
         """Sets a reservation's TTL from now. Returns False if it had ended."""
-        request = pb.ExtendRequest(reservation_id=checked_text("id", id), ttl=duration("ttl", ttl))
-        data = await self._core().write("Extend", request, request_id, self._seconds(timeout))
-        return pb.ExtendResponse.FromString(data).applied
+        call = extension(checked_text("id", id), ttl, self._seconds(timeout))
+        return await self._follow_up(call, request_id)
 
     def lock(
         self,
@@ -302,14 +326,12 @@ class AsyncClient:
         `wait` is unlimited by default, and zero tries once. `permits` admits that many holders, and
         `shared` any number of other shared ones. `owner` starts the token; default: HOST:PID.
         """
-        return AsyncLock(self._core, self._timeout, name, ttl, wait, permits, shared, owner)
+        return AsyncLock(self._handle, name, ttl, wait, permits, shared, owner)
 
     async def unlock(self, token: str, *, timeout: timedelta | None = None) -> bool:
         """Breaks the lock of another holder. Returns False if the token held none."""
         request = pb.UnlockRequest(token=checked_text("token", token))
-        call = call_within(self._seconds(timeout), is_write=True)
-        data = await self._core().urgent.send("Unlock", lambda: request, call)
-        return pb.UnlockResponse.FromString(data).applied
+        return await self._follow_up(follow_up("unlock", request, self._seconds(timeout)), None)
 
     async def list_page(
         self,
@@ -317,36 +339,62 @@ class AsyncClient:
         *,
         page_token: str | None = None,
         page_size: int = 100,
+        with_spent: bool = False,
         timeout: timedelta | None = None,
     ) -> results.CounterPage:
-        """Returns about `page_size` keys, at most 1,000, that start with `prefix`."""
-        request = pb.ListRequest(
+        """Returns about `page_size` keys, at most 1,000, that start with `prefix`.
+
+        `with_spent` gives each counter's `spent`: its value without the amounts that are held.
+        """
+        request = build(
+            pb.ListRequest,
             prefix=prefix and checked_text("prefix", prefix),
             page_token=page_token and checked_text("page_token", page_token),
+            page_size=page_size,
         )
-        encoded(lambda: setattr(request, "page_size", page_size))
-        data = await self._core().read("List", request, self._seconds(timeout))
-        reply = pb.ListResponse.FromString(data)
-        counters = tuple(
+        deadline = time.monotonic() + (seconds := self._seconds(timeout))
+        reply = await self._query("List", request, seconds)
+        counters = [
             results.Counter(each.name, each.kind, optional(each, "value"), time_in(each))
             for each in reply.counters
-        )
-        return results.CounterPage(counters, reply.next_page_token or None)
+        ]
+        if with_spent:
+            counters = await counters_with_spent(self._handle, counters, reply.counters, deadline)
+        return results.CounterPage(tuple(counters), reply.next_page_token or None)
 
-    async def list(self, prefix: str = "") -> AsyncIterator[results.Counter]:
+    async def list(
+        self, prefix: str = "", *, with_spent: bool = False
+    ) -> AsyncIterator[results.Counter]:
         """Yields each key that starts with `prefix` at least once, in no particular order."""
         token: str | None = ""
         while token is not None:
-            page = await self.list_page(prefix, page_token=token)
+            page = await self.list_page(prefix, page_token=token, with_spent=with_spent)
             token = page.next_page_token
             for counter in page.counters:
                 yield counter
 
+    async def reservations(
+        self, prefix: str = "", *, key: Key | None = None
+    ) -> AsyncIterator[results.OpenReservation]:
+        """Yields the reservations and held locks whose ID has `prefix`, and which hold `key`."""
+        name = "" if key is None else checked_text("key", str(key) if type(key) is int else key)
+        terms = {"prefix": prefix and checked_text("prefix", prefix), "name": name}
+        token: str | None = ""
+        while token is not None:
+            request = build(pb.ListReservationsRequest, page_token=token, **terms)
+            reply = await self._query("ListReservations", request, self._handle.timeout)
+            token = reply.next_page_token or None
+            for each in reply.reservations:
+                holds = tuple((hold.name, hold.amount) for hold in each.holds)
+                fence = optional(each, "fence")
+                yield results.OpenReservation(
+                    each.reservation_id, time_in(each), each.keep_on_expiry, holds, fence
+                )
+
     async def describe(self, key: Key, *, timeout: timedelta | None = None) -> results.Description:
         """Explains a key of any kind, with the holders and waiters of a lock."""
-        request = encoded(lambda: pb.DescribeRequest(**key_fields(key)))
-        data = await self._core().read("Describe", request, self._seconds(timeout))
-        reply = pb.DescribeResponse.FromString(data)
+        request = build(pb.DescribeRequest, **key_fields(key))
+        reply = await self._query("Describe", request, self._seconds(timeout))
         return results.Description(
             kind=reply.kind,
             value=optional(reply, "value"),
@@ -365,57 +413,45 @@ class AsyncClient:
         )
 
     async def close(self) -> None:
-        """Fails the calls in progress, and takes at most two seconds. Held locks are lost."""
-        self._is_closed = True
-        core = self._cores.get(current_process())
-        if core is not None and core.transport.loop.is_closed():
-            core.transport.close()
-        elif core is not None:
-            await core.close()
+        """Fails the calls in progress, and takes at most two seconds. Held locks are lost.
 
-    async def __aenter__(self) -> "AsyncClient":
+        It settles what reservations have spent, and waits briefly for the releases in progress.
+        """
+        await self._handle.close()
+
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
     def _seconds(self, timeout: timedelta | None) -> float:
-        return (
-            self._timeout if timeout is None else checked_time("timeout", timeout).total_seconds()
-        )
+        if timeout is None:
+            return self._handle.timeout
+        return checked_time("timeout", timeout).total_seconds()
 
-    def _core(self) -> Core:
-        if self._is_closed:
-            raise closed_error()
-        process = current_process()
-        core = self._cores.get(process)
-        if core is not None:
-            if core.transport.loop is asyncio.get_running_loop():
-                return core
-            if not core.transport.loop.is_closed():
-                message = "the client is in use by another event loop; create one for each loop"
-                raise AtomicError("invalidArgument", message)
-            core.transport.close()
-        core = self._cores[process] = Core(self._url, self._origin)
-        return core
+    def _send(self, call: Call, request_id: str | None) -> Awaitable[Any]:
+        core = self._handle.core()
+        lane = core.writes if call.is_write else core.reads
+        return self._handle.result(core, lane.submit(_identified(call, request_id)))
 
-    def _settle_in_background(self, id: str, amounts: int | Sequence[int]) -> "asyncio.Task[None]":
-        transport, request = self._core().transport, _settlement(id, amounts)
-        call = call_within(self._timeout, is_write=True, is_cleanup=True)
+    async def _follow_up(self, call: Call, request_id: str | None) -> bool:
+        core = self._handle.core()
+        core.follow_ups.submit(_identified(call, request_id))
+        return bool((await self._handle.result(core, call)).applied)
 
-        async def settle() -> None:
-            with suppress(AtomicError):  # The reservation expires.
-                await transport.send("Settle", lambda: request, call)
-
-        return transport.spawn(settle())
+    def _query(self, method: str, request: object, seconds: float) -> Awaitable[Any]:
+        core = self._handle.core()
+        return self._handle.result(core, core.query(Call(method, request, seconds, is_write=False)))
 
 
-def _settlement(id: str, amounts: int | Sequence[int]) -> pb.SettleRequest:
-    each = amounts if isinstance(amounts, Sequence) else [amounts]
-    _check_length("amounts", each, _HOLDS_MAX)
-    return encoded(lambda: pb.SettleRequest(reservation_id=checked_text("id", id), amounts=each))
+def _identified(call: Call, request_id: str | None) -> Call:
+    if request_id is not None:
+        call.request.request_id = checked_text("request_id", request_id, bytes_max=64)
+        call.has_request_id = True
+    return call
 
 
-def _check_length(name: str, items: Sequence[object], limit: int) -> None:
-    if not 0 < len(items) <= limit:
-        raise AtomicError("invalidArgument", f"{name}: got {len(items)}; give 1 to {limit}")
+def _hold_message(hold: Hold) -> pb.Hold:
+    ttl = None if hold.ttl is None else duration("ttl", hold.ttl)
+    return build(pb.Hold, **key_fields(hold.key), amount=hold.amount, max=hold.max, ttl=ttl)

@@ -1,30 +1,47 @@
-"""The blocking client, which runs `AsyncClient` on a thread of its own."""
+"""The blocking client. Its `AsyncClient` blocks where it would suspend, so it needs no loop."""
 
 import functools
-from collections.abc import Callable, Coroutine, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from contextlib import suppress
 from datetime import timedelta
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, Self, cast
 
 from ._async_client import DEFAULT_LOCK_TTL, DEFAULT_TIMEOUT, AsyncClient
+from ._bill import Hold
+from ._lease import BlockExit, block_of
 from ._lock import AsyncLock
-from ._loop_thread import LoopThread
-from ._process import Process, current_process
-from ._reservation import AsyncReservation, Hold
-from ._results import Counter
-
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
+from ._reservation import AsyncReservation
 
 
-def _blocking(
-    method: Callable[Concatenate[Any, Arguments], Coroutine[Any, Any, Result]],
+def _run[Result](work: Awaitable[Result]) -> Result:
+    try:
+        next(work.__await__())
+    except StopIteration as end:
+        return cast(Result, end.value)
+    raise RuntimeError("a coroutine of the blocking client has suspended")
+
+
+def _blocking[**Arguments, Result](
+    method: Callable[Concatenate[Any, Arguments], Awaitable[Result]],
 ) -> Callable[Concatenate[Any, Arguments], Result]:
     """Returns a blocking method with the parameters and the docstring of a coroutine."""
 
     @functools.wraps(method)
     def run(self: Any, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
-        result: Result = self._run(method(self._async, *args, **kwargs))
-        return result
+        return _run(method(self._async, *args, **kwargs))
+
+    return run
+
+
+def _iterating[**Arguments, Item](
+    method: Callable[Concatenate[Any, Arguments], AsyncIterator[Item]],
+) -> Callable[Concatenate[Any, Arguments], Iterator[Item]]:
+    @functools.wraps(method)
+    def run(self: Any, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Iterator[Item]:
+        items = method(self._async, *args, **kwargs)
+        with suppress(StopAsyncIteration):
+            while True:
+                yield _run(anext(items))
 
     return run
 
@@ -38,7 +55,7 @@ class Client:
 
     def __init__(self, url: str | None = None, *, timeout: timedelta = DEFAULT_TIMEOUT) -> None:
         self._async = AsyncClient(url, timeout=timeout)
-        self._threads: dict[Process, LoopThread] = {}
+        self._async._handle.is_blocking = True
 
     add = _blocking(AsyncClient.add)
     get = _blocking(AsyncClient.get)
@@ -56,7 +73,10 @@ class Client:
     extend = _blocking(AsyncClient.extend)
     unlock = _blocking(AsyncClient.unlock)
     list_page = _blocking(AsyncClient.list_page)
+    list = _iterating(AsyncClient.list)
+    reservations = _iterating(AsyncClient.reservations)
     describe = _blocking(AsyncClient.describe)
+    close = _blocking(AsyncClient.close)
 
     def reserve(
         self,
@@ -65,13 +85,14 @@ class Client:
         ttl: timedelta,
         id: str | None = None,
         keep_on_expiry: bool = False,
+        renew: bool = False,
         timeout: timedelta | None = None,
-    ) -> "Reservation":
+    ) -> Reservation:
         """Holds amounts in 1 to 16 keys, or in none; see `AsyncClient.reserve`."""
         work = self._async.reserve(
-            holds, ttl=ttl, id=id, keep_on_expiry=keep_on_expiry, timeout=timeout
+            holds, ttl=ttl, id=id, keep_on_expiry=keep_on_expiry, renew=renew, timeout=timeout
         )
-        return Reservation(self, self._run(work))
+        return Reservation(_run(work))
 
     def lock(
         self,
@@ -82,52 +103,27 @@ class Client:
         permits: int | None = None,
         shared: bool = False,
         owner: str | None = None,
-    ) -> "Lock":
+    ) -> Lock:
         """Returns a lock to acquire, which a background thread renews; see `AsyncClient.lock`."""
         lock = self._async.lock(
             name, ttl=ttl, wait=wait, permits=permits, shared=shared, owner=owner
         )
-        return Lock(self, lock)
+        return Lock(lock)
 
-    def list(self, prefix: str = "") -> Iterator[Counter]:
-        """Yields each key that starts with `prefix` at least once, in no particular order."""
-        token: str | None = ""
-        while token is not None:
-            page = self.list_page(prefix, page_token=token)
-            token = page.next_page_token
-            yield from page.counters
-
-    def close(self) -> None:
-        """Fails the calls in progress, and ends the client's thread. Held locks are lost."""
-        self._run(self._async.close())
-
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _run(self, work: Coroutine[Any, Any, Result]) -> Result:
-        process = current_process()
-        thread = self._threads.get(process) or self._threads.setdefault(process, LoopThread())
-        future = thread.submit(work)
-        try:
-            return future.result()
-        finally:
-            # The caller may have been interrupted, as by Ctrl-C.
-            future.cancel()
-            if self._async._is_closed:
-                thread.stop()
-
 
 class Lock:
     """One turn at a lock. Use it in `with`, or call `acquire` and `release`; see `AsyncLock`."""
 
-    def __init__(self, client: Client, lock: AsyncLock) -> None:
+    def __init__(self, lock: AsyncLock) -> None:
         self.name = lock.name
         self.token = lock.token
         self._async = lock
-        self._run = client._run
 
     @property
     def fence(self) -> int:
@@ -143,51 +139,54 @@ class Lock:
         """Raises AtomicError "lockLost" if `lost` is true. Call it before each step of the work."""
         self._async.check()
 
-    def acquire(self) -> bool:
-        """Returns False if the wait ends without a grant. The wait outlasts outages."""
-        return self._take(self._async.acquire())
-
+    acquire = _blocking(AsyncLock.acquire)
     release = _blocking(AsyncLock.release)
     wait_lost = _blocking(AsyncLock.wait_lost)
 
-    def __enter__(self) -> "Lock":
-        self._take(self._async.__aenter__())
+    def __enter__(self) -> Self:
+        _run(self._async._enter(block_of(self)))
         return self
 
+    @BlockExit
     def __exit__(self, error_type: object, *_: object) -> None:
-        self._run(self._async.__aexit__(error_type))
-
-    def _take(self, work: Coroutine[Any, Any, Result]) -> Result:
-        is_first = not self._async._is_used
-        try:
-            return self._run(work)
-        except BaseException:
-            # A signal's exception can arrive just after the grant, which would be renewed forever.
-            if is_first:
-                self.release()
-            raise
+        _run(self._async._exit(error_type))
 
 
 class Reservation:
     """The result of `reserve`. Leaving its `with` block calls `release`; see `AsyncReservation`."""
 
-    def __init__(self, client: Client, reservation: AsyncReservation) -> None:
+    def __init__(self, reservation: AsyncReservation) -> None:
         self.id = reservation.id
         self.applied = reservation.applied
         self.values = reservation.values
         self.failed_index = reservation.failed_index
         self._async = reservation
-        self._run = client._run
 
     def __bool__(self) -> bool:
         return self.applied
 
+    @property
+    def lost(self) -> bool:
+        """True before the reservation can have expired: after 90 % of the TTL without a renewal."""
+        return self._async.lost
+
+    def check(self) -> None:
+        """Raises AtomicError "reservationLost" if `lost` is true."""
+        self._async.check()
+
+    def spend(self, amounts: int | Sequence[int]) -> None:
+        """Records usage, which `release` charges; see `AsyncReservation.spend`."""
+        self._async.spend(amounts)
+
     settle = _blocking(AsyncReservation.settle)
     extend = _blocking(AsyncReservation.extend)
     release = _blocking(AsyncReservation.release)
+    wait_lost = _blocking(AsyncReservation.wait_lost)
 
-    def __enter__(self) -> "Reservation":
+    def __enter__(self) -> Self:
+        self._async._enter(block_of(self))
         return self
 
+    @BlockExit
     def __exit__(self, *_: object) -> None:
         self.release()

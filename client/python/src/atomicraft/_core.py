@@ -1,110 +1,229 @@
 """What a client owns in one process. A forked worker builds its own."""
 
-import asyncio
+import atexit
+import logging
+import math
 import time
-import uuid
-from collections.abc import Callable
-from contextlib import suppress
+import warnings
+import weakref
+from collections import deque
+from functools import partial
 from typing import Any
 
-from google.protobuf.message import Message
-
-from ._arguments import checked_text
-from ._batcher import WAITING_MAX, Batcher, busy_error
+from ._call import Call
+from ._errors import AtomicError, busy_error, closed_error
+from ._generated import atomic_pb2 as pb
+from ._lane import WAITING_MAX, Lane
 from ._origin import Origin
-from ._transport import Call, Transport
+from ._process import Process, can_wait, current_process, uses_eventlet
+from ._scheduler import Action, Pending, Pool, Task, until
+from ._transport import Transport
 from ._url import Url
+from ._waiting import wait_in_loop, wait_in_thread
 
-# With the waits for locks, these leave some of a connection's 1,000 streams for renewals.
-_UNARY_IN_FLIGHT_MAX = 256
-_URGENT_IN_FLIGHT_MAX = 128
-#: The group remembers a request ID for longer than this.
-_RESEND_SECONDS_MAX = 30.0
+LOGGER = logging.getLogger("atomicraft")
+
+# With the waits for locks, these leave some of a connection's 1,000 streams for the lanes.
+_QUERIES_IN_FLIGHT_MAX = 256
 _CLOSE_SECONDS = 1.0
+#: The core ends each call at its deadline, unless a destructor has blocked one of its threads.
+_GRACE_SECONDS = 5.0
+
+#: A child keeps its parent's cores, because finalizing them could affect shared descriptors.
+_open_cores: set[Core] = set()
 
 
 class Core:
-    def __init__(self, url: Url, origin: Origin) -> None:
-        self.transport = Transport(url, origin)
-        self.reads = Batcher(self.transport, is_write=False)
-        self.writes = Batcher(self.transport, is_write=True)
-        self.lock_waits = 0
-        self._unary = _Lane(self.transport, _UNARY_IN_FLIGHT_MAX)
-        #: An overloaded group still accepts settle, extend and unlock, so they queue separately.
-        self.urgent = _Lane(self.transport, _URGENT_IN_FLIGHT_MAX)
+    """Any thread may call `query`, `spawn` and `close`."""
 
-    async def read(self, method: str, request: Message, seconds: float) -> bytes:
-        deadline = time.monotonic() + seconds
-        return await self._unary.send(method, lambda: request, Call(lambda: deadline, False))
+    def __init__(self, url: Url, origin: Origin, timeout: float) -> None:
+        self.process = current_process()
+        self.timeout = timeout
+        self.transport = transport = Transport(url, origin)
+        self.scheduler = transport.scheduler
+        self.clock = transport.scheduler.clock
+        #: Reads have a lane of their own, so that a denied or delayed write cannot fail them.
+        self.reads = Lane(transport, "SessionCalls", is_write=False)
+        self.writes = Lane(transport, "SessionCalls", is_write=True)
+        #: An overloaded group still accepts settle, extend and unlock.
+        self.follow_ups = Lane(transport, "SessionFollowUps", is_write=True)
+        #: The tokens that wait for each lock, in order.
+        self.waiters: dict[str, dict[str, None]] = {}
+        self.waiter_count = 0
+        #: The settlements in progress for each reservation ID.
+        self.settling: dict[str, set[Pending[None]]] = {}
+        #: For each reservation that has usage but no settlement yet, what starts that.
+        self.unsettled: dict[object, Action] = {}
+        self.closed: Pending[None] = Pending()
+        self._lanes = (self.reads, self.writes, self.follow_ups)
+        self._tasks = 0
+        self._cleanups = 0
+        self._queries: deque[Call] = deque()
+        self._queries_in_flight = 0
+        # A handler may be slow, or call the client.
+        self._log_thread = Pool(self.scheduler, 1)
 
-    async def write(
-        self, method: str, request: Any, request_id: str | None, seconds: float
-    ) -> bytes:
-        """Sends a write in a call of its own, which a request ID makes safe to resend."""
-        if request_id is None:
-            request_id = str(uuid.uuid4())
-        request.request_id = checked_text("request_id", request_id, bytes_max=64)
-        clock = self.transport.clock
-        ends_at, sent_at = time.monotonic() + seconds, 0.0
+    def query(self, call: Call) -> Call:
+        """Starts a read that has a gRPC method of its own."""
+        if len(self._queries) >= WAITING_MAX:
+            raise busy_error(WAITING_MAX, "calls")
+        if not self.transport.rejects(call):
+            self._queries.append(call)
+            self.scheduler.spawn(self._send_queries(call))
+        return call
 
-        def deadline() -> float:
-            if not call.may_be_applied:
-                return ends_at
-            return min(ends_at, time.monotonic() + sent_at + _RESEND_SECONDS_MAX - clock.now())
+    def spawn[Result](self, task: Task[Result], *, is_cleanup: bool = False) -> Pending[Result]:
+        """Runs work that keeps a dropped client open. Python's exit waits briefly for a cleanup."""
 
-        def next_request() -> Any:
-            nonlocal sent_at
-            if not call.in_doubt:
-                sent_at = clock.now()
-            return request
+        async def counted() -> Result:
+            self._tasks += 1
+            self._cleanups += is_cleanup
+            try:
+                return await task
+            finally:
+                self._tasks -= 1
+                self._cleanups -= is_cleanup
 
-        call = Call(deadline, True, has_request_id=True)
-        lane = self.urgent if method in ("Settle", "Extend") else self._unary
-        return await lane.send(method, next_request, call)
+        return self.scheduler.spawn(counted())
+
+    def warn(self, text: str) -> Pending[None]:
+        logged: Pending[None] = Pending()
+        self._log_thread.run_blocking(partial(LOGGER.warning, "%s", text), logged.finish)
+        return logged
+
+    def close(self) -> None:
+        self.scheduler.spawn(self._close())
+
+    def close_when_unused(self) -> None:
+        async def close() -> None:
+            while self._tasks and not self.transport.closing.is_done:
+                await until(self.transport.closing, seconds=0.25)
+            await self._close()
+
+        if self.process == current_process() and not self.transport.closing.is_done:
+            self.scheduler.spawn(close())
+            warnings.warn("an Atomicraft client was not closed", ResourceWarning, stacklevel=1)
+
+    def before_exit(self) -> None:
+        """Leaves the core open, because other exit handlers may still use it."""
+
+        async def flush() -> None:
+            await self._finish_cleanups()
+            await self._until_cleaned_up()
+
+        if self.process == current_process() and self.scheduler.has_started:
+            wait_in_thread(self.scheduler, self.scheduler.spawn(flush()), 3 * _CLOSE_SECONDS)
+
+    async def _send_queries(self, own: Call) -> None:
+        if self._queries_in_flight == _QUERIES_IN_FLIGHT_MAX:
+            await self.transport.result_during(own, own)
+            return
+        self._queries_in_flight += 1
+        while self._queries:
+            await self.transport.repeat(self._queries.popleft())
+        self._queries_in_flight -= 1
+
+    async def _close(self) -> None:
+        if self.transport.closing.is_done:
+            return
+        self.transport.closing.finish(None)
+        for lane in self._lanes:
+            lane.sweep()
+        await self._finish_cleanups()
+        attempts = []
+        for lane in self._lanes:
+            # If this fails, the group evicts the session eventually.
+            if lane.session_id and (link := self.transport.link) and not link.is_left:
+                request = pb.CloseSessionRequest(session_id=lane.session_id)
+                attempts.append(link.send("CloseSession", request, _CLOSE_SECONDS))
+        await self._until_cleaned_up()
+        for attempt in attempts:
+            await until(attempt)
+        self.transport.close()
+        self._log_thread.stop()
+        self.scheduler.stop()
+        for lane in self._lanes:
+            lane.sweep()
+        atexit.unregister(self.before_exit)
+        _open_cores.discard(self)
+        self.closed.finish(None)
+
+    async def _finish_cleanups(self) -> None:
+        """Gives the releases a moment, and then fails them, which they report."""
+        for settle in list(self.unsettled.values()):
+            settle()
+        await until(seconds=0)
+        await self._until_cleaned_up()
+        for lane in self._lanes:
+            for call in lane.calls():
+                if call.is_cleanup:
+                    call.finish(closed_error(call.may_be_applied))
+
+    async def _until_cleaned_up(self) -> None:
+        deadline = time.monotonic() + _CLOSE_SECONDS
+        while self._cleanups and time.monotonic() < deadline:
+            await until(seconds=0.002)
+
+
+class Handle:
+    """What the objects of a client share. The core closes when no caller can reach this."""
+
+    def __init__(self, url: Url, timeout: float) -> None:
+        self.timeout = timeout
+        #: The coroutines of a blocking client never suspend, so they need no event loop.
+        self.is_blocking = False
+        self._url = url
+        self._origin = Origin()
+        self._cores: dict[Process, Core] = {}
+        self._is_closed = False
+
+    def core(self) -> Core:
+        """Returns the core for a new call, or raises AtomicError if the caller could not wait."""
+        if self._is_closed:
+            raise closed_error()
+        if not can_wait():
+            cause = "Python is exiting, or runs a destructor on a client's own thread"
+            raise AtomicError("rejected", f"the call was not sent: {cause}; use `with` instead")
+        return self._cores.get(current_process()) or self._new_core()
+
+    async def wait(self, core: Core, event: Pending[Any], seconds: float = math.inf) -> bool:
+        """Returns whether the event has happened. A caller that cannot wait returns at once."""
+        if can_wait():
+            if self.is_blocking:
+                wait_in_thread(core.scheduler, event, seconds)
+            else:
+                await wait_in_loop(core.scheduler, event, seconds)
+        return event.is_done
+
+    async def result(self, core: Core, call: Call) -> Any:
+        """Waits for a call that has been submitted."""
+        try:
+            seconds = call.seconds + _GRACE_SECONDS if self.is_blocking else math.inf
+            if await self.wait(core, call, seconds):
+                return call.result()
+        finally:
+            call.is_abandoned = True
+        if core.scheduler.is_stopped:
+            raise closed_error(call.may_be_applied)
+        raise AtomicError("timeout", "the client's threads are blocked or paused", call.is_write)
 
     async def close(self) -> None:
-        transport = self.transport
-        if transport.closing.done():
-            return
-        transport.closing.set_result(None)
-        deadline = time.monotonic() + _CLOSE_SECONDS
-        try:
-            # The waits for locks end now, and start tasks that unlock their tokens.
-            while (self.lock_waits or transport.tasks) and time.monotonic() < deadline:  # noqa: ASYNC110
-                await asyncio.sleep(0.002)
-            await self.writes.close_session(_CLOSE_SECONDS)
-        finally:
-            transport.close()
-            for task in transport.tasks:
-                task.cancel()
+        self._is_closed = True
+        core = self._cores.get(current_process())
+        if core is not None and not core.scheduler.is_stopped:
+            core.close()
+            await self.wait(core, core.closed, 3 * _CLOSE_SECONDS)
 
-
-class _Lane:
-    """Limits how many calls wait, and how many of them are in flight."""
-
-    def __init__(self, transport: Transport, slots: int) -> None:
-        self._transport = transport
-        self._calls = 0
-        self._slots = asyncio.Semaphore(slots)
-
-    async def send(self, method: str, request: Callable[[], Message], call: Call) -> bytes:
-        if self._calls >= WAITING_MAX:
-            raise busy_error(WAITING_MAX, "calls")
-        self._calls += 1
-        try:
-            await self._take_slot(call.deadline() - time.monotonic())
-            try:
-                return await self._transport.send(method, request, call)
-            finally:
-                self._slots.release()
-        finally:
-            self._calls -= 1
-
-    async def _take_slot(self, seconds: float) -> None:
-        if not self._slots.locked():
-            await self._slots.acquire()
-            return
-        with suppress(asyncio.TimeoutError):
-            await asyncio.wait_for(self._slots.acquire(), seconds)
-            return
-        raise self._transport.timeout_error(may_be_applied=False)
+    def _new_core(self) -> Core:
+        if uses_eventlet():
+            message = "gRPC does not work with eventlet's patches; use gevent, threads or asyncio"
+            raise AtomicError("invalidArgument", message)
+        new = Core(self._url, self._origin, self.timeout)
+        core = self._cores.setdefault(new.process, new)
+        if core is new:
+            _open_cores.add(core)
+            atexit.register(core.before_exit)
+            weakref.finalize(self, core.close_when_unused).atexit = False
+        if self._is_closed:
+            core.close()
+        return core

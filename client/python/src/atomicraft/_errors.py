@@ -5,7 +5,8 @@ from typing import Literal
 ErrorCode = Literal[
     "invalidArgument", "unauthenticated", "permissionDenied", "timeout", "overflow", "memoryFull",
     "rangeExhausted", "requestIdReused", "upgradePending", "busy", "sessionExpired",
-    "lineageMismatch", "historyLost", "lockNotGranted", "lockLost", "rejected", "closed",
+    "lineageMismatch", "historyLost", "lockNotGranted", "lockLost", "reservationLost",
+    "rejected", "closed",
 ]  # fmt: skip
 
 
@@ -39,3 +40,7 @@ class AtomicError(Exception):
 
 def closed_error(may_be_applied: bool = False) -> AtomicError:
     return AtomicError("closed", "the client was closed; create a new one", may_be_applied)
+
+
+def busy_error(limit: int, what: str) -> AtomicError:
+    return AtomicError("busy", f"{limit} {what} are waiting; make fewer concurrent calls")

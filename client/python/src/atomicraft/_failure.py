@@ -65,14 +65,15 @@ def failure_of_detail(detail: pb.OutcomeDetail) -> Failure:
     return Failure("rejected", message, reason)
 
 
-def failure_of_status(status: StatusCode, text: str, address: str) -> Failure:
+def failure_of_status(status: StatusCode, text: str, address: str, uses_tls: bool) -> Failure:
     """Converts a status without the server's report. It may come from gRPC or from a proxy."""
     if status in (StatusCode.UNAUTHENTICATED, StatusCode.PERMISSION_DENIED):
         return Failure(_FINAL_STATUSES[status], text)
     if status == StatusCode.UNIMPLEMENTED:
-        message = f"this client needs Atomicraft 0.7.0 or newer; upgrade the server at {address}"
+        message = f"this client needs Atomicraft 0.8.0 or newer; upgrade the server at {address}"
         return Failure("upgradePending", message, is_transient=True, blames_member=True)
-    message = f"{address} did not respond; check the address and its TLS settings ({text})"
+    suspects = "its TLS settings" if uses_tls else "that the server runs"
+    message = f"{address} did not respond; check the address and {suspects} ({text})"
     return _unknown(message, "", is_silence=status == StatusCode.DEADLINE_EXCEEDED)
 
 

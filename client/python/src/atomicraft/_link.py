@@ -1,98 +1,155 @@
 """One connection to one address."""
 
-import asyncio
-from contextlib import suppress
+import codecs
+import time
+import uuid
+from functools import partial
 from typing import Any
 
 import grpc
-from google.protobuf.message import Message
+from google.protobuf.message import DecodeError, Message
 
 from ._errors import AtomicError
 from ._failure import Failure, failure_of_detail, failure_of_status
 from ._generated import atomic_pb2 as pb
 from ._origin import Origin
+from ._process import uses_gevent
+from ._scheduler import Pending, Pool, Scheduler
 from ._url import Target, Url
 
 _OPTIONS = (
     # gRPC's own retries would hide that an earlier attempt may have been applied.
     ("grpc.enable_retries", 0),
-    # A shared subchannel would keep its connection and its growing reconnection delay.
-    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.enable_http_proxy", 0),
     ("grpc.service_config", '{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}]}'),
 )
 
 
-def tls_credentials(url: Url) -> grpc.ChannelCredentials:
+def read_ca_file(url: Url) -> bytes | None:
     """Reads the CA file anew, because it may have been rotated."""
     try:
-        return grpc.ssl_channel_credentials(url.ca_file.read_bytes() if url.ca_file else None)
+        # A byte-order mark would hide the certificate that follows it.
+        return url.ca_file.read_bytes().replace(codecs.BOM_UTF8, b"") if url.ca_file else None
     except OSError as error:
         message = f"the file in the URL's parameter ca cannot be read: {error.strerror}"
         raise AtomicError("invalidArgument", message) from None
 
 
 class Link:
-    """Uses gRPC's threaded API, because grpc.aio does not survive a fork or serve several loops."""
+    """Uses gRPC's threaded API, because grpc.aio does not survive a fork or serve several loops.
 
-    def __init__(self, url: Url, target: Target, origin: Origin) -> None:
+    gevent patches the lock of a channel, and real threads that contend for it can hang. So under
+    gevent each attempt has a channel to itself, and the channels share the connection.
+    """
+
+    def __init__(
+        self, url: Url, target: Target, origin: Origin, scheduler: Scheduler, pool: Pool
+    ) -> None:
         #: Set once the member has failed. The connection closes after its last attempt.
         self.is_left = False
+        self.is_closed = False
+        #: When the member has last responded, on the monotonic clock.
+        self.heard_at: float | None = None
+        self._url = url
         self._address = target.address
         self._origin = origin
+        self._scheduler = scheduler
+        self._pool = pool
         self._login = [("authorization", url.authorization)] if url.authorization else []
-        self._attempts = 0
-        options: list[tuple[str, Any]] = list(_OPTIONS)
+        self._attempts: set[Pending[Any]] = set()
+        self._is_green = uses_gevent()
+        # Another link's subchannel would keep its connection and its growing reconnection delay.
+        local = ("grpc.use_local_subchannel_pool", int(not self._is_green))
+        options = [*_OPTIONS, local, ("atomicraft.link", uuid.uuid4().hex)]
         if target.server_name is not None:
             options.append(("grpc.ssl_target_name_override", target.server_name))
         name = f"dns:///{target.address}"
         if url.uses_tls:
-            self._channel = grpc.secure_channel(name, tls_credentials(url), options)
+            credentials = grpc.ssl_channel_credentials(read_ca_file(url))
+            self._new_channel = partial(grpc.secure_channel, name, credentials, options)
         else:
-            self._channel = grpc.insecure_channel(name, options)
+            self._new_channel = partial(grpc.insecure_channel, name, options)
+        self._channels = [self._new_channel()]
 
     def send(
-        self, method: str, request: Message, seconds: float
-    ) -> "asyncio.Future[bytes | Failure]":
-        """Starts an attempt. It runs on if its caller gives up, and so exposes a frozen member."""
-        loop = asyncio.get_running_loop()
-        result: asyncio.Future[bytes | Failure] = loop.create_future()
+        self, method: str, request: Message, seconds: float, *, takes_worker: bool = False
+    ) -> Pending[Any]:
+        """Starts an attempt, whose result is the response or a Failure.
+
+        It runs on if its caller gives up, and so exposes a frozen member. A worker makes the call
+        at the lowest cost, but there are only a few.
+        """
         self._origin.calls += 1
         number = self._origin.calls
+        channel = self._channels.pop() if self._channels else self._new_channel()
+        if not self._is_green:
+            self._channels.append(channel)
+        result: Pending[Any] = Pending()
+        self._attempts.add(result)
 
         def finish(call: Any) -> None:
-            outcome = self._outcome_of(call, number)
-            self._attempts -= 1
-            self.is_left |= isinstance(outcome, Failure) and outcome.blames_member
-            if self.is_left and self._attempts == 0:
-                self.close()
-            result.set_result(outcome)
+            if self.is_closed:
+                return channel.close()
+            if self._is_green:
+                self._channels.append(channel)
+            self._finish(result, method, self._outcome_of(call, number))
 
-        def on_grpc_thread(call: Any) -> None:
-            with suppress(RuntimeError):  # The loop has been closed.
-                loop.call_soon_threadsafe(finish, call)
-
-        stub: Any = self._channel.unary_unary(f"/atomic.v1.AtomicService/{method}")
-        metadata = (*self._login, *self._origin.metadata())
-        call = stub.future(request.SerializeToString(), timeout=seconds, metadata=metadata)
-        self._attempts += 1
-        call.add_done_callback(on_grpc_thread)
+        stub: Any = channel.unary_unary(f"/atomic.v1.AtomicService/{method}")
+        data = request.SerializeToString()
+        options = {"timeout": seconds, "metadata": (*self._login, *self._origin.metadata())}
+        if takes_worker and self._scheduler.has_spare_worker:
+            self._scheduler.run_blocking(lambda: stub.with_call(data, **options)[1], finish)
+        elif self._is_green:
+            # gRPC serves futures on a thread of `threading`, which gevent turns into a greenlet.
+            self._pool.run_blocking(lambda: stub.with_call(data, **options)[1], finish)
+        else:
+            future = stub.future(data, **options)
+            future.add_done_callback(lambda call: self._scheduler.post(partial(finish, call)))
         return result
 
     def close(self) -> None:
-        self.is_left = True
-        self._channel.close()
+        """Ends the attempts in flight."""
+        self.is_left = self.is_closed = True
+        while self._channels:
+            self._channels.pop().close()
+        while self._attempts:
+            self._attempts.pop().finish(self._failure_of(grpc.StatusCode.CANCELLED, "no response"))
+
+    def close_if_left(self) -> None:
+        if self.is_left and not self._attempts:
+            self.close()
+
+    def _finish(self, attempt: Pending[Any], method: str, outcome: Any) -> None:
+        if isinstance(outcome, bytes):
+            try:
+                outcome = getattr(pb, f"{method}Response").FromString(outcome)
+            except DecodeError as error:
+                outcome = self._failure_of(grpc.StatusCode.INTERNAL, str(error))
+        if isinstance(outcome, Failure) and outcome.blames_member:
+            self.is_left = True
+        else:
+            self.heard_at = time.monotonic()
+        self._attempts.remove(attempt)
+        self.close_if_left()
+        attempt.finish(outcome)
 
     def _outcome_of(self, call: Any, number: int) -> bytes | Failure:
-        metadata = dict((*(call.initial_metadata() or ()), *(call.trailing_metadata() or ())))
+        if not isinstance(call, grpc.Call):
+            return self._failure_of(grpc.StatusCode.INTERNAL, repr(call))
+        metadata: dict[str, Any] = dict(call.initial_metadata() or ())
+        metadata.update(call.trailing_metadata() or ())
         is_success = call.code() == grpc.StatusCode.OK
         failure = None
         if "atomic-outcome-bin" in metadata:
             failure = failure_of_detail(pb.OutcomeDetail.FromString(metadata["atomic-outcome-bin"]))
         elif not is_success:
-            failure = failure_of_status(call.code(), call.details() or "", self._address)
+            failure = self._failure_of(call.code(), call.details() or "")
         if mismatch := self._origin.observe(metadata, number, is_success):
             remedy = "check the address, or create a new client if the group was restored"
             message = f"{self._address} cannot serve this client: {mismatch}; {remedy}"
             is_unknown = failure is None or failure.is_unknown
             return Failure("lineageMismatch", message, "ESTALE", is_unknown, True, True)
-        return failure or bytes(call.result())
+        return failure or bytes(call.result())  # type: ignore[attr-defined]
+
+    def _failure_of(self, status: grpc.StatusCode, text: str) -> Failure:
+        return failure_of_status(status, text, self._address, self._url.uses_tls)

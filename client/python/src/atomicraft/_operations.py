@@ -1,11 +1,12 @@
 """The operations of `transaction` and `execute`. The client's methods explain their fields."""
 
 from abc import ABC, abstractmethod
-from dataclasses import KW_ONLY, dataclass, fields
+from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
-from ._arguments import duration, encoded, key_fields
+from ._arguments import build, duration, key_fields
+from ._errors import AtomicError
 from ._generated import atomic_pb2 as pb
 from ._results import (
     AddResult,
@@ -19,23 +20,31 @@ from ._results import (
 
 #: A name of 1 to 512 bytes, or a signed 64-bit ID. "7" and 7 are the same key.
 Key = str | int
-Result = TypeVar("Result", covariant=True)
 
 
 @dataclass(frozen=True)
-class Operation(ABC, Generic[Result]):
+class Operation[Result](ABC):
     """The base class of the operations. Their fields have the names of those in atomic.proto."""
 
     key: Key
     _case: ClassVar[str]
+    _request: ClassVar[Any]
+    #: Fields for which the server would take None as its default, or not name the argument.
+    _required: ClassVar[tuple[str, ...]] = ()
 
     def _message(self) -> pb.Operation:
         request = key_fields(self.key)
-        for field in fields(self)[1:]:
-            name, value = field.name, getattr(self, field.name)
-            if value is not None:
+        for name, value in vars(self).items():
+            if value is None:
+                if name in self._required:
+                    raise AtomicError("invalidArgument", f"{name}: must not be None")
+            elif name != "key":
                 request[name] = duration(name, value) if name in ("ttl", "period") else value
-        return encoded(lambda: pb.Operation(**{self._case: request}))
+        return pb.Operation(**{self._case: build(self._request, **request)})
+
+    def _corrects_rate(self) -> bool:
+        """Like a settlement, a refund or a debt is sent even in a known outage."""
+        return False
 
     @abstractmethod
     def _result(self, reply: Any) -> Result: ...
@@ -49,7 +58,8 @@ class Add(Operation[AddResult]):
     max: int | None = None
     ttl: timedelta | None = None
     saturate: bool = False
-    _case = "add"
+    _case, _request = "add", pb.AddRequest
+    _required = ("delta",)
 
     def _result(self, reply: pb.AddResponse) -> AddResult:
         added = optional(reply, "added")
@@ -58,7 +68,7 @@ class Add(Operation[AddResult]):
 
 @dataclass(frozen=True)
 class Get(Operation[LookupResult]):
-    _case = "get"
+    _case, _request = "get", pb.GetRequest
 
     def _result(self, reply: pb.GetResponse) -> LookupResult:
         return LookupResult(reply.value, reply.exists, time_in(reply))
@@ -70,7 +80,8 @@ class Exchange(Operation[ChangeResult]):
     _: KW_ONLY
     ttl: timedelta | None = None
     if_absent: bool = False
-    _case = "exchange"
+    _case, _request = "exchange", pb.ExchangeRequest
+    _required = ("value",)
 
     def _result(self, reply: pb.ExchangeResponse) -> ChangeResult:
         return ChangeResult(reply.applied, reply.old_value, reply.existed)
@@ -81,7 +92,8 @@ class CompareExchange(Operation[CompareExchangeResult]):
     _: KW_ONLY
     expected_value: int
     new_value: int
-    _case = "compare_exchange"
+    _case, _request = "compare_exchange", pb.CompareExchangeRequest
+    _required = ("expected_value", "new_value")
 
     def _result(self, reply: pb.CompareExchangeResponse) -> CompareExchangeResult:
         return CompareExchangeResult(reply.exchanged, reply.old_value, reply.existed)
@@ -91,7 +103,7 @@ class CompareExchange(Operation[CompareExchangeResult]):
 class Delete(Operation[ChangeResult]):
     _: KW_ONLY
     expected_value: int | None = None
-    _case = "delete"
+    _case, _request = "delete", pb.DeleteRequest
 
     def _result(self, reply: pb.DeleteResponse) -> ChangeResult:
         return ChangeResult(reply.applied, reply.old_value, reply.existed)
@@ -100,7 +112,7 @@ class Delete(Operation[ChangeResult]):
 @dataclass(frozen=True)
 class Expire(Operation[LookupResult]):
     ttl: timedelta | None
-    _case = "expire"
+    _case, _request = "expire", pb.ExpireRequest
 
     def _result(self, reply: pb.ExpireResponse) -> LookupResult:
         return LookupResult(reply.value, reply.exists, time_in(reply))
@@ -114,7 +126,11 @@ class Throttle(Operation[ThrottleResult]):
     cost: int = 1
     burst: int | None = None
     allow_debt: bool = False
-    _case = "throttle"
+    _case, _request = "throttle", pb.ThrottleRequest
+    _required = ("count", "period", "cost")
+
+    def _corrects_rate(self) -> bool:
+        return self.cost < 0 or bool(self.allow_debt)
 
     def _result(self, reply: pb.ThrottleResponse) -> ThrottleResult:
         retry_after = time_in(reply, "retry_after")

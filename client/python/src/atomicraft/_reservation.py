@@ -1,31 +1,22 @@
 """Amounts that are held in counters until their actual cost is known."""
 
-import asyncio
+import weakref
 from collections.abc import Sequence
-from contextlib import suppress
-from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import Any, Self
 
-from ._errors import AtomicError
+from ._arguments import checked_time
+from ._bill import Bill
+from ._call import Call
+from ._core import Handle
+from ._errors import AtomicError, closed_error
 from ._generated import atomic_pb2 as pb
-from ._operations import Key
+from ._lease import INHERITED, BlockExit, Lease, block_of, wait_lost
 from ._process import current_process
 from ._results import optional
+from ._scheduler import Pending
 
-if TYPE_CHECKING:
-    from ._async_client import AsyncClient
-
-
-@dataclass(frozen=True)
-class Hold:
-    """An amount to hold, unless the key would exceed `max`. `ttl` applies if the key has none."""
-
-    key: Key
-    amount: int
-    _: KW_ONLY
-    max: int
-    ttl: timedelta | None = None
+_DENIED = "was denied, because a key would exceed its maximum; check `applied` first"
 
 
 class AsyncReservation:
@@ -33,56 +24,129 @@ class AsyncReservation:
 
     Attributes:
         applied: False if a key would exceed its maximum. Nothing is held then.
-        id: With it, any client can settle or extend the reservation.
+        id: With it, any client can settle or extend the reservation, unless you `spend`.
         values: The value of each key after the call.
         failed_index: The position of the hold that did not fit, or None.
     """
 
-    def __init__(
-        self, client: "AsyncClient", id: str, holds: Sequence[Hold], reply: pb.ReserveResponse
-    ) -> None:
-        self.id = id
+    def __init__(self, handle: Handle, bill: Bill, call: Call, ttl: timedelta, renew: bool) -> None:
+        self._bill = bill
+        reply: pb.ReserveResponse = call.result()
+        self.id = bill.id
         self.applied: bool = reply.applied
         self.values: tuple[int, ...] = tuple(reply.values)
         self.failed_index: int | None = optional(reply, "failed_index")
-        self._client = client
-        self._process = current_process()
-        self._reserved = [hold.amount for hold in holds]
-        self._owed: int | Sequence[int] | None = 0 if reply.applied else None
+        self._handle = handle
+        self._core = bill.core
+        self._lease = bill.lease = Lease(bill.core, bill.id, ttl, call.sent_at)
+        self._lease.holder = weakref.ref(self)
+        if not self.applied:
+            self._lease.lose(_DENIED)
+        elif renew:
+            self._core.spawn(bill.renew(self._lease))
 
     def __bool__(self) -> bool:
         return self.applied
 
-    async def settle(self, amounts: int | Sequence[int]) -> bool:
-        """Charges the actual amounts, one for all keys or one for each. False if it had ended.
+    @property
+    def lost(self) -> bool:
+        """True before the reservation can have expired: after 90 % of the TTL without a renewal.
 
-        If this raises AtomicError, `release` tries these amounts again, because the work was done.
+        Also true if it was denied, if an extension finds it gone, if the client is closed, and in a
+        forked child. It no longer changes once `settle` or `release` was called.
+        """
+        return self._lease.loss is not None
+
+    def check(self) -> None:
+        """Raises AtomicError "reservationLost" if `lost` is true."""
+        if loss := self._lease.loss:
+            raise AtomicError("reservationLost", f"the reservation {self.id!r} {loss}")
+
+    async def wait_lost(self, timeout: timedelta | None = None) -> bool:
+        """Waits until the reservation is lost or ended, or for `timeout`, and returns `lost`."""
+        return await wait_lost(self._handle, self._lease, timeout)
+
+    def spend(self, amounts: int | Sequence[int]) -> None:
+        """Records usage, with one amount for each hold. It sends nothing, and the amounts add up.
+
+        `release` charges the sum, even if the reservation has expired by then. No other caller may
+        settle the reservation after this.
+
+        Raises AtomicError if the reservation was denied, ended, or inherited through a fork.
+        """
+        if not self.applied or self._is_inherited():
+            cause = INHERITED if self.applied else _DENIED
+            raise AtomicError("invalidArgument", f"the reservation {self.id!r} {cause}")
+        if self._core.transport.closing.is_done:
+            raise closed_error()
+        self._bill.spend(amounts)
+
+    async def settle(self, amounts: int | Sequence[int]) -> bool:
+        """Charges the actual amounts, one for all keys or one for each, in place of those spent.
+
+        Returns False if the reservation had ended, so that nothing was charged. After `spend`, an
+        expired reservation is still charged.
+
+        After a timeout or a cancellation, the settlement continues in the background. If you chose
+        the ID and did not `spend`, it does not, but `release` tries these amounts again.
         """
         if not self.applied:
             return False
-        self._owed = amounts
+        bill = self._bill
+        if self._is_inherited():
+            if bill.spent is not None:
+                raise AtomicError("invalidArgument", f"the reservation {self.id!r} {INHERITED}")
+            bill = self._bill = bill.copy_for(self._handle.core())
         try:
-            applied = await self._client.settle(self.id, amounts)
-        except AtomicError as error:
-            if error.code == "invalidArgument":
-                self._owed = self._reserved
-            raise
-        self._owed = None
-        return applied
+            bill.is_awaited = True
+            settled = bill.settle(amounts)
+            if await self._wait(settled):
+                return settled.result()
+        finally:
+            bill.is_awaited = False
+        raise bill.core.transport.timeout_error("the settlement continues in the background", True)
 
     async def extend(self, ttl: timedelta) -> bool:
-        """Sets a new TTL from now. Returns False if the reservation had ended."""
-        return self.applied and await self._client.extend(self.id, ttl)
+        """Sets a new TTL from now, which renewals then use. Returns False if it had ended."""
+        checked_time("ttl", ttl)
+        if not self.applied or self._bill.charged is not None:
+            return False
+        core = self._handle.core()
+        lease = Lease(core, self.id, ttl, 0) if self._is_inherited() else self._lease
+        extended = core.spawn(lease.extend(ttl, core.timeout))
+        if await self._handle.wait(core, extended):
+            return extended.result()
+        raise closed_error(may_be_applied=True)
 
     async def release(self) -> None:
-        """Returns the amounts unless they were settled. If that fails, the reservation expires."""
-        if self._owed is not None and self._process == current_process():
-            with suppress(AtomicError):
-                await asyncio.shield(self._client._settle_in_background(self.id, self._owed))
-            self._owed = None
+        """Settles what was spent, and returns the rest, unless the reservation was settled.
 
-    async def __aenter__(self) -> "AsyncReservation":
+        It never raises AtomicError. It waits for at most the client's timeout, and continues in the
+        background as `settle` does. What it cannot charge goes to the logger "atomicraft".
+        """
+        if self.applied and not self._is_inherited():
+            await self._wait(self._bill.release())
+
+    async def __aenter__(self) -> Self:
+        self._enter(block_of(self))
         return self
 
+    @BlockExit
     async def __aexit__(self, *_: object) -> None:
         await self.release()
+
+    def __del__(self) -> None:
+        if self._bill.spent is not None and not self._is_inherited():
+            self._bill.release()
+
+    def _enter(self, block: weakref.ref[Any]) -> None:
+        self._lease.holder = block
+
+    def _is_inherited(self) -> bool:
+        return self._core.process != current_process()
+
+    async def _wait(self, settled: Pending[bool]) -> bool:
+        bill = self._bill
+        # A settlement that does not continue ends at the timeout, with an error of its own.
+        seconds = bill.core.timeout + (0 if bill.may_continue else 1)
+        return settled.is_done or await self._handle.wait(bill.core, settled, seconds)

@@ -18,10 +18,13 @@ class _Conditional:
 class AddResult(_Conditional):
     """The state after the call. `added` is set only with `saturate`."""
 
-    value: int
-    exists: bool
+    #: Like `exists`, it is None only for a duplicate, so callers without `once` need no check.
+    value: int | Any
+    exists: bool | Any
     ttl: timedelta | None
     added: int | None
+    #: The event of `once` was counted before, so nothing has changed and there are no values.
+    duplicate: bool = False
 
 
 @dataclass(frozen=True)
@@ -81,6 +84,8 @@ class TransactionResult(_Conditional):
     results: tuple[
         AddResult | LookupResult | ChangeResult | CompareExchangeResult | ThrottleResult, ...
     ]
+    #: The event of `once` was counted before, so nothing has changed and there are no results.
+    duplicate: bool = False
 
 
 @dataclass(frozen=True)
@@ -91,6 +96,8 @@ class Counter:
     kind: str
     value: int | None
     ttl: timedelta | None
+    #: Only with `with_spent`, and for the kind "counter": the value without the held amounts.
+    spent: int | None = None
 
 
 @dataclass(frozen=True)
@@ -129,6 +136,17 @@ class Description:
     #: At most 20 holders, and the tokens of the first 20 waiters.
     holders: tuple[Holder, ...]
     waiters: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class OpenReservation:
+    """A listed reservation, or with `fence` a held lock. `holds` has the amount for each key."""
+
+    id: str
+    ttl: timedelta | None
+    keep_on_expiry: bool
+    holds: tuple[tuple[str, int], ...]
+    fence: int | None
 
 
 def optional(message: Any, field: str) -> Any:

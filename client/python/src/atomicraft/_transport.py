@@ -1,175 +1,248 @@
-"""Repeats the attempts of a call, at one member after another."""
+"""Finds a member that serves, and decides which calls get another attempt."""
 
-import asyncio
+import math
 import random
 import time
-from collections.abc import Callable, Coroutine
-from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from dataclasses import replace
+from typing import Any
 
-from google.protobuf.message import Message
-
-from ._clock import ElapsedClock
+from ._call import Call
 from ._errors import AtomicError, closed_error
 from ._failure import Failure
 from ._generated import atomic_pb2 as pb
 from ._link import Link
 from ._origin import Origin
+from ._scheduler import Pending, Pool, Scheduler, until
 from ._url import Url
 
-Result = TypeVar("Result")
-
-#: A member that is silent for this long is left. The time grows, because the group may be slow.
-PATIENCE_SECONDS = 2.0
-_PATIENCE_SECONDS_MAX = 8.0
-_BACKOFF_SECONDS_FIRST = 0.002
+#: Under gevent, this many threads make the calls that do not share a message.
+POOL_THREADS = 32
 BACKOFF_SECONDS_MAX = 0.25
-#: Timers stop while the machine is suspended, so a wait reads the clock this often.
-CHECK_SECONDS = 1.0
-_PROBE = pb.SessionBatchRequest(operations=[pb.Operation(get=pb.GetRequest(id=0))])
+_BACKOFF_SECONDS_FIRST = 0.002
+#: A member that is silent for this long is left. The time grows, because the group may be slow.
+_PATIENCE_SECONDS = 2.0
+_PATIENCE_SECONDS_MAX = 8.0
+#: For DNS, the handshake and the first read. The client tries other members meanwhile.
+_CONNECT_SECONDS = 16.0
+#: A shorter time without a leader may be an ordinary failover.
+_OUTAGE_SECONDS_MIN = 5.0
+#: The client keeps connecting for this long after its latest call, to see how long an outage lasts.
+_PROBING_SECONDS = 30.0
+#: A rejection takes this long, so that a caller's retry loop does not spin.
+_REJECTION_SECONDS = 0.01
+_PROBE = pb.SessionCallsRequest(calls=[{"batch": {"operations": [{"get": {"id": 0}}]}}])
+_SILENCE = Failure("timeout", "the group is slow or unreachable", is_transient=True)
+_CUT_OFF_REMEDY = "; connect to another member"
 
 
-@dataclass
-class Call:
-    """The attempts of one request, which must be safe to send twice."""
+class Pace:
+    """The delay between attempts, and the time for each."""
 
-    #: Returns the time on the monotonic clock after which nobody waits for the result.
-    deadline: Callable[[], float]
-    is_write: bool
-    #: It releases something, so it continues while the client closes.
-    is_cleanup: bool = False
-    has_request_id: bool = False
-    patience: float = PATIENCE_SECONDS
-    #: How long the server may hold an attempt on purpose.
-    wait: float = 0.0
-    in_doubt: bool = False
-    in_flight: bool = False
+    def __init__(self) -> None:
+        self.patience = _PATIENCE_SECONDS
+        self._backoff = _BACKOFF_SECONDS_FIRST
 
-    @property
-    def may_be_applied(self) -> bool:
-        return self.is_write and (self.in_doubt or self.in_flight)
+    def reset_delay(self) -> None:
+        self._backoff = _BACKOFF_SECONDS_FIRST
 
-
-def call_within(seconds: float, *, is_write: bool, is_cleanup: bool = False) -> Call:
-    deadline = time.monotonic() + seconds
-    return Call(lambda: deadline, is_write, is_cleanup)
+    def delay_after(self, failure: Failure) -> float:
+        if failure.is_silence:
+            self.patience = min(self.patience * 1.5, _PATIENCE_SECONDS_MAX)
+        backoff, self._backoff = self._backoff, min(self._backoff * 2, BACKOFF_SECONDS_MAX)
+        return backoff * random.uniform(0.5, 1)
 
 
 class Transport:
-    """The connection and the background tasks of a client, in one process and one event loop."""
+    """The connection of a client in one process."""
 
     def __init__(self, url: Url, origin: Origin) -> None:
-        self.loop = asyncio.get_running_loop()
+        self.scheduler = Scheduler()
         self.origin = origin
-        self.clock = ElapsedClock()
         self.has_connected = False
-        self.closing: asyncio.Future[None] = self.loop.create_future()
-        self.tasks: set[asyncio.Task[Any]] = set()
+        #: Ends all calls but the cleanups.
+        self.closing: Pending[None] = Pending()
+        self.link: Link | None = None
         self._url = url
+        self._pool = Pool(self.scheduler, POOL_THREADS)
+        self._links: list[Link] = []
         self._turn = -1
-        #: All calls share this delay, or each of them would open a connection in turn.
+        #: All calls share one dialer, or each of them would open a connection in turn.
+        self._is_dialing = False
+        self._dial_pace = Pace()
         self._dial_at = 0.0
-        self._dial_backoff = _BACKOFF_SECONDS_FIRST
-        self._link: tuple[Link, asyncio.Future[bytes | Failure]] | None = None
-        self._last_failure: Failure | None = None
+        self._dialed: Pending[Failure | None] = Pending()
+        self._probed_at = 0.0
+        self._wanted_at = 0.0
+        self._outage_since = math.inf
+        self._last_failure = _SILENCE
         self._is_closed = False
 
-    def spawn(self, work: Coroutine[Any, Any, Result]) -> "asyncio.Task[Result]":
-        """Runs work that no caller's cancellation may interrupt."""
-        task = self.loop.create_task(work)
-        self.tasks.add(task)
-        task.add_done_callback(self.tasks.discard)
-        return task
+    def connection(self) -> Link | Pending[Failure | None]:
+        """Returns the link in use, or else the next result of connecting."""
+        if self.link is not None and not self.link.is_left:
+            return self.link
+        self._wanted_at = time.monotonic()
+        if not self._is_dialing and not self._is_closed:
+            self._is_dialing = True
+            self.scheduler.spawn(self._dial())
+        return self._dialed
 
-    def timeout_error(self, may_be_applied: bool) -> AtomicError:
-        last = self._last_failure or Failure("timeout", "the group is slow or unreachable")
-        message = f"the call has timed out: {last.message}"
-        return AtomicError(last.code, message, may_be_applied, last.reason)
+    def rejects(self, call: Call) -> bool:
+        """Fails a new call that would probably wait in vain. Any thread may ask."""
+        if self._outage_since == math.inf or call.keeps_trying:
+            return False
+        now = self._wanted_at = time.monotonic()
+        if (seconds := now - self._outage_since) <= max(call.seconds, _OUTAGE_SECONDS_MIN):
+            return False
+        text = (
+            f"the call was not sent, because the client has reached no leader for {seconds:.0f} s"
+        )
+        if call.has_request_id:
+            text += "; an earlier call with this request ID may have been applied"
+        error = self.timeout_error(f"{text}; the last failure was", may_be_applied=False)
 
-    async def send(self, method: str, request: Callable[[], Message], call: Call) -> bytes:
-        """Returns the response. `request` runs just before each attempt."""
-        backoff, refusals, epoch = _BACKOFF_SECONDS_FIRST, 0, self.origin.epoch
-        while True:
-            self._check(call)
-            link, probe = await self._connect(call)
-            outcome = await self._result(probe, call)
-            if not (isinstance(outcome, Failure) and outcome.blames_member):
-                self.has_connected = True
-                if link.is_left:
-                    continue
-                # The process may have been paused for so long that a write is unsafe to resend.
-                self._check(call)
-                self._check_lineage(call, epoch)
-                epoch = self.origin.epoch
-                attempt = link.send(method, request(), call.wait + call.patience)
-                call.in_flight = True
-                outcome = await self._result(attempt, call)
-                call.in_flight = False
-                call.in_doubt |= isinstance(outcome, Failure) and outcome.is_unknown
-                self._check_lineage(call, epoch)
-            if isinstance(outcome, bytes):
-                self._last_failure = None
-                self._dial_backoff = _BACKOFF_SECONDS_FIRST
-                return outcome
-            # A call waits for a full disk, but the table of request IDs frees space too slowly.
-            if (outcome.code, outcome.reason) == ("busy", "ENOSPC") and not call.has_request_id:
-                outcome = replace(outcome, code="timeout", is_transient=True)
-            # A load balancer may lead to another member each time, so an address gets three tries.
-            refusals = 0 if outcome.code == "timeout" else refusals + 1
-            if not outcome.is_transient or refusals >= 3 * len(self._url.targets):
-                raise outcome.error(call.may_be_applied)
-            self._last_failure = outcome
-            if outcome.is_silence:
-                call.patience = min(call.patience * 1.5, _PATIENCE_SECONDS_MAX)
-            pause = min(backoff * random.uniform(0.5, 1), call.deadline() - time.monotonic())
-            await asyncio.sleep(pause)
-            backoff = min(backoff * 2, BACKOFF_SECONDS_MAX)
+        async def reject() -> None:
+            await until(self.closing, seconds=_REJECTION_SECONDS)
+            call.finish(error)
+
+        self.scheduler.spawn(reject())
+        return True
+
+    def has_ended(self, call: Call) -> bool:
+        """Fails the call if the client is closed, its time is up or its caller has left."""
+        if call.is_done:
+            return True
+        if self._is_closed or (self.closing.is_done and not call.is_cleanup):
+            call.finish(closed_error(call.may_be_applied))
+        elif call.is_abandoned or time.monotonic() >= call.deadline:
+            call.finish(self.timeout_error("the call has timed out", call.may_be_applied))
+        return call.is_done
+
+    def record_failure(self, call: Call, failure: Failure) -> None:
+        """Fails the call, unless another attempt may succeed."""
+        call.in_doubt |= failure.is_unknown
+        # A call waits for a full disk, but the table of request IDs frees space too slowly.
+        if (failure.code, failure.reason) == ("busy", "ENOSPC") and not call.has_request_id:
+            failure = replace(failure, code="timeout", is_transient=True)
+        # A load balancer may lead to another member each time, so an address gets three tries.
+        is_refusal = failure.code != "timeout" and call.deadline != math.inf
+        call.refusals = call.refusals + 1 if is_refusal else 0
+        if not failure.is_transient or call.refusals >= 3 * len(self._url.targets):
+            call.finish(failure.error(call.may_be_applied))
+        else:
+            self._last_failure = failure
+
+    def record_success(self) -> None:
+        if self._last_failure is not _SILENCE:
+            self._last_failure, self._dial_pace = _SILENCE, Pace()
+
+    async def repeat(self, call: Call, wait_until: float = 0.0) -> None:
+        """Sends a call that has a gRPC method of its own, until it has ended.
+
+        Args:
+            wait_until: For Lock, the monotonic time until which the server may hold an attempt.
+        """
+        pace = Pace()
+        while not self.has_ended(call):
+            link = self.connection()
+            if isinstance(link, Pending):
+                if failure := await self.result_during(call, link):
+                    self.record_failure(call, failure)
+                continue
+            wait = max(wait_until - time.monotonic(), 0)
+            if call.kind == "Lock":
+                call.request.wait.FromMilliseconds(math.ceil(wait * 1_000))
+            is_idle = wait == 0 and self.scheduler.jobs_running == 0
+            call.sent_at = self.scheduler.clock.now()
+            seconds = wait + pace.patience
+            call.attempt = link.send(call.kind, call.request, seconds, takes_worker=is_idle)
+            outcome = await self.result_during(call, call.attempt)
+            if outcome is None:
+                return
+            call.attempt = None
+            if isinstance(outcome, Failure):
+                self.record_failure(call, outcome)
+                await until(call, seconds=pace.delay_after(outcome))
+            else:
+                self.record_success()
+                call.finish(outcome)
+
+    def leave_if_silent(self, seconds: float) -> None:
+        """Moves all calls on to another member, for one that cannot wait for their timeouts."""
+        since = time.monotonic() - seconds
+        for link in self._links:
+            if link.heard_at is not None and link.heard_at < since:
+                link.close()
+        if self._is_dialing and self._probed_at < since:
+            self._report(None)
 
     def close(self) -> None:
         self._is_closed = True
-        if self._link is not None:
-            self._link[0].close()
+        self._report(None)
+        for link in self._links:
+            link.close()
+        self._pool.stop()
 
-    async def _connect(self, call: Call) -> tuple[Link, "asyncio.Future[bytes | Failure]"]:
+    async def result_during(self, call: Call, event: Pending[Any]) -> Any:
+        """Returns None if the call ends first."""
+        while not event.is_done and not self.has_ended(call):
+            await until(event, call, self.closing, seconds=call.deadline - time.monotonic())
+        return event.outcome if event.is_done else None
+
+    async def _dial(self) -> None:
         """A connection starts with a read, so that a member that is down puts no write in doubt."""
-        while self._link is None or self._link[0].is_left:
-            self._check(call)
+        while not self._is_closed and (self.link is None or self.link.is_left):
             now = time.monotonic()
+            if now > self._wanted_at + _PROBING_SECONDS:
+                self._report(None)
+                break
             if now < self._dial_at:
-                await asyncio.sleep(min(self._dial_at, call.deadline()) - now)
+                await until(seconds=self._dial_at - now)
                 continue
-            self._dial_at = now + self._dial_backoff * random.uniform(0.5, 1)
-            self._dial_backoff = min(self._dial_backoff * 2, BACKOFF_SECONDS_MAX)
+            self._probed_at, self._dial_at = now, now + self._dial_pace.delay_after(_SILENCE)
             self._turn = (self._turn + 1) % len(self._url.targets)
-            try:
-                link = Link(self._url, self._url.targets[self._turn], self.origin)
-            except AtomicError as error:
-                if not self.has_connected:
-                    raise
-                # The CA file has worked before, so it may be missing only while it is rotated.
-                self._last_failure = Failure("timeout", str(error))
-            else:
-                self._link = link, link.send("SessionBatch", _PROBE, call.patience)
-        return self._link
+            dialed = self._dialed
+            self.scheduler.spawn(self._probe())
+            await until(dialed, seconds=_PATIENCE_SECONDS)
+            if not dialed.is_done:
+                self._outage_since = min(self._outage_since, now)
+                self._report(None)
+        self._is_dialing, self._outage_since = False, math.inf
 
-    async def _result(self, attempt: "asyncio.Future[Result]", call: Call) -> Result:
-        while not attempt.done():
-            self._check(call)
-            events: list[asyncio.Future[Any]] = [attempt]
-            if not call.is_cleanup:
-                events.append(self.closing)
-            seconds = min(call.deadline() - time.monotonic(), CHECK_SECONDS)
-            await asyncio.wait(events, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
-        return attempt.result()
+    async def _probe(self) -> None:
+        try:
+            target = self._url.targets[self._turn]
+            link = Link(self._url, target, self.origin, self.scheduler, self._pool)
+        except AtomicError as error:
+            # A CA file that has worked before may be missing only while it is rotated.
+            code = "timeout" if self.has_connected else error.code
+            return self._report(Failure(code, error.message, is_transient=self.has_connected))
+        self._links = [*(each for each in self._links if not each.is_closed), link]
+        is_idle = self.scheduler.jobs_running == 0
+        probe = link.send("SessionCalls", _PROBE, _CONNECT_SECONDS, takes_worker=is_idle)
+        await until(probe)
+        if self._is_closed or (self.link is not None and not self.link.is_left):
+            link.close()
+        elif isinstance(failure := probe.outcome, Failure) and link.is_left:
+            is_outage = failure.code == "timeout"
+            self._outage_since = (
+                min(self._outage_since, time.monotonic()) if is_outage else math.inf
+            )
+            self._last_failure = failure
+            self._report(replace(failure, is_unknown=False))
+        else:
+            self.link, self.has_connected, self._outage_since = link, True, math.inf
+            for other in self._links:
+                if other.heard_at is None:
+                    other.close()
+            self._report(None)
 
-    def _check(self, call: Call) -> None:
-        if self._is_closed or (self.closing.done() and not call.is_cleanup):
-            raise closed_error(call.may_be_applied)
-        if time.monotonic() >= call.deadline():
-            raise self.timeout_error(call.may_be_applied)
+    def _report(self, failure: Failure | None) -> None:
+        dialed, self._dialed = self._dialed, Pending()
+        dialed.finish(failure)
 
-    def _check_lineage(self, call: Call, epoch: int) -> None:
-        """The new lineage may have a write without the record that recognizes a second copy."""
-        if call.may_be_applied and not call.is_cleanup and epoch != self.origin.epoch:
-            message = f"the group was recovered as lineage {self.origin.lineage} during the call"
-            raise AtomicError("sessionExpired", message, may_be_applied=True)
+    def timeout_error(self, text: str, may_be_applied: bool) -> AtomicError:
+        last = self._last_failure
+        has_choice = len({target.address for target in self._url.targets}) > 1
+        cause = last.message.removesuffix(_CUT_OFF_REMEDY) if has_choice else last.message
+        return AtomicError(last.code, f"{text}: {cause}", may_be_applied, last.reason)

@@ -1,10 +1,10 @@
 """Parses a connection URL. No error quotes it, because any part of it may be the password."""
 
 import base64
-import fnmatch
 import ipaddress
 import re
 from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
 from pathlib import Path
 from urllib.parse import unquote
 
@@ -64,7 +64,7 @@ def _targets(text: str, names: list[str]) -> list[Target]:
     targets = [Target(address, name.replace("*", "any")) for name in names]
     labels = match[1].lower().split(".")
     for patterns in (name.split(".") for name in names if "*" in name):
-        if len(patterns) == len(labels) and all(map(fnmatch.fnmatchcase, labels, patterns)):
+        if len(patterns) == len(labels) and all(map(fnmatchcase, labels, patterns, strict=True)):
             return [Target(address, None), *targets]
     return targets or [Target(address, None)]
 

@@ -440,6 +440,80 @@ class SessionBatchResponse(_message.Message):
     results: _containers.RepeatedCompositeFieldContainer[OperationResult]
     def __init__(self, results: _Optional[_Iterable[_Union[OperationResult, _Mapping]]] = ...) -> None: ...
 
+class SessionCallsRequest(_message.Message):
+    __slots__ = ("calls", "session_id", "lowest_pending")
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    LOWEST_PENDING_FIELD_NUMBER: _ClassVar[int]
+    calls: _containers.RepeatedCompositeFieldContainer[SessionCall]
+    session_id: int
+    lowest_pending: int
+    def __init__(self, calls: _Optional[_Iterable[_Union[SessionCall, _Mapping]]] = ..., session_id: _Optional[int] = ..., lowest_pending: _Optional[int] = ...) -> None: ...
+
+class SessionCallsResponse(_message.Message):
+    __slots__ = ("results",)
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[SessionCallResult]
+    def __init__(self, results: _Optional[_Iterable[_Union[SessionCallResult, _Mapping]]] = ...) -> None: ...
+
+class SessionFollowUpsRequest(_message.Message):
+    __slots__ = ("calls", "session_id", "lowest_pending")
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    LOWEST_PENDING_FIELD_NUMBER: _ClassVar[int]
+    calls: _containers.RepeatedCompositeFieldContainer[SessionCall]
+    session_id: int
+    lowest_pending: int
+    def __init__(self, calls: _Optional[_Iterable[_Union[SessionCall, _Mapping]]] = ..., session_id: _Optional[int] = ..., lowest_pending: _Optional[int] = ...) -> None: ...
+
+class SessionFollowUpsResponse(_message.Message):
+    __slots__ = ("results",)
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[SessionCallResult]
+    def __init__(self, results: _Optional[_Iterable[_Union[SessionCallResult, _Mapping]]] = ...) -> None: ...
+
+class SessionCall(_message.Message):
+    __slots__ = ("sequence", "batch", "transaction", "reserve", "settle", "extend", "lock", "unlock")
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    BATCH_FIELD_NUMBER: _ClassVar[int]
+    TRANSACTION_FIELD_NUMBER: _ClassVar[int]
+    RESERVE_FIELD_NUMBER: _ClassVar[int]
+    SETTLE_FIELD_NUMBER: _ClassVar[int]
+    EXTEND_FIELD_NUMBER: _ClassVar[int]
+    LOCK_FIELD_NUMBER: _ClassVar[int]
+    UNLOCK_FIELD_NUMBER: _ClassVar[int]
+    sequence: int
+    batch: BatchRequest
+    transaction: TransactionRequest
+    reserve: ReserveRequest
+    settle: SettleRequest
+    extend: ExtendRequest
+    lock: LockRequest
+    unlock: UnlockRequest
+    def __init__(self, sequence: _Optional[int] = ..., batch: _Optional[_Union[BatchRequest, _Mapping]] = ..., transaction: _Optional[_Union[TransactionRequest, _Mapping]] = ..., reserve: _Optional[_Union[ReserveRequest, _Mapping]] = ..., settle: _Optional[_Union[SettleRequest, _Mapping]] = ..., extend: _Optional[_Union[ExtendRequest, _Mapping]] = ..., lock: _Optional[_Union[LockRequest, _Mapping]] = ..., unlock: _Optional[_Union[UnlockRequest, _Mapping]] = ...) -> None: ...
+
+class SessionCallResult(_message.Message):
+    __slots__ = ("batch", "transaction", "reserve", "settle", "extend", "lock", "unlock", "rejection", "failure")
+    BATCH_FIELD_NUMBER: _ClassVar[int]
+    TRANSACTION_FIELD_NUMBER: _ClassVar[int]
+    RESERVE_FIELD_NUMBER: _ClassVar[int]
+    SETTLE_FIELD_NUMBER: _ClassVar[int]
+    EXTEND_FIELD_NUMBER: _ClassVar[int]
+    LOCK_FIELD_NUMBER: _ClassVar[int]
+    UNLOCK_FIELD_NUMBER: _ClassVar[int]
+    REJECTION_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_FIELD_NUMBER: _ClassVar[int]
+    batch: BatchResponse
+    transaction: TransactionResponse
+    reserve: ReserveResponse
+    settle: SettleResponse
+    extend: ExtendResponse
+    lock: LockResponse
+    unlock: UnlockResponse
+    rejection: OutcomeDetail
+    failure: OutcomeDetail
+    def __init__(self, batch: _Optional[_Union[BatchResponse, _Mapping]] = ..., transaction: _Optional[_Union[TransactionResponse, _Mapping]] = ..., reserve: _Optional[_Union[ReserveResponse, _Mapping]] = ..., settle: _Optional[_Union[SettleResponse, _Mapping]] = ..., extend: _Optional[_Union[ExtendResponse, _Mapping]] = ..., lock: _Optional[_Union[LockResponse, _Mapping]] = ..., unlock: _Optional[_Union[UnlockResponse, _Mapping]] = ..., rejection: _Optional[_Union[OutcomeDetail, _Mapping]] = ..., failure: _Optional[_Union[OutcomeDetail, _Mapping]] = ...) -> None: ...
+
 class BatchResponse(_message.Message):
     __slots__ = ("results",)
     RESULTS_FIELD_NUMBER: _ClassVar[int]
@@ -493,7 +567,7 @@ class MemoryUsage(_message.Message):
     def __init__(self, keys: _Optional[int] = ..., key_bytes: _Optional[int] = ..., reservations: _Optional[int] = ..., reservation_bytes: _Optional[int] = ..., request_ids: _Optional[int] = ..., request_bytes: _Optional[int] = ..., sessions: _Optional[int] = ..., session_bytes: _Optional[int] = ..., limit_bytes: _Optional[float] = ..., free_bytes: _Optional[float] = ...) -> None: ...
 
 class Counter(_message.Message):
-    __slots__ = ("name", "value", "ttl", "is_hash", "kind", "database", "bytes")
+    __slots__ = ("name", "value", "ttl", "is_hash", "kind", "database", "bytes", "has_holds")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     TTL_FIELD_NUMBER: _ClassVar[int]
@@ -501,6 +575,7 @@ class Counter(_message.Message):
     KIND_FIELD_NUMBER: _ClassVar[int]
     DATABASE_FIELD_NUMBER: _ClassVar[int]
     BYTES_FIELD_NUMBER: _ClassVar[int]
+    HAS_HOLDS_FIELD_NUMBER: _ClassVar[int]
     name: str
     value: int
     ttl: _duration_pb2.Duration
@@ -508,7 +583,8 @@ class Counter(_message.Message):
     kind: str
     database: int
     bytes: int
-    def __init__(self, name: _Optional[str] = ..., value: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., is_hash: _Optional[bool] = ..., kind: _Optional[str] = ..., database: _Optional[int] = ..., bytes: _Optional[int] = ...) -> None: ...
+    has_holds: bool
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., is_hash: _Optional[bool] = ..., kind: _Optional[str] = ..., database: _Optional[int] = ..., bytes: _Optional[int] = ..., has_holds: _Optional[bool] = ...) -> None: ...
 
 class DescribeRequest(_message.Message):
     __slots__ = ("id", "name", "database")
@@ -900,7 +976,7 @@ class SequenceRule(_message.Message):
     def __init__(self, keyspace: _Optional[str] = ..., prefix: _Optional[str] = ..., step: _Optional[int] = ...) -> None: ...
 
 class SequenceStatus(_message.Message):
-    __slots__ = ("keyspace", "prefix", "step", "state", "token", "floor", "ceiling", "highest", "is_recorded", "is_orphaned")
+    __slots__ = ("keyspace", "prefix", "step", "state", "token", "floor", "ceiling", "highest", "is_recorded", "is_orphaned", "lacks_user")
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     STEP_FIELD_NUMBER: _ClassVar[int]
@@ -911,6 +987,7 @@ class SequenceStatus(_message.Message):
     HIGHEST_FIELD_NUMBER: _ClassVar[int]
     IS_RECORDED_FIELD_NUMBER: _ClassVar[int]
     IS_ORPHANED_FIELD_NUMBER: _ClassVar[int]
+    LACKS_USER_FIELD_NUMBER: _ClassVar[int]
     keyspace: str
     prefix: str
     step: int
@@ -921,7 +998,8 @@ class SequenceStatus(_message.Message):
     highest: int
     is_recorded: bool
     is_orphaned: bool
-    def __init__(self, keyspace: _Optional[str] = ..., prefix: _Optional[str] = ..., step: _Optional[int] = ..., state: _Optional[str] = ..., token: _Optional[str] = ..., floor: _Optional[int] = ..., ceiling: _Optional[int] = ..., highest: _Optional[int] = ..., is_recorded: _Optional[bool] = ..., is_orphaned: _Optional[bool] = ...) -> None: ...
+    lacks_user: bool
+    def __init__(self, keyspace: _Optional[str] = ..., prefix: _Optional[str] = ..., step: _Optional[int] = ..., state: _Optional[str] = ..., token: _Optional[str] = ..., floor: _Optional[int] = ..., ceiling: _Optional[int] = ..., highest: _Optional[int] = ..., is_recorded: _Optional[bool] = ..., is_orphaned: _Optional[bool] = ..., lacks_user: _Optional[bool] = ...) -> None: ...
 
 class ListSequencesRequest(_message.Message):
     __slots__ = ("group",)

@@ -1,0 +1,259 @@
+"""The usage of one reservation, which is charged at most once, and otherwise logged."""
+
+import math
+import sys
+import time
+from collections.abc import Sequence
+from dataclasses import KW_ONLY, dataclass
+from datetime import timedelta
+from operator import add, index
+from typing import Any
+
+from ._call import Call
+from ._core import LOGGER, Core
+from ._errors import AtomicError, closed_error
+from ._generated import atomic_pb2 as pb
+from ._lease import Lease, follow_up
+from ._operations import Add, Key
+from ._process import new_reentrant_lock
+from ._scheduler import Pending, until
+
+type Amounts = tuple[int, ...]
+
+_INT64_MAX = 2**63 - 1
+
+
+@dataclass(frozen=True)
+class Hold:
+    """An amount to hold, unless the key would exceed `max`. `ttl` applies if the key has none."""
+
+    key: Key
+    amount: int
+    _: KW_ONLY
+    max: int
+    ttl: timedelta | None = None
+
+
+class Bill:
+    """Its coroutines run in the core. Any thread may call the other methods."""
+
+    def __init__(
+        self, core: Core, id: str, holds: Sequence[Hold], keep_on_expiry: bool, is_chosen: bool
+    ) -> None:
+        self.core = core
+        self.id = id
+        self.holds = tuple(holds)
+        #: Set once the reservation is known to be made.
+        self.lease: Lease | None = None
+        self.spent: Amounts | None = None
+        #: Once the group has answered: the amounts that were charged, or none.
+        self.charged: Amounts | None = None
+        #: A caller of `settle` is waiting, and will learn the result.
+        self.is_awaited = False
+        self._keep_on_expiry = keep_on_expiry
+        self._is_chosen = is_chosen
+        self._epoch = core.transport.origin.epoch
+        self._mutex = new_reentrant_lock()
+        #: What `release` settles. It is None until the holder begins to end the reservation.
+        self._owed: Amounts | None = None
+        self._release: Pending[bool] | None = None
+        self._running: tuple[Amounts, Pending[None]] | None = None
+        self._call: Call | None = None
+        self._in_doubt = False
+
+    @property
+    def may_continue(self) -> bool:
+        """A late settlement could end a chosen ID's next reservation. Only usage is worth that."""
+        return not self._is_chosen or self.spent is not None
+
+    def spend(self, amounts: int | Sequence[int]) -> None:
+        each = self._checked(amounts, may_share=False)
+        with self._mutex:
+            if self._owed is not None:
+                message = f"the reservation {self.id!r} was settled or released; spend before that"
+                raise AtomicError("invalidArgument", message)
+            # Repeats if a signal handler has spent in between.
+            while True:
+                before = self.spent
+                sums = (
+                    each
+                    if before is None
+                    else self._checked(list(map(add, before, each, strict=True)))
+                )
+                if self.spent is before:
+                    self.spent = sums
+                    break
+            self.core.unsettled[self] = self.release
+
+    def settle(self, amounts: int | Sequence[int]) -> Pending[bool]:
+        with self._mutex:
+            # If the amounts are invalid, the cost is not known, and these are the best substitutes.
+            self._owed = self._owed or self.spent or tuple(hold.amount for hold in self.holds)
+            each = self._owed = self._checked(amounts)
+        return self._start(each)
+
+    def release(self) -> Pending[bool]:
+        with self._mutex:
+            owed = self._owed = self._owed or self.spent or (0,) * len(self.holds)
+            self._release = self._release or self._start(owed)
+            return self._release
+
+    def copy_for(self, core: Core) -> Bill:
+        """Returns a bill with which a forked child can settle."""
+        return Bill(core, self.id, self.holds, self._keep_on_expiry, self._is_chosen)
+
+    async def renew(self, lease: Lease) -> None:
+        await lease.keep()
+        # The holder is gone, or a signal handler has raised just as it left its block.
+        if lease.loss is None and self.spent is not None:
+            self.release()
+
+    async def reserve_in_turn(self, reserve: Call) -> None:
+        """An earlier settlement with this ID must not end the new reservation."""
+        transport = self.core.transport
+        while (earlier := self.core.settling.get(self.id)) and not transport.has_ended(reserve):
+            await transport.result_during(reserve, next(iter(earlier)))
+        try:
+            self.core.writes.submit(reserve)
+        except AtomicError as error:
+            reserve.finish(error)
+
+    async def release_after(self, reserve: Call) -> None:
+        """Releases what a call has reserved for a caller who did not get the result."""
+        reserve.is_abandoned = True
+        self.core.transport.has_ended(reserve)
+        if reserve.attempt is not None:
+            await until(reserve.attempt)
+        outcome: Any = reserve.outcome
+        if outcome.may_be_applied if isinstance(outcome, AtomicError) else outcome.applied:
+            self.release()
+
+    def _start(self, amounts: Amounts) -> Pending[bool]:
+        if self.lease is not None:
+            self.lease.end()
+        result: Pending[bool] = Pending()
+        if self.charged is not None:
+            result.finish(self.charged == amounts)
+        elif self.core.scheduler.is_stopped or sys.is_finalizing():
+            if any(amounts) and self._running is None:
+                LOGGER.warning("%s", self._text(amounts, "is dropped: its client has stopped"))
+            result.finish(closed_error(self._in_doubt))
+        else:
+            deadline = math.inf if self.may_continue else time.monotonic() + self.core.timeout
+            return self.core.spawn(self._settle_in_turn(amounts, deadline), is_cleanup=True)
+        return result
+
+    async def _settle_in_turn(self, amounts: Amounts, deadline: float) -> bool:
+        self.core.unsettled.pop(self, None)
+        if self.lease is not None:
+            self.lease.over.finish(None)
+        ended: Pending[None] = Pending()
+        same_id = self.core.settling.setdefault(self.id, set())
+        same_id.add(ended)
+        try:
+            while self._running is not None and not self._running[1].is_done:
+                call = self._call
+                is_replaced = self._running[0] != amounts and self.charged is None
+                if is_replaced and call is not None and not call.may_be_applied:
+                    call.finish(AtomicError("timeout", "a later call to settle has replaced it"))
+                await until(self._running[1])
+            if self.charged is None:
+                self._running = amounts, ended
+                await self._settle(amounts, deadline)
+            return self.charged == amounts
+        except AtomicError as error:
+            self._in_doubt |= error.may_be_applied
+            state = "dropped" if error.code in ("timeout", "closed", "busy") else "rejected"
+            await self._warn(amounts, f"is {'in doubt' if self._in_doubt else state}: {error}")
+            raise
+        finally:
+            same_id.remove(ended)
+            if not same_id:
+                del self.core.settling[self.id]
+            ended.finish(None)
+
+    async def _settle(self, amounts: Amounts, deadline: float) -> None:
+        if await self._send_settlement(amounts, deadline):
+            self.charged = amounts
+            return
+        self.charged = ()
+        if not any(amounts):
+            return
+        if doubt := self._doubt():
+            await self._warn(amounts, f"is in doubt: {doubt}")
+        elif self.spent is not None:
+            await self._charge_late(amounts)
+            self.charged = amounts
+        elif not self.is_awaited:
+            await self._warn(amounts, "is dropped: the reservation had expired or ended")
+
+    def _doubt(self) -> str | None:
+        """Returns why a settlement that has found no reservation may be charged all the same."""
+        if self._in_doubt:
+            return "an earlier attempt may have charged it"
+        if self.spent is None or self.lease is None:
+            return None
+        if self._epoch != self.core.transport.origin.epoch:
+            return "the group has been recovered since the reservation was made"
+        if self.lease.is_broken or self.lease.trusted_seconds() > 0:
+            return "the reservation has ended before its TTL"
+        return None
+
+    async def _send_settlement(self, amounts: Amounts, deadline: float) -> bool:
+        """Unlike an add, it can be repeated in another session, because it ends its reservation."""
+        shared = amounts[:1] if len(set(amounts)) == 1 else amounts
+        request = pb.SettleRequest(reservation_id=self.id, amounts=shared)
+        while True:
+            call = follow_up("settle", request, deadline - time.monotonic(), is_cleanup=True)
+            try:
+                return bool(
+                    (await self._result(self.core.follow_ups.submit(call), amounts)).applied
+                )
+            except AtomicError as error:
+                if error.code != "sessionExpired":
+                    raise
+                self._in_doubt |= error.may_be_applied
+
+    async def _charge_late(self, amounts: Amounts) -> None:
+        request = pb.TransactionRequest()
+        for hold, amount in zip(self.holds, amounts, strict=True):
+            delta = amount - hold.amount if self._keep_on_expiry else amount
+            if delta > 0:
+                request.operations.append(Add(hold.key, delta, ttl=hold.ttl)._message())
+        if request.operations:
+            call = Call("transaction", request, math.inf, is_write=True)
+            call.is_cleanup = True
+            await self._result(self.core.writes.submit(call), amounts)
+
+    async def _result(self, call: Call, amounts: Amounts) -> Any:
+        self._call = call
+        if call.deadline == math.inf:
+            await until(call, seconds=self.core.timeout)
+            if not call.is_done:
+                self.core.warn(self._text(amounts, "is postponed until the group answers"))
+        await until(call)
+        return call.result()
+
+    async def _warn(self, amounts: Amounts, text: str) -> None:
+        await until(self.core.warn(self._text(amounts, text)), seconds=1)
+
+    def _text(self, amounts: Amounts, text: str) -> str:
+        pairs = zip(self.holds, amounts, strict=True)
+        usage = ", ".join(f"{hold.key!r}: {amount}" for hold, amount in pairs)
+        return f"the settlement of {self.id!r} ({usage}) {text}"
+
+    def _checked(self, amounts: int | Sequence[int], may_share: bool = True) -> Amounts:
+        each = amounts if isinstance(amounts, Sequence) else (amounts,)
+        count = len(self.holds)
+        if len(each) != count and not (may_share and len(each) == 1):
+            remedy = "one amount, or one for each hold" if may_share else "one amount for each hold"
+            raise AtomicError("invalidArgument", f"amounts: give {remedy}; there are {count}")
+        try:
+            numbers = tuple(map(index, each))
+        except TypeError:
+            numbers = (-1,)
+        if min(numbers) < 0 or max(numbers) > _INT64_MAX:
+            raise AtomicError(
+                "invalidArgument", "amounts: use integers from 0 to 2**63 - 1, in sum"
+            )
+        return numbers * (count // len(numbers))

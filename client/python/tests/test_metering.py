@@ -1,0 +1,278 @@
+import asyncio
+import gc
+import itertools
+import logging
+import random
+import time
+from datetime import timedelta
+from functools import partial
+from typing import Any
+
+from relay import MINUTE, MOMENT, Failed, Forward, RelayTest, pass_on, refuse
+from server import URL, new_key, until
+
+from atomicraft import Add, AddResult, AsyncClient, AtomicError, Client, Hold, Reservation
+from atomicraft._once import marker_of
+
+DAY = timedelta(days=1)
+
+
+class MeteringTest(RelayTest):
+    def reserve(self, client: Client | None = None, **options: Any) -> Reservation:
+        holds = [Hold(self.key, 100, max=1_000, ttl=DAY)]
+        options.setdefault("ttl", MINUTE)
+        return (client or self.client).reserve(holds, **options)
+
+    def until_ended(self) -> None:
+        until(lambda: self.observer.describe(self.key).holder_count == 0)
+
+    def impatient_client(self) -> Client:
+        client = self.new_client(MOMENT)
+        client.get(self.key, timeout=MINUTE)
+        return client
+
+
+class Spending(MeteringTest):
+    def test_charges_the_sum_after_an_exception_and_logs_nothing(self) -> None:
+        holds = [Hold(self.key, 100, max=100), Hold(slots := new_key(), 1, max=1)]
+        with (
+            self.assertNoLogs("atomicraft"),
+            self.assertRaises(KeyError),
+            self.client.reserve(holds, ttl=MINUTE) as hold,
+        ):
+            hold.spend([150, 0])
+            hold.spend([50, 0])
+            raise KeyError
+        self.assertEqual((self.observer.get(self.key), self.observer.get(slots)), (200, 0))
+
+    def test_is_replaced_by_a_settlement(self) -> None:
+        with self.reserve() as hold:
+            hold.spend(9)
+            self.assertEqual([hold.settle(4), hold.settle(4), hold.settle(5)], [True, True, False])
+        self.assertEqual(self.observer.get(self.key), 4)
+
+    def test_survives_repeated_cancellation(self) -> None:
+        async def main() -> None:
+            async def stream() -> None:
+                async with await client.reserve([Hold(self.key, 9, max=9)], ttl=MINUTE) as hold:
+                    hold.spend(4)
+                    started.set()
+                    await asyncio.Event().wait()
+
+            async with AsyncClient(URL) as client:
+                started, task = asyncio.Event(), asyncio.create_task(stream())
+                await started.wait()
+                while task.cancel():  # noqa: ASYNC110
+                    await asyncio.sleep(0)
+
+        asyncio.run(main())
+        self.until_ended()
+        self.assertEqual(self.observer.get(self.key), 4)
+
+    def test_is_charged_if_the_reservation_is_dropped_or_the_client_closes(self) -> None:
+        self.reserve().spend(1)
+        gc.collect()
+        self.until_ended()
+        (kept := self.reserve()).spend(10)
+        self.client.close()
+        self.until_ended()
+        self.assertEqual(self.observer.get(self.key), 11)
+        self.assertRaisesRegex(AtomicError, "closed", kept.spend, 1)
+
+    def test_fails_clearly(self) -> None:
+        denied = self.client.reserve([Hold(self.key, 2, max=1)], ttl=MINUTE)
+        self.assertRaisesRegex(AtomicError, "denied", denied.spend, 1)
+        holds = [Hold(self.key, 1, max=9), Hold(new_key(), 1, max=9)]
+        with self.client.reserve(holds, ttl=MINUTE) as hold:
+            hold.spend([1, 2**63 - 1])
+            invalid: list[Any] = [1, [1], [1, -1], [1, 0.5], None, "ab", [0, 1]]
+            for amounts in invalid:
+                self.assertRaisesRegex(AtomicError, "^amounts", hold.spend, amounts)
+        self.assertRaisesRegex(AtomicError, "released", hold.spend, [1, 1])
+        self.assertEqual(self.observer.get(self.key), 1)
+
+    def test_charges_the_estimate_after_an_invalid_settlement(self) -> None:
+        with self.reserve() as hold:
+            self.assertRaisesRegex(AtomicError, "^amounts", hold.settle, -1)
+        self.assertEqual(self.observer.get(self.key), 100)
+
+
+class Expiry(MeteringTest):
+    def test_does_not_lose_what_was_spent(self) -> None:
+        for keep, used, counted in ((False, 5_000, 5_000), (True, 130, 130), (True, 30, 100)):
+            self.key = new_key()
+            with self.reserve(ttl=MOMENT, keep_on_expiry=keep) as hold:
+                hold.spend(used)
+                self.assertTrue(hold.wait_lost())
+                self.until_ended()
+            result = self.observer.lookup(self.key)
+            self.assertEqual((result.value, result.ttl is not None), (counted, True))
+
+    def test_charges_nothing_without_spend(self) -> None:
+        hold = self.reserve(ttl=MOMENT)
+        self.until_ended()
+        self.assertEqual((hold.settle(7), self.observer.get(self.key)), (False, 0))
+
+    def test_is_not_assumed_if_another_caller_has_settled(self) -> None:
+        with self.assertLogs("atomicraft") as logs, self.reserve() as hold:
+            hold.spend(7)
+            self.observer.settle(hold.id, 5)
+        self.assertEqual(self.observer.get(self.key), 5)
+        self.assertRegex(logs.output[0], f"{hold.id}.*{self.key}': 7.*in doubt")
+
+    def test_is_put_off_by_renewal_until_the_reservation_is_gone(self) -> None:
+        with self.reserve(ttl=timedelta(seconds=2), renew=True) as hold:
+            self.assertFalse(hold.wait_lost(timedelta(seconds=2.2)))
+            self.assertTrue(self.observer.settle(hold.id, 1))
+            self.assertTrue(hold.wait_lost())
+            self.assertRaisesRegex(AtomicError, "reservation", hold.check)
+
+    def test_follows_when_the_holder_of_a_renewed_reservation_is_gone(self) -> None:
+        self.reserve(ttl=MOMENT, renew=True)
+        self.until_ended()
+
+    def test_charges_at_most_once_and_logs_each_loss_whichever_reply_is_lost(self) -> None:
+        def recover(_: Any) -> None:
+            self.relay.recovery += ".1"
+
+        faults: list[Any] = [bool, self.relay.evict, recover]
+        steps = [("settle", MINUTE), ("settle", MOMENT), ("transaction", MOMENT)]
+        cases = list(itertools.product(faults, steps))
+        random.Random(1).shuffle(cases)
+        for fault, (kind, ttl) in cases:
+            self.key = new_key()
+            with self.subTest(fault=fault, kind=kind, ttl=ttl), self.assertLogs() as logs:
+                with self.reserve(ttl=ttl) as hold:
+                    hold.spend(7)
+                    if ttl == MOMENT:
+                        self.until_ended()
+                    self.relay.lose_reply(kind, fault)
+                logging.getLogger().info("done")
+            is_logged = any("in doubt" in each and hold.id in each for each in logs.output)
+            self.assertIn(self.observer.get(self.key), (0, 7) if is_logged else (7,))
+            self.assertEqual(is_logged, fault is not bool and ttl == MOMENT)
+
+
+class Outages(MeteringTest):
+    def test_postpone_a_settlement(self) -> None:
+        hold = self.reserve(self.impatient_client(), timeout=MINUTE)
+        self.relay.intercept = refuse
+        with self.assertLogs("atomicraft") as logs:
+            with self.assertRaisesRegex(AtomicError, "background") as caught, hold:
+                hold.settle(700)
+            until(lambda: logs.output)
+        self.assertTrue(caught.exception.may_be_applied)
+        self.assertRegex(logs.output[0], f"{hold.id}.*{self.key}': 700.*postponed")
+        self.relay.intercept = pass_on
+        self.until_ended()
+        self.assertEqual(self.observer.get(self.key), 700)
+
+    def test_postpone_the_release_of_a_lock(self) -> None:
+        lock = self.impatient_client().lock(self.key, ttl=DAY)
+        with self.assertLogs("atomicraft") as logs:
+            with lock:
+                self.relay.intercept = refuse
+            until(lambda: logs.output)
+        self.relay.intercept = pass_on
+        self.until_ended()
+
+    def test_drop_a_settlement_when_the_client_closes(self) -> None:
+        hold = self.reserve()
+        hold.spend(7)
+        self.relay.intercept = refuse
+        with self.assertLogs("atomicraft") as logs:
+            self.client.close()
+            until(lambda: logs.output)
+        self.assertRegex(logs.output[0], f"{hold.id}.*: 7.*dropped")
+
+    def test_drop_the_release_of_a_chosen_id(self) -> None:
+        hold = self.reserve(self.impatient_client(), id=self.key, timeout=MINUTE)
+        self.relay.intercept = refuse
+        with self.assertLogs("atomicraft") as logs:
+            hold.release()
+            until(lambda: logs.output)
+        self.assertIn("dropped", logs.output[0])
+        self.relay.intercept = pass_on
+        time.sleep(0.5)
+        self.assertEqual(self.observer.get(self.key), 100)
+
+    def test_delay_the_next_reservation_of_a_chosen_id_that_has_spent(self) -> None:
+        def overloaded(kinds: set[str], _request: Any, forward: Forward) -> Any:
+            if "settle" in kinds:
+                raise Failed("EBUSY", status=8)
+            return forward()
+
+        client = self.impatient_client()
+        hold = self.reserve(client, id=self.key, timeout=MINUTE)
+        hold.spend(7)
+        self.relay.intercept = overloaded
+        with self.assertLogs("atomicraft") as logs:
+            hold.release()
+            self.assertRaises(AtomicError, self.reserve, client, id=self.key)
+            until(lambda: logs.output)
+        self.assertEqual(len(self.relay.requests("reserve")), 1)
+        self.relay.intercept = pass_on
+        self.assertEqual(self.reserve(client, id=self.key, timeout=MINUTE).values, (107,))
+
+    def test_let_a_rejected_settlement_reach_the_log(self) -> None:
+        def deny(_request: Any, _forward: Forward) -> None:
+            raise Failed("EACCES", status=7)
+
+        with self.assertLogs("atomicraft") as logs, self.reserve() as hold:
+            hold.spend(7)
+            self.relay.on_next("settle", deny)
+        self.assertRegex(logs.output[0], f"{hold.id}.*: 7.*rejected")
+
+
+class Events(MeteringTest):
+    def test_have_the_same_marker_in_all_clients(self) -> None:
+        operations = [Add(key) for key in ("b", "a", "é", "a")] + [Add(7)]
+        self.assertEqual(marker_of("evt_1", DAY, operations).key, "once:FGYh-p2MXzwaxKKW2Uol8A")
+
+    def test_count_once_for_each_set_of_keys(self) -> None:
+        once: dict[str, Any] = {"once": "event", "once_ttl": DAY}
+        self.assertEqual(self.client.add(self.key, 5, **once), AddResult(True, 5, True, None, None))
+        repeat = self.client.add(self.key, 5, **once)
+        self.assertEqual((repeat.applied, repeat.duplicate, repeat.value), (True, True, None))
+        both = [Add(self.key), Add(new_key())]
+        self.assertEqual(len(self.client.transaction(both, **once).results), 2)
+        again = self.client.transaction(both[::-1], **once)
+        self.assertEqual((again.applied, again.duplicate, again.results), (True, True, ()))
+        self.assertEqual(self.client.get(self.key), 6)
+
+    def test_leave_no_marker_if_a_bound_rejects_them(self) -> None:
+        once: dict[str, Any] = {"once": "event", "once_ttl": DAY}
+        self.assertEqual(self.client.transaction([Add(self.key, max=0)], **once).failed_index, 0)
+        with self.assertRaisesRegex(AtomicError, r"^operations\[0\]"):
+            self.client.transaction([Add(self.key, min=1, max=0)], **once)
+        self.assertEqual(self.client.add(self.key, **once).value, 1)
+
+    def test_need_an_id_and_a_period(self) -> None:
+        self.assertRaisesRegex(AtomicError, "^once_ttl", self.client.add, self.key, once="event")
+        self.assertRaisesRegex(AtomicError, "^once:", self.client.add, self.key, once_ttl=DAY)
+
+
+class Reports(MeteringTest):
+    def test_give_what_was_spent_and_describe_only_the_keys_with_holds(self) -> None:
+        self.client.add(self.key, 10)
+        self.client.add(f"{self.key}/idle", 3)
+        with self.reserve() as hold:
+            spent = {each.name: each.spent for each in self.client.list(self.key, with_spent=True)}
+            listed = [(each.id, each.holds) for each in self.client.reservations(key=self.key)]
+        self.assertEqual(spent, {self.key: 10, f"{self.key}/idle": 3})
+        self.assertEqual([each.name for each in self.relay.requests("Describe")], [self.key])
+        self.assertEqual(listed, [(hold.id, ((self.key, 100),))])
+
+    def test_fail_rather_than_guess(self) -> None:
+        def omit(method: str, field: str, kinds: set[str], _: Any, forward: Forward) -> Any:
+            response = forward()
+            if method in kinds:
+                for each in getattr(response, "counters", [response]):
+                    each.ClearField(field)
+            return response
+
+        with self.reserve():
+            for method, field, text in ("List", "has_holds", "0.8.0"), ("Describe", "held", "held"):
+                self.relay.intercept = partial(omit, method, field)
+                with self.assertRaisesRegex(AtomicError, text):
+                    list(self.client.list(self.key, with_spent=True))
