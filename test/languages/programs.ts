@@ -71,6 +71,15 @@ export const djangoInterpreter = cached(() =>
   installPackages('django-venv', ['-r', 'examples/django/requirements.txt']),
 );
 
+/** Returns a Python interpreter with the packages and the tools of examples/gateway. */
+export const gatewayInterpreter = cached(() =>
+  installPackages(
+    'gateway-venv',
+    ['-r', 'requirements.txt', '-r', 'requirements-dev.txt'],
+    'examples/gateway',
+  ),
+);
+
 /** Returns a Python interpreter with the limiter libraries. */
 export const limitersInterpreter = cached(() =>
   installPackages('limiters-venv', ['-r', `${LIMITERS}/python/requirements.txt`]),
@@ -222,12 +231,16 @@ function java(...classPath: string[]): Command {
 }
 
 /** Installs Python packages in the virtual environment `name` and returns its interpreter. */
-async function installPackages(name: string, packages: readonly string[]): Promise<string> {
+async function installPackages(
+  name: string,
+  packages: readonly string[],
+  cwd = '.',
+): Promise<string> {
   const interpreter = join(FOLDER, name, 'bin/python');
   // Installing pip into each environment would take longer than most of their packages.
   await run('python3', ['-m', 'venv', '--without-pip', join(FOLDER, name)]);
   const pip = ['-m', 'pip', '--python', interpreter];
-  await run('python3', [...pip, 'install', '--quiet', '--no-compile', ...packages]);
+  await run('python3', [...pip, 'install', '--quiet', '--no-compile', ...packages], { cwd });
   return interpreter;
 }
 
