@@ -88,7 +88,11 @@ class Core:
 
     def warn(self, text: str) -> Pending[None]:
         logged: Pending[None] = Pending()
-        self._log_thread.run_blocking(partial(LOGGER.warning, "%s", text), logged.finish)
+        log = partial(LOGGER.warning, "%s", text)
+        if self.scheduler.is_stopped:
+            logged.finish(log())
+        else:
+            self._log_thread.run_blocking(log, logged.finish)
         return logged
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""Tracks and renews the TTL of a lock or a reservation, by the rules of docs/reference/locks.md."""
+"""Tracks and renews the TTL of a lock or a reservation, by the rules of docs/guides/locks.md."""
 
 import math
 import time

@@ -218,8 +218,7 @@ class Transport:
             code = "timeout" if self.has_connected else error.code
             return self._report(Failure(code, error.message, is_transient=self.has_connected))
         self._links = [*(each for each in self._links if not each.is_closed), link]
-        is_idle = self.scheduler.jobs_running == 0
-        probe = link.send("SessionCalls", _PROBE, _CONNECT_SECONDS, takes_worker=is_idle)
+        probe = link.send("SessionCalls", _PROBE, _CONNECT_SECONDS, takes_worker=True)
         await until(probe)
         if self._is_closed or (self.link is not None and not self.link.is_left):
             link.close()
