@@ -140,7 +140,8 @@ class Bill:
             result.finish(closed_error(self._in_doubt))
         else:
             deadline = math.inf if self.may_continue else time.monotonic() + self.core.timeout
-            return self.core.spawn(self._settle_in_turn(amounts, deadline), is_cleanup=True)
+            task = self._settle_in_turn(amounts, deadline)
+            return self.core.spawn(task, is_cleanup=True, can_wait=self.core.follow_ups.is_busy)
         return result
 
     async def _settle_in_turn(self, amounts: Amounts, deadline: float) -> bool:

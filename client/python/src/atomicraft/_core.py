@@ -7,6 +7,7 @@ import time
 import warnings
 import weakref
 from collections import deque
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -72,7 +73,9 @@ class Core:
             self.scheduler.spawn(self._send_queries(call))
         return call
 
-    def spawn[Result](self, task: Task[Result], *, is_cleanup: bool = False) -> Pending[Result]:
+    def spawn[Result](
+        self, task: Task[Result], *, is_cleanup: bool = False, can_wait: Callable[[], bool] = bool
+    ) -> Pending[Result]:
         """Runs work that keeps a dropped client open. Python's exit waits briefly for a cleanup."""
 
         async def counted() -> Result:
@@ -84,7 +87,7 @@ class Core:
                 self._tasks -= 1
                 self._cleanups -= is_cleanup
 
-        return self.scheduler.spawn(counted())
+        return self.scheduler.spawn(counted(), can_wait)
 
     def warn(self, text: str) -> Pending[None]:
         logged: Pending[None] = Pending()

@@ -55,6 +55,7 @@ class Lane:
         self._queue: deque[Call] = deque()
         self._batches: list[_Batch] = []
         self._is_sending = False
+        self._is_in_flight = False
         self._sweep_at = math.inf
         self._sweep_timer = -1
 
@@ -67,6 +68,10 @@ class Lane:
             if not self._is_sending or call.deadline < self._sweep_at:
                 self._scheduler.post(partial(self._wake, call.deadline))
         return call
+
+    def is_busy(self) -> bool:
+        """Whether a new call would have to wait for the response to an attempt."""
+        return self._is_in_flight
 
     def calls(self) -> list[Call]:
         return [call for batch in self._batches for call in batch.calls] + list(self._queue)
@@ -198,7 +203,9 @@ class Lane:
         calls = [call for batch in self._batches for call in batch.calls]
         for call in calls:
             call.attempt = attempt
+        self._is_in_flight = True
         await until(attempt)
+        self._is_in_flight = False
         for call in calls:
             call.attempt = None
         if self._is_write and self._epoch != self._transport.origin.epoch:

@@ -1,12 +1,12 @@
 """A lock that waits and renews itself."""
 
 import math
-import os
 import re
 import socket
 import uuid
 import weakref
 from datetime import timedelta
+from functools import cache
 from typing import Any, Self
 
 from ._arguments import build, checked_text, checked_time, duration
@@ -15,7 +15,7 @@ from ._errors import AtomicError, closed_error
 from ._generated import atomic_pb2 as pb
 from ._lease import INHERITED, BlockExit, block_of, wait_lost
 from ._lock_turn import Turn
-from ._process import current_process
+from ._process import Process, current_process
 
 _OWNER = re.compile(r"(?!.*:/)\w[\w.:@/-]{0,127}", re.ASCII)
 
@@ -42,9 +42,8 @@ class AsyncLock:
         shared: bool,
         owner: str | None,
     ) -> None:
-        if owner is None:
-            host = re.sub(r"^\W|[^\w.-]", "_", socket.gethostname()[:100], flags=re.ASCII)
-            owner = f"{host or 'unknown'}:{os.getpid()}"
+        self._process = current_process()
+        owner = _default_owner(self._process) if owner is None else owner
         if not _OWNER.fullmatch(checked_text("owner", owner)):
             rule = 'use up to 128 ASCII letters, digits or _.:@/-, without ":/"'
             raise AtomicError("invalidArgument", f"owner: {rule}, and start with a letter or digit")
@@ -56,7 +55,6 @@ class AsyncLock:
         self._wait = math.inf if wait is None else checked_time("wait", wait).total_seconds()
         terms = {"ttl": duration("ttl", ttl), "permits": permits, "shared": shared}
         self._request = build(pb.LockRequest, name=name, token=self.token, **terms)
-        self._process = current_process()
         self._turn: Turn | None = None
 
     @property
@@ -121,7 +119,8 @@ class AsyncLock:
         core = self._handle.core()
         turn = self._turn = Turn(core, self._request, self._ttl, self._wait, block)
         try:
-            core.spawn(turn.run())
+            is_try = self.name not in core.waiters
+            core.spawn(turn.run(), can_wait=core.writes.is_busy if is_try else bool)
             if not await self._handle.wait(core, turn.granted):
                 raise closed_error()
             self.fence = turn.granted.result() or 0
@@ -136,3 +135,9 @@ class AsyncLock:
         if self._process != current_process():
             return INHERITED
         return None if self._turn is None or self._turn.lease is None else self._turn.lease.loss
+
+
+@cache
+def _default_owner(process: Process) -> str:
+    host = re.sub(r"^\W|[^\w.-]", "_", socket.gethostname()[:100], flags=re.ASCII)
+    return f"{host or 'unknown'}:{process[0]}"

@@ -81,18 +81,21 @@ class Scheduler:
         self._timer_ids = itertools.count()
         self._next_check = math.inf
 
-    def post(self, action: Action) -> None:
+    def post(self, action: Action, can_wait: Callable[[], bool] = bool) -> None:
+        """`can_wait` says that a turn will come in time anyway, so that no thread must be woken."""
         self._inbox.append(action)
         if not self.has_started:
             start_thread(self._keep_time)
             self.has_started = True
-        elif not self._is_awake:
+        elif not self._is_awake and not can_wait():
             self._is_awake = True
             self._for_workers.put(None)
 
-    def spawn[Result](self, task: Task[Result]) -> Pending[Result]:
+    def spawn[Result](
+        self, task: Task[Result], can_wait: Callable[[], bool] = bool
+    ) -> Pending[Result]:
         result: Pending[Result] = Pending()
-        self.post(partial(self._step, task, result))
+        self.post(partial(self._step, task, result), can_wait)
         return result
 
     def call_later(self, seconds: float, action: Action) -> int:
