@@ -11,7 +11,8 @@ import { SECRETS } from '../resources/resource-types.ts';
 import { tlsPartsIn, type SecretObject } from '../resources/secret-content.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { OwnedSecret, type SecretDependencies } from '../users/owned-secret.ts';
-import { RENEWAL_KEY, renewalStep, SecretLost, type Renewal } from '../users/renewal.ts';
+import { SecretLost } from '../cluster/objects/secret-lost.ts';
+import { RENEWAL_KEY, renewalStep, type Renewal } from '../users/renewal.ts';
 import {
   advanced,
   authorityValues,

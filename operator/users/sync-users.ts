@@ -6,7 +6,8 @@ import type { UsersView } from '../observation/observed.ts';
 import { withFittingLimits } from './memory-limits.ts';
 import { OwnedSecret } from './owned-secret.ts';
 import { formatStoredPasswords, parseStoredPasswords } from './passwords.ts';
-import { RENEWAL_KEY, renewalStep, SecretLost, type Renewal } from './renewal.ts';
+import { SecretLost } from '../cluster/objects/secret-lost.ts';
+import { RENEWAL_KEY, renewalStep, type Renewal } from './renewal.ts';
 import { UserCredentials, type CredentialDependencies } from './user-credentials.ts';
 import type { Endpoint } from './user-secret.ts';
 

@@ -5,7 +5,7 @@ import { CertificateIssuer } from '../../operator/certificates/certificate-issue
 import { validityOf } from '../../operator/certificates/validity.ts';
 import { createLeaf } from '../../operator/certificates/x509.ts';
 import { ForeignObject } from '../../operator/cluster/objects/ownership.ts';
-import { SecretLost } from '../../operator/users/renewal.ts';
+import { SecretLost } from '../../operator/cluster/objects/secret-lost.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
 import type { TlsParts } from '../../common/security/tls-identity.ts';
 import { TestAuthority } from '../../scripts/certificate-authority.ts';

@@ -1,6 +1,6 @@
 import { ApiError } from '../../controller/api-error.ts';
 import { recordEvent, type Reconciliation } from '../../observation/reconciliation.ts';
-import { SecretLost } from '../../users/renewal.ts';
+import { SecretLost } from './secret-lost.ts';
 import type { Plan } from '../plan/action.ts';
 import { FieldNotStored } from './gated-fields.ts';
 import { ForeignObject, TerminatingObject } from './ownership.ts';

@@ -3,8 +3,7 @@ import { ordinalOf, ZONE_LABEL } from '../../api/names.ts';
 import { requiresOwnNode } from '../../resources/spread.ts';
 import { podTemplate } from '../../resources/stateful-set.ts';
 import type { ClusterObjects, NodeObject, PodSpec } from '../kubernetes-objects.ts';
-import { fitsNode } from '../pods/node-fit.ts';
-import { portableVolumeOf } from '../pods/placement.ts';
+import { fitsNode, portableVolumeOf } from '../node-fit.ts';
 
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
 

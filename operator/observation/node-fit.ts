@@ -2,6 +2,7 @@
 // rules between pods are left out, because the operator does not see the pods of other workloads.
 import {
   isReady,
+  type ClusterObjects,
   type NodeObject,
   type NodeRequirement,
   type NodeSelector,
@@ -9,7 +10,7 @@ import {
   type Taint,
   type Toleration,
   type VolumeObject,
-} from '../kubernetes-objects.ts';
+} from './kubernetes-objects.ts';
 
 /**
  * Returns whether a new pod with this spec and volume could be scheduled on the node and stay there.
@@ -72,4 +73,18 @@ function satisfies(value: string | undefined, { operator, values = [] }: NodeReq
     default:
       return false;
   }
+}
+
+/**
+ * Returns the volume of a member, if it is known and may follow the pod. A host path is bound to its
+ * node even if it has no node affinity that says so.
+ */
+export function portableVolumeOf(
+  { claims, volumes }: ClusterObjects,
+  podName: string,
+): VolumeObject | undefined {
+  const claim = claims.find((one) => one.metadata.name === `data-${podName}`);
+  if (claim === undefined || claim.metadata.deletionTimestamp !== undefined) return undefined;
+  const volume = volumes?.get(claim.spec?.volumeName ?? '');
+  return volume?.spec?.hostPath === undefined ? volume : undefined;
 }
