@@ -16,9 +16,14 @@ type AddOptions = {
   readonly max?: number;
   readonly timeoutMs?: number;
   readonly requestId?: string;
+  readonly once?: string;
+  readonly onceTtlMs?: number;
 };
 
-export type Terms = { key: string; amount: number; max: number; ttlMs: number };
+export type Terms = { key: string; amount: number; max: number; ttlMs: number; renew?: boolean };
+
+/** Work in a reservation's block, which spends each chunk and then pauses. */
+export type Stream = Terms & { chunks: number[]; pauseMs: number; hangsUp?: boolean };
 
 export type Request =
   | ({ op: 'add'; key: string; delta: number; timeoutMs: number } & AddOptions)
@@ -27,7 +32,12 @@ export type Request =
   | { op: 'transaction'; key: string; timeoutMs: number }
   | ({ op: 'reserve' } & Terms)
   | { op: 'settle'; reservation: number; amount: number }
+  | { op: 'spend'; reservation: number; amount: number }
   | { op: 'release'; reservation: number }
+  /** A caller that hangs up leaves the block as its language cancels work. */
+  | ({ op: 'stream' } & Stream)
+  /** Sums the spent amounts of the keys with this prefix. */
+  | { op: 'report'; key: string }
   | { op: 'lock'; name: string; ttlMs: number; waitMs: number }
   | { op: 'unlock'; lock: number };
 
@@ -38,6 +48,7 @@ export type Reply = {
   value?: number;
   /** An add was outside its bounds, a reservation was denied, or a settlement came too late. */
   rejected?: true;
+  duplicate?: true;
   fence?: number;
   acquired?: false;
   /** A lock was not held until its unlock. */
@@ -54,6 +65,7 @@ export type HeldLock = {
 
 export type Reserved = {
   readonly reply: Reply;
+  readonly spend: (amount: number) => Promise<Reply>;
   readonly settle: (amount: number) => Promise<Reply>;
   readonly release: () => Promise<Reply>;
 };
@@ -103,9 +115,18 @@ export class Driver implements AsyncDisposable {
     const reservation = this.#lastId;
     return {
       reply: await replied,
+      spend: (amount) => this.#send({ op: 'spend', reservation, amount }),
       settle: (amount) => this.#send({ op: 'settle', reservation, amount }),
       release: () => this.#send({ op: 'release', reservation }),
     };
+  }
+
+  stream(stream: Stream): Promise<Reply> {
+    return this.#send({ op: 'stream', ...stream });
+  }
+
+  report(prefix: string): Promise<Reply> {
+    return this.#send({ op: 'report', key: prefix });
   }
 
   /** Returns undefined if the lock is not granted within `waitMs`. @throws Error if the call fails. */

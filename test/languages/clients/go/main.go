@@ -17,10 +17,12 @@ import (
 )
 
 type request struct {
-	ID, Lock, Reservation, Amount int64
-	Op, Key, Name, RequestID      string
-	Delta, Min, Max               *int64
-	TimeoutMs, TTLMs, WaitMs      *int64
+	ID, Lock, Reservation, Amount                int64
+	Op, Key, Name, RequestID, Once               string
+	Renew, HangsUp                               bool
+	Chunks                                       []int64
+	Delta, Min, Max                              *int64
+	TimeoutMs, TTLMs, WaitMs, OnceTTLMs, PauseMs *int64
 }
 
 type reply = map[string]any
@@ -77,6 +79,9 @@ func handle(ctx context.Context, r request) (reply, *atomicraft.Lock, error) {
 	if r.RequestID != "" {
 		options = append(options, atomicraft.WithRequestID(r.RequestID))
 	}
+	if r.Once != "" {
+		options = append(options, atomicraft.WithOnce(r.Once, milliseconds(r.OnceTTLMs)))
+	}
 	if r.Min != nil {
 		options = append(options, atomicraft.WithMin(*r.Min))
 	}
@@ -95,6 +100,9 @@ func handle(ctx context.Context, r request) (reply, *atomicraft.Lock, error) {
 			r.Delta = new(int64(1))
 		}
 		result, err := client.Add(ctx, r.Key, *r.Delta, options...)
+		if result.Duplicate {
+			return reply{"duplicate": true}, nil, err
+		}
 		if !result.Applied {
 			return reply{"value": result.Value, "rejected": true}, nil, err
 		}
@@ -109,7 +117,12 @@ func handle(ctx context.Context, r request) (reply, *atomicraft.Lock, error) {
 			return nil, nil, err
 		}
 		return reply{"value": result.Results[0].(atomicraft.AddResult).Value}, nil, nil
-	case "reserve", "settle", "release":
+	case "stream":
+		return reply{}, nil, stream(ctx, r)
+	case "report":
+		sum, err := report(ctx, r.Key)
+		return reply{"value": sum}, nil, err
+	case "reserve", "spend", "settle", "release":
 		result, err := handleReservation(ctx, r)
 		return result, nil, err
 	case "lock":

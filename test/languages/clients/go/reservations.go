@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"time"
 
 	atomicraft "atomicraft.dev/client/go"
 )
@@ -17,6 +18,9 @@ func handleReservation(ctx context.Context, r request) (reply, error) {
 	}
 	stored, _ := reservations.Load(r.Reservation)
 	reservation := stored.(*atomicraft.Reservation)
+	if r.Op == "spend" {
+		return reply{}, reservation.Spend(r.Amount)
+	}
 	if r.Op == "settle" {
 		applied, err := reservation.Settle(ctx, r.Amount)
 		return replyOf(applied), err
@@ -29,7 +33,41 @@ func handleReservation(ctx context.Context, r request) (reply, error) {
 
 func reserve(ctx context.Context, r request) (*atomicraft.Reservation, error) {
 	holds := []atomicraft.Hold{{Key: r.Key, Amount: r.Amount, Max: *r.Max}}
+	if r.Renew {
+		return client.Reserve(ctx, holds, milliseconds(r.TTLMs), atomicraft.WithRenew())
+	}
 	return client.Reserve(ctx, holds, milliseconds(r.TTLMs))
+}
+
+func stream(ctx context.Context, r request) error {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	reservation, err := reserve(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer reservation.Release(ctx)
+	for _, chunk := range r.Chunks {
+		if err := reservation.Spend(chunk); err != nil {
+			return err
+		}
+		time.Sleep(milliseconds(r.PauseMs))
+	}
+	if r.HangsUp {
+		hangUp()
+	}
+	return nil
+}
+
+func report(ctx context.Context, prefix string) (int64, error) {
+	var sum int64
+	for counter, err := range client.List(ctx, prefix, atomicraft.WithSpent()) {
+		if err != nil {
+			return 0, err
+		}
+		sum += counter.Spent
+	}
+	return sum, nil
 }
 
 func replyOf(applied bool) reply {

@@ -1,8 +1,9 @@
 // The driver of the JavaScript client; ../driver.ts describes the protocol.
 import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
 import { AtomicError, connect, type Lock, type Reservation } from '../../../../client/index.ts';
-import type { Reply, Request } from '../driver.ts';
+import type { Reply, Request, Stream, Terms } from '../driver.ts';
 
 const client = connect(process.argv.at(-1) ?? '');
 const locks = new Map<number, Lock>();
@@ -13,7 +14,11 @@ function print(line: object): void {
 }
 
 async function add(request: Request & { op: 'add' }): Promise<Reply> {
-  const { key, delta, timeoutMs, requestId, min, max } = request;
+  const { key, delta, timeoutMs, requestId, min, max, once, onceTtlMs } = request;
+  if (once !== undefined && onceTtlMs !== undefined) {
+    const { value, duplicate } = await client.add(key, delta, { timeoutMs, once, onceTtlMs });
+    return duplicate ? { duplicate } : { value: Number(value) };
+  }
   const { value, applied } = await client.add(key, delta, {
     timeoutMs,
     ...(requestId !== undefined && { requestId }),
@@ -25,6 +30,26 @@ async function add(request: Request & { op: 'add' }): Promise<Reply> {
 
 function reservationOf(id: number): Reservation {
   return reservations.get(id) ?? assert.fail(`there is no reservation ${id}`);
+}
+
+function reserve({ key, amount, max, ttlMs, renew = false }: Terms): Promise<Reservation> {
+  return client.reserve([{ key, amount, max }], { ttlMs, renew });
+}
+
+async function stream(request: Stream): Promise<Reply> {
+  const caller = new AbortController();
+  try {
+    await using reservation = await reserve(request);
+    for (const chunk of request.chunks) {
+      reservation.spend(chunk);
+      await pause(request.pauseMs);
+    }
+    if (request.hangsUp === true) caller.abort();
+    caller.signal.throwIfAborted();
+  } catch (error) {
+    if (error !== caller.signal.reason) throw error;
+  }
+  return {};
 }
 
 async function execute(id: number, request: Request): Promise<Reply> {
@@ -43,10 +68,18 @@ async function execute(id: number, request: Request): Promise<Reply> {
       return { value: Number(results[0].value) };
     }
     case 'reserve': {
-      const { key, amount, max, ttlMs } = request;
-      const reservation = await client.reserve([{ key, amount, max }], { ttlMs });
+      const reservation = await reserve(request);
       reservations.set(id, reservation);
       return reservation.applied ? {} : { rejected: true };
+    }
+    case 'spend':
+      reservationOf(request.reservation).spend(request.amount);
+      return {};
+    case 'stream':
+      return stream(request);
+    case 'report': {
+      const counters = await Array.fromAsync(client.list({ prefix: request.key, withSpent: true }));
+      return { value: counters.reduce((sum, { spent }) => sum + Number(spent), 0) };
     }
     case 'settle':
       return (await reservationOf(request.reservation).settle(request.amount))

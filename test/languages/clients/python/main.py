@@ -3,7 +3,9 @@
 import asyncio
 import json
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from datetime import timedelta
 
 from atomicraft import Add, AsyncClient, AtomicError, Client, Hold
@@ -17,6 +19,25 @@ def write(line):
 
 def time_of(request, field):
     return timedelta(milliseconds=request[field]) if field in request else None
+
+
+def stream_on_thread(reservation, request):
+    with reservation:
+        for chunk in request["chunks"]:
+            reservation.spend(chunk)
+            time.sleep(request["pauseMs"] / 1_000)
+        if request.get("hangsUp"):
+            raise ConnectionResetError
+
+
+async def stream_in_task(reservation, request, has_spent):
+    async with reservation:
+        for chunk in request["chunks"]:
+            reservation.spend(chunk)
+            await asyncio.sleep(request["pauseMs"] / 1_000)
+        has_spent.set()
+        if request.get("hangsUp"):
+            await asyncio.Event().wait()
 
 
 class Driver:
@@ -44,7 +65,30 @@ class Driver:
 
     async def reserve(self, request):
         holds = [Hold(request["key"], request["amount"], max=request["max"])]
-        return await self.call(self.client.reserve, holds, ttl=time_of(request, "ttlMs"))
+        options = {"ttl": time_of(request, "ttlMs"), "renew": request.get("renew", False)}
+        return await self.call(self.client.reserve, holds, **options)
+
+    async def stream(self, request):
+        reservation = await self.reserve(request)
+        if self.is_blocking:
+            with suppress(ConnectionResetError):
+                await asyncio.to_thread(stream_on_thread, reservation, request)
+            return
+        has_spent = asyncio.Event()
+        task = asyncio.create_task(stream_in_task(reservation, request, has_spent))
+        if request.get("hangsUp"):
+            await has_spent.wait()
+            # As AnyIO does, and thus Starlette.
+            while task.cancel():
+                await asyncio.sleep(0)
+        with suppress(asyncio.CancelledError):
+            await task
+
+    async def report(self, prefix):
+        counters = self.client.list(prefix, with_spent=True)
+        if self.is_blocking:
+            return await asyncio.to_thread(sum, (counter.spent for counter in counters))
+        return sum([counter.spent async for counter in counters])
 
     async def result_of(self, request):
         client, timeout = self.client, time_of(request, "timeoutMs")
@@ -52,7 +96,10 @@ class Driver:
             case "add":
                 options = {"request_id": request.get("requestId"), "timeout": timeout}
                 options |= {"min": request.get("min"), "max": request.get("max")}
-                result = await self.call(client.add, request["key"], request.get("delta", 1), **options)
+                options |= {"once": request.get("once"), "once_ttl": time_of(request, "onceTtlMs")}
+                result = await self.call(client.add, request["key"], request["delta"], **options)
+                if result.duplicate:
+                    return {"duplicate": True}
                 return {"value": result.value} | ({} if result.applied else {"rejected": True})
             case "get":
                 return {"value": await self.call(client.get, request["key"], timeout=timeout)}
@@ -64,6 +111,14 @@ class Driver:
                 reservation = await self.reserve(request)
                 self.reservations[request["id"]] = reservation
                 return {} if reservation.applied else {"rejected": True}
+            case "spend":
+                self.reservations[request["reservation"]].spend(request["amount"])
+                return {}
+            case "stream":
+                await self.stream(request)
+                return {}
+            case "report":
+                return {"value": await self.report(request["key"])}
             case "settle":
                 settle = self.reservations[request["reservation"]].settle
                 return {} if await self.call(settle, request["amount"]) else {"rejected": True}

@@ -1,0 +1,153 @@
+// Ordinary events must not give a wrong bill. Each scenario runs all clients at the same time.
+import { afterEach, beforeEach, describe, expect } from '@jest/globals';
+import { setTimeout as pause } from 'node:timers/promises';
+import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
+import { budget } from '../../support/budget.ts';
+import { requires } from '../../support/requires.ts';
+import type { Driver, Terms } from './driver.ts';
+import { each, Stage } from './stage.ts';
+
+const ESTIMATE = 1_000;
+const LONG_TTL_MS = 600_000;
+const SHORT_TTL_MS = 2_000;
+/** The long one is more than the two minutes of a request ID. */
+const REDELIVERY_MS = budget({ short: 0, long: 130_000 });
+const WEEK_MS = 7 * 86_400_000;
+
+const it = requires('go', 'python3');
+let stage: Stage;
+
+beforeEach(() => {
+  stage = new Stage();
+});
+
+afterEach(() => stage[Symbol.asyncDispose]());
+
+async function start(size = 1) {
+  const group = stage.group({ size });
+  const [drivers] = await Promise.all([stage.drivers(`atomicraft://${group.conf}`), group.start()]);
+  const observer = stage.observer(group.conf);
+  /** Waits until the key holds nothing, and expects what it has counted when the driver has ended. */
+  async function expectCounted(driver: Driver, used: number): Promise<void> {
+    const key = driver.name;
+    await group.until(`${key} has settled`, async () => {
+      const held = await Array.fromAsync(observer.reservations({ key }));
+      return held.length === 0 && (await observer.get(key)) >= used;
+    });
+    await driver.close();
+    expect(await observer.get(key)).toBe(BigInt(used));
+  }
+  return { group, drivers, observer, expectCounted };
+}
+
+function terms({ name }: Driver, ttlMs = LONG_TTL_MS): Terms {
+  return { key: name, amount: ESTIMATE, max: 100 * ESTIMATE, ttlMs };
+}
+
+describe('a stream', () => {
+  it('whose caller hangs up is charged what it has used, and logs nothing', async () => {
+    const { drivers, expectCounted } = await start();
+    await each(drivers, async (driver) => {
+      const stream = { ...terms(driver), chunks: [10, 30], pauseMs: 1, hangsUp: true };
+      const replies = await Promise.all(Array.from({ length: 10 }, () => driver.stream(stream)));
+      expect(replies).toEqual(replies.map(() => ({})));
+      await expectCounted(driver, 400);
+      expect(driver.stderr).toBe('');
+    });
+  });
+
+  it('that outlasts its reservation is charged, even above the maximum', async () => {
+    const { drivers, observer, expectCounted } = await start();
+    await each(drivers, async (driver) => {
+      const reserved = await driver.reserve({ ...terms(driver, SHORT_TTL_MS), max: ESTIMATE });
+      await reserved.spend(60);
+      const hasExpired = async () => (await observer.get(driver.name)) === 0n;
+      await until(hasExpired, 'the reservation expires', OTHER_PROCESSES);
+      await observer.add(driver.name, ESTIMATE);
+      expect(await reserved.spend(40)).toEqual({});
+      await reserved.release();
+      await expectCounted(driver, ESTIMATE + 100);
+    });
+  });
+
+  it('that renews keeps its hold beyond the TTL', async () => {
+    const { drivers, observer, expectCounted } = await start();
+    await each(drivers, async (driver) => {
+      const reserved = await driver.reserve({ ...terms(driver, 2 * SHORT_TTL_MS), renew: true });
+      await pause(3 * SHORT_TTL_MS);
+      expect(await observer.get(driver.name)).toBe(BigInt(ESTIMATE));
+      expect(await reserved.settle(100)).toEqual({});
+      await expectCounted(driver, 100);
+    });
+  });
+
+  it('that was denied cannot spend', async () => {
+    const { drivers, expectCounted } = await start();
+    await each(drivers, async (driver) => {
+      const stream = { ...terms(driver), max: 1, chunks: [100], pauseMs: 1 };
+      const error = { mayBeApplied: false, message: expect.stringContaining('denied') };
+      expect(await driver.stream(stream)).toMatchObject({ error });
+      await expectCounted(driver, 0);
+    });
+  });
+});
+
+describe('a settlement', () => {
+  it('without spend charges nothing after the expiry', async () => {
+    const { drivers, observer, expectCounted } = await start();
+    await each(drivers, async (driver) => {
+      const reserved = await driver.reserve(terms(driver, SHORT_TTL_MS));
+      const hasExpired = async () => (await observer.get(driver.name)) === 0n;
+      await until(hasExpired, 'the reservation expires', OTHER_PROCESSES);
+      expect(await reserved.settle(100)).toEqual({ rejected: true });
+      await reserved.release();
+      await expectCounted(driver, 0);
+    });
+  });
+
+  it('in an outage that outlasts its caller is logged, and charged afterwards', async () => {
+    const { group, drivers, expectCounted } = await start(3);
+    const reservations = await each(drivers, (driver) => driver.reserve(terms(driver)));
+    await Promise.all(group.servers.map((server) => group.kill(server)));
+    const outage = pause(budget({ short: 0, long: 25_000 }));
+    await each(drivers, async (driver) => {
+      const reserved = reservations[drivers.indexOf(driver)];
+      expect(await reserved?.settle(700)).toEqual({ error: expect.anything() });
+      expect(await reserved?.release()).toEqual({});
+      await until(() => driver.stderr.includes('postponed'), 'it logs', OTHER_PROCESSES);
+      expect(driver.stderr).toContain('700');
+    });
+    await outage;
+    for (const server of group.servers) group.restart(server);
+    await each(drivers, (driver) => expectCounted(driver, 700));
+  });
+});
+
+describe('an event', () => {
+  it('that any client delivers again counts once in each key', async () => {
+    const { drivers, observer } = await start();
+    const event = { delta: 50, once: 'evt_é', onceTtlMs: WEEK_MS };
+    const deliver = (key: string) => each(drivers, (driver) => driver.add(key, event));
+    const first = await deliver('credit');
+    expect(first.filter(({ duplicate }) => !duplicate)).toEqual([{ value: 50 }]);
+    await pause(REDELIVERY_MS);
+    expect(await deliver('credit')).toEqual(drivers.map(() => ({ duplicate: true })));
+    await deliver('revenue');
+    expect([await observer.get('credit'), await observer.get('revenue')]).toEqual([50n, 50n]);
+  });
+});
+
+describe('a usage report', () => {
+  it('leaves out the held amounts', async () => {
+    const { drivers, observer } = await start();
+    await observer.add('2027-01/ada', 7);
+    await observer.add('2027-01/bob', 3);
+    await observer.add('2027-02/ada', 100);
+    for (const key of ['2027-01/ada', '2027-01/eve']) {
+      await observer.reserve([{ key, amount: 2_000, max: 10_000 }], { ttlMs: LONG_TTL_MS });
+    }
+    await each(drivers, async (driver) => {
+      expect(await driver.report('2027-01/')).toEqual({ value: 10 });
+    });
+  });
+});
