@@ -62,7 +62,7 @@ export function writeTlsFolder(folder: string, parts: Pem & { readonly ca: strin
 /** Returns a new PEM-encoded private key, which matches no certificate. */
 export function otherKey(): string {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+  return privateKey.export({ type: 'pkcs8', format: 'pem' });
 }
 
 function validityOf(lifeMs: number): { notBefore: Date; notAfter: Date } {

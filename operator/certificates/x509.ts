@@ -83,7 +83,7 @@ async function sign(
   return {
     // With the final newline, certificates can be concatenated into a bundle.
     cert: `${certificate.toString('pem')}\n`,
-    key: KeyObject.from(privateKey).export({ type: 'pkcs8', format: 'pem' }).toString(),
+    key: KeyObject.from(privateKey).export({ type: 'pkcs8', format: 'pem' }),
   };
 }
 

@@ -1,7 +1,6 @@
 // A process that takes from allowances until its parent kills it. It records what it has admitted in
 // files, which survive that. Its argument is a `TakerPlan` in JSON.
 import crypto from 'node:crypto';
-import { once } from 'node:events';
 import { appendFileSync, openSync, writeSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
@@ -71,6 +70,6 @@ async function takeBrief({ key, ...options }: Limit): Promise<void> {
   }
 }
 
-void once(process, 'disconnect').then(() => process.exit());
+process.once('disconnect', () => process.exit());
 await Promise.all([...plan.lasting.map(takeLasting), takeBrief(plan.brief)]);
 process.send?.('done');

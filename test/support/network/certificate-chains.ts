@@ -71,7 +71,7 @@ export async function chainOf(names: readonly string[], links: readonly Link[]):
   const [ca = '', ...others] = texts;
   if (issuer === undefined) throw new Error('a chain needs at least one certificate');
   const key = KeyObject.from(issuer.keys.privateKey).export({ type: 'pkcs8', format: 'pem' });
-  return { ca, cert: others.reverse().join('') || ca, key: key.toString() };
+  return { ca, cert: others.reverse().join('') || ca, key };
 }
 
 function keysOf({ rsaBits: modulusLength }: Link): Promise<webcrypto.CryptoKeyPair> {
