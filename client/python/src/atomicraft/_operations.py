@@ -40,7 +40,12 @@ class Operation[Result](ABC):
                     raise AtomicError("invalidArgument", f"{name}: must not be None")
             elif name != "key":
                 request[name] = duration(name, value) if name in ("ttl", "period") else value
-        return pb.Operation(**{self._case: build(self._request, **request)})
+        try:
+            return pb.Operation(**{self._case: request})
+        except TypeError, ValueError:
+            # This is slower, but names the argument.
+            build(self._request, **request)
+            raise
 
     def _corrects_rate(self) -> bool:
         """Like a settlement, a refund or a debt is sent even in a known outage."""

@@ -154,5 +154,7 @@ def optional(message: Any, field: str) -> Any:
 
 
 def time_in(message: Any, field: str = "ttl") -> timedelta | None:
-    time = optional(message, field)
-    return None if time is None else timedelta(0, time.seconds, time.nanos // 1_000)
+    if not message.HasField(field):
+        return None
+    time = getattr(message, field)
+    return timedelta(0, time.seconds, time.nanos // 1_000)

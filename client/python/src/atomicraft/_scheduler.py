@@ -60,13 +60,16 @@ def until(*events: Pending[Any], seconds: float = math.inf) -> Generator[Any]:
 
 
 class Scheduler:
-    """Only `post` and `spawn` are for other threads."""
+    """Only `post`, `spawn` and `has_woken` are for other threads."""
 
     def __init__(self) -> None:
         self.clock = ElapsedClock()
         self.is_stopped = False
         #: The blocking calls that occupy a worker.
         self.jobs_running = 0
+        #: The callers that have their results, and have not run yet.
+        self.waking: set[object] = set()
+        self._all_awake: Pending[None] | None = None
         self._inbox: deque[Action] = deque()
         self._mutex = new_lock()
         self._first_start = new_lock()
@@ -97,6 +100,19 @@ class Scheduler:
         result: Pending[Result] = Pending()
         self.post(partial(self._step, task, result), can_wait)
         return result
+
+    def has_woken(self, caller: object) -> None:
+        self.waking.discard(caller)
+        if not self.waking and (event := self._all_awake) is not None:
+            self._all_awake = None
+            self.post(partial(event.finish, None))
+
+    async def until_callers_run(self, seconds: float) -> None:
+        event = self._all_awake = self._all_awake or Pending()
+        if self.waking:
+            await until(event, seconds=seconds)
+        if not event.is_done:
+            self.waking.clear()
 
     def call_later(self, seconds: float, action: Action) -> int:
         at, timer = self.clock.now() + seconds, next(self._timer_ids)
@@ -189,6 +205,9 @@ class Scheduler:
             return result.finish(end.value)
         except Exception as error:
             return result.finish(error)
+
+        if seconds == 0:
+            return self._inbox.append(partial(self._step, task, result))
 
         def resume() -> None:
             # A timer that is due may already be in the inbox.

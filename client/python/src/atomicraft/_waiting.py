@@ -15,7 +15,11 @@ async def wait_in_loop(scheduler: Scheduler, event: Pending[Any], seconds: float
     loop = asyncio.get_running_loop()
     future = loop.create_future()
     resume = partial(_resolve, future)
-    waiter = partial(scheduler.notify, loop.call_soon_threadsafe, resume)
+
+    def waiter() -> None:
+        scheduler.waking.add(event)
+        scheduler.notify(loop.call_soon_threadsafe, resume)
+
     timer = None if seconds == math.inf else loop.call_later(seconds, resume)
     try:
         event.waiters[waiter] = None
@@ -23,23 +27,29 @@ async def wait_in_loop(scheduler: Scheduler, event: Pending[Any], seconds: float
             await future
     finally:
         event.waiters.pop(waiter, None)
+        scheduler.has_woken(event)
         if timer is not None:
             timer.cancel()
 
 
 def wait_in_thread(scheduler: Scheduler, event: Pending[Any], seconds: float) -> None:
     """Under gevent, this blocks only the calling greenlet."""
-    waiter: Action
+    wake: Action
     gevent = sys.modules["gevent"] if uses_gevent() else None
     # A destructor or a signal handler may run in the hub, which cannot switch.
     if gevent is not None and gevent.getcurrent() is not (hub := gevent.get_hub()):
         flag = sys.modules["gevent.event"].Event()
-        waiter = partial(scheduler.notify, hub.loop.run_callback_threadsafe, flag.set)
+        wake = partial(scheduler.notify, hub.loop.run_callback_threadsafe, flag.set)
         block = flag.wait
     else:
         lock = new_lock()
         lock.acquire()
-        waiter, block = lock.release, lock.acquire
+        wake, block = lock.release, lock.acquire
+
+    def waiter() -> None:
+        scheduler.waking.add(event)
+        wake()
+
     deadline = time.monotonic() + seconds
     try:
         event.waiters[waiter] = None
@@ -48,6 +58,7 @@ def wait_in_thread(scheduler: Scheduler, event: Pending[Any], seconds: float) ->
             seconds = deadline - time.monotonic()
     finally:
         event.waiters.pop(waiter, None)
+        scheduler.has_woken(event)
 
 
 def _resolve(future: asyncio.Future[None]) -> None:
