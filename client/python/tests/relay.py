@@ -103,7 +103,8 @@ class Relay(grpc.GenericRpcHandler):
             except Failed as failure:
                 trailers: Any = failure.trailers
             except grpc.RpcError as error:
-                trailers = error.trailing_metadata()
+                received: Any = error.trailing_metadata()
+                trailers = [each for each in received if each[0] == "atomic-outcome-bin"]
             else:
                 if lineage := headers.get("atomic-lineage"):
                     context.send_initial_metadata([("atomic-lineage", lineage + self.recovery)])
