@@ -54,7 +54,8 @@ class Turn:
         """Ends the wait or the grant. Any thread may call this, also repeatedly."""
         if self.lease is not None:
             self.lease.end()
-        self.core.scheduler.post(self._end, self.core.follow_ups.is_busy)
+        if not self.core.scheduler.is_stopped:
+            self.core.scheduler.post(self._end, self.core.follow_ups.is_busy)
 
     async def run(self) -> None:
         try:
