@@ -1,5 +1,6 @@
 // A sequence is a key under a rule. It issues only numbers of ranges that were first recorded in the
 // backup destination, so no loss makes it repeat one. See docs/design/sequences.md.
+import { FENCE_KEY } from '../model/keyspace.ts';
 import { INT64_MAX } from './operation.ts';
 
 /** The most rules of one member's flag. */
@@ -84,6 +85,17 @@ export function remainderOf({ state, ceiling, highest }: SequenceStatus): bigint
 export function needsRange(status: SequenceStatus): boolean {
   if (status.ceiling === INT64_MAX || status.isOrphaned === true) return false;
   return !status.isRecorded || 2n * (remainderOf(status) ?? 0n) <= status.step;
+}
+
+/** A leader's clock gives higher fencing numbers than this. */
+const RAISED_FENCE_MIN = 10n ** 9n;
+
+/**
+ * Whether a rule without a range takes over fencing numbers from the leaders' clocks. A loss may have
+ * taken later ones than the counter shows, so its first range starts above the clock's number.
+ */
+export function followsClock({ prefix, ceiling, highest }: SequenceStatus): boolean {
+  return ceiling === 0n && highest >= RAISED_FENCE_MIN && FENCE_KEY.startsWith(prefix);
 }
 
 /** Returns the largest of some numbers, and at least 0. */

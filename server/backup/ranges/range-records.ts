@@ -8,7 +8,12 @@ import {
   type RangeEnd,
 } from '../../../common/backup/sequence-rules.ts';
 import { INT64_MAX } from '../../../common/counters/operation.ts';
-import { largest, ruleText, type SequenceStatus } from '../../../common/counters/sequences.ts';
+import {
+  followsClock,
+  largest,
+  ruleText,
+  type SequenceStatus,
+} from '../../../common/counters/sequences.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { checkKeyspaceName } from '../../../common/model/keyspace.ts';
 import { sealedJson, unsealedJson } from '../../../common/files/sealed-json.ts';
@@ -52,7 +57,8 @@ export class RangeRecords {
       // A range that starts at the ceiling would let the rule use up its last one.
       const isForeign =
         status.state === 'open' && recorded === ceiling && !hasLastRange(status, last);
-      const from = isForeign && ceiling < INT64_MAX ? ceiling + 1n : largest(recorded, ceiling);
+      const used = largest(recorded, followsClock(status) ? highest : ceiling);
+      const from = isForeign && ceiling < INT64_MAX ? ceiling + 1n : used;
       const end = largest(from, highest) + BigInt(step);
       const to = end > INT64_MAX ? INT64_MAX : end;
       const others = last.filter((other) => other.prefix !== prefix);

@@ -239,6 +239,23 @@ it('keeps fencing numbers above the raised counter under a rule that is added la
   expect(await firstFenceOf(first)).toBeGreaterThan(raised);
 });
 
+it('keeps fencing numbers above those that a restore has lost, under a rule that it adds', async () => {
+  const fenceOf = async (cluster: ClusterProcess, name: string): Promise<number> =>
+    Number((await (await redisAt(cluster, 0)).call('ATOMIC.LOCK', name, name, '600000')).slice(1));
+  const first = newCluster(1, 'unruled', '--sequences=[]');
+  await first.start();
+  await fenceOf(first, 'kept');
+  const [location] = (await admin(first, 'backup', '--into=s3://backups/unruled')).split(': ');
+  const lost = await fenceOf(first, 'lost');
+
+  const second = newCluster(1, 'ruled', RULES.replace('orders', 'fence:'));
+  const target = [`--data-path=${join(second.folder, '0')}`, '--restore-id=r'];
+  expect(await admin(second, 'restore', `--from=${location ?? ''}`, ...target)).toContain('ready');
+  await second.start();
+  await take(second, 'unruled');
+  expect(await fenceOf(second, 'next')).toBeGreaterThan(lost);
+});
+
 it('refuses the first range of a rule that can protect nothing, and serves the other rules', async () => {
   const useless = [
     { keyspace: 'default', prefix: 'bills:*' },

@@ -23,6 +23,12 @@ const EPOCH_MS = Date.UTC(2026, 0, 1);
 /** More than a keyspace can grant. Until 2057, the numbers stay below 10^14, which Lua prints exactly. */
 const NUMBERS_PER_MS = 100;
 
+/** Returns the floor of the fencing numbers at a Unix time. */
+export function fenceFloorAt(wallTimeMs: number): bigint {
+  const floor = Math.floor((wallTimeMs - EPOCH_MS) * NUMBERS_PER_MS);
+  return BigInt(Math.min(floor, Number(FENCE_RAISED_MAX)));
+}
+
 export type FenceFloorDependencies = Pick<
   BatcherDependencies,
   'stateMachine' | 'groupClock' | 'expiry' | 'leader'
@@ -86,9 +92,8 @@ export class FenceFloor {
     const { stateMachine, groupClock, expiry, opening, apply, wallTimeMs } = this.#deps;
     // An opening can raise the counter, or make it a sequence.
     await opening.prepareWrites();
-    const floor = Math.floor((wallTimeMs() - EPOCH_MS) * NUMBERS_PER_MS);
     const last = stateMachine.state.keyspaces.view(keyspace).counters.get(FENCE_KEY) ?? 0n;
-    const delta = BigInt(Math.min(floor, Number(FENCE_RAISED_MAX))) - largest(last, 0n);
+    const delta = fenceFloorAt(wallTimeMs()) - largest(last, 0n);
     if (delta <= 0n || !this.#isDue(keyspace)) return undefined;
     const rows = encodeRows([{ type: 'add', key: FENCE_KEY, delta }]);
     const results = new Results(1);

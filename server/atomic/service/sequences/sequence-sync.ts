@@ -4,6 +4,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   covers,
+  followsClock,
+  largest,
   overlaps,
   ruleText,
   type SequenceRule,
@@ -22,6 +24,7 @@ import type {
   SequenceChange,
 } from '../../state/sequences/sequence-encoding.ts';
 import { isOrphaned } from '../../state/sequences/sequences.ts';
+import { fenceFloorAt } from '../locks/fence-floor.ts';
 import { Continuity, type ContinuityReport } from './continuity.ts';
 import type { ServiceNode } from '../service-node.ts';
 
@@ -43,6 +46,8 @@ type Dependencies = SequenceOptions & {
   readonly stateMachine: AtomicStateMachine;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Returns the Unix time. */
+  readonly wallTimeMs: () => number;
   /** See `Opening`. */
   readonly opening: () => {
     prepareWrites(): Promise<void> | undefined;
@@ -125,13 +130,14 @@ export class SequenceSync {
    * @throws RaftError EPERM at a follower, or that of a failed opening.
    */
   async list(): Promise<Required<Omit<SequenceStatus, 'lacksUser'>>[]> {
-    const { node, stateMachine } = this.#deps;
+    const { node, stateMachine, wallTimeMs } = this.#deps;
     await this.#settle();
     // A newer format changes no rule, and cannot start while the group rejects writes.
     if (!this.#deps.opening().hasLineage()) await this.#deps.opening().prepareWrites();
     await node.readIndex({ consistency: 'linearizable' });
     return stateMachine.state.sequences.demands.map((rule) => ({
       ...rule,
+      highest: largest(rule.highest, followsClock(rule) ? fenceFloorAt(wallTimeMs()) : 0n),
       isOrphaned: isOrphaned(rule, this.rules),
     }));
   }
