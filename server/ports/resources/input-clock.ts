@@ -3,6 +3,8 @@ import type { Clock } from '../../raft/index.ts';
 const TICK_MS = 200;
 /** After a shorter pause, a command still has time to commit before any client resends it. */
 const PAUSE_MS = 1_000;
+/** The first tick after a pause is overdue, and precedes all reads. The waiting connections need many turns. */
+const READING_TICKS = 3;
 
 /**
  * Dates the input of the ports. Input that is read after a pause of the process may be as old as the
@@ -12,8 +14,9 @@ const PAUSE_MS = 1_000;
 export class InputClock {
   readonly #clock: Clock;
   #runningAt: number;
-  #pausedAt: number | undefined;
-  #ticksSincePause = 0;
+  #ticks = 0;
+  /** The pauses whose input may be unread, oldest first. Each ends alone, or frequent ones would add up. */
+  #pauses: { readonly startedAt: number; readonly readAtTick: number }[] = [];
   #cancelTick: () => void;
 
   constructor(clock: Clock) {
@@ -25,7 +28,12 @@ export class InputClock {
   /** Returns the earliest arrival of input that is read at `now`, in whole milliseconds. */
   arrivalOf(now: number): number {
     this.#observe(now);
-    return Math.floor(this.#pausedAt ?? now);
+    return Math.floor(this.#pauses[0]?.startedAt ?? now);
+  }
+
+  /** Returns how long input that is read at `now` may have waited, in whole milliseconds. */
+  unreadMs(now: number): number {
+    return Math.floor(now) - this.arrivalOf(now);
   }
 
   close(): void {
@@ -34,15 +42,14 @@ export class InputClock {
 
   readonly #tick = (): void => {
     this.#observe(this.#clock.now());
-    // The first tick is overdue, and precedes all reads. The waiting connections need many turns.
-    if (++this.#ticksSincePause > 2) this.#pausedAt = undefined;
+    this.#ticks++;
+    this.#pauses = this.#pauses.filter(({ readAtTick }) => readAtTick > this.#ticks);
     this.#cancelTick = this.#clock.after(TICK_MS, this.#tick);
   };
 
   #observe(now: number): void {
     if (now - this.#runningAt > PAUSE_MS) {
-      this.#pausedAt ??= this.#runningAt;
-      this.#ticksSincePause = 0;
+      this.#pauses.push({ startedAt: this.#runningAt, readAtTick: this.#ticks + READING_TICKS });
     }
     this.#runningAt = now;
   }

@@ -22,12 +22,21 @@ it('does not execute a gRPC call that its caller gave up during a pause of the m
       ),
     );
   await add('before', 60_000);
+  const streaming = stack.use(
+    connect({ servers: cluster.conf, exactlyOnce: false, timeoutMs: 2_000 }),
+  );
+  await cluster.until('the stream is open', () =>
+    streaming.add('before').then(Boolean, () => false),
+  );
 
   cluster.server(0).child.kill('SIGSTOP');
-  await expect(add('late', 2_000)).rejects.toMatchObject({ code: status.DEADLINE_EXCEEDED });
+  await Promise.all([
+    expect(add('late', 2_000)).rejects.toMatchObject({ code: status.DEADLINE_EXCEEDED }),
+    expect(streaming.add('streamed')).rejects.toThrow(),
+  ]);
   cluster.server(0).child.kill('SIGCONT');
   await add('after', 60_000);
 
   await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
-  expect(await client.get('late')).toBe(0n);
+  expect(await Promise.all([client.get('late'), client.get('streamed')])).toEqual([0n, 0n]);
 });

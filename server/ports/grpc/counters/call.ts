@@ -47,8 +47,9 @@ export type MethodCall<Response> = Reply<Response> & {
  * Returns the deadline of a unary call on the core's clock, or the server's default if it has none.
  */
 export function deadlineOf(call: UnaryCall<unknown>, core: AtomicServiceCore): number {
-  const timeoutMs = Math.max(0, Number(call.getDeadline()) - Date.now() - (call.unreadMs ?? 0));
-  return timeoutMs === Infinity ? core.deadlineAfter(0) : core.clock.now() + timeoutMs;
+  const timeoutMs = Math.max(0, Number(call.getDeadline()) - Date.now());
+  const deadline = timeoutMs === Infinity ? core.deadlineAfter(0) : core.clock.now() + timeoutMs;
+  return deadline - (call.unreadMs ?? 0);
 }
 
 /** By the path of a served method. In an overload, computing them is a tenth of a rejection's cost. */

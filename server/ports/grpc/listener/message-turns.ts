@@ -3,35 +3,44 @@ import { MEMBER_METADATA } from '../../../../common/grpc/call-metadata.ts';
 import { LinkedList } from '../../../../common/scheduling/linked-list.ts';
 import { Overload } from '../../../../common/scheduling/overload.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
+import type { InputClock } from '../../resources/input-clock.ts';
 import type { ServedCall } from './served-call.ts';
 
 /** Behind fewer messages, one waits because of other callers, and sending less gains nothing. */
 const AHEAD_MIN = 4;
 
+type Arrival = { readonly at: number; readonly ahead: number; readonly unreadMs: number };
+
 /** Measures how long the messages of a stream wait, most of which is behind each other. */
 export class MessageWaits {
   /** The wait of the message that the handler has received last. */
   latestMs = 0;
+  /** How long before that wait it may have arrived, during a pause of the process. */
+  unreadMs = 0;
   /** Whether the waits have been long for so long that the caller should send less. */
   isOverloaded = false;
   readonly #clock: Pick<Clock, 'now'>;
-  readonly #arrivals = new LinkedList<{ readonly at: number; readonly ahead: number }>();
+  readonly #input: InputClock | undefined;
+  readonly #arrivals = new LinkedList<Arrival>();
   readonly #overload = new Overload();
   #waiting = 0;
 
-  constructor(clock: Pick<Clock, 'now'>) {
+  constructor(clock: Pick<Clock, 'now'>, input?: InputClock) {
     this.#clock = clock;
+    this.#input = input;
   }
 
   arrived(): void {
-    this.#arrivals.add({ at: this.#clock.now(), ahead: this.#waiting++ });
+    const at = this.#clock.now();
+    this.#arrivals.add({ at, ahead: this.#waiting++, unreadMs: this.#input?.unreadMs(at) ?? 0 });
   }
 
   started(): void {
     const now = this.#clock.now();
-    const { at, ahead } = this.#arrivals.shift() ?? { at: now, ahead: 0 };
+    const { at, ahead, unreadMs } = this.#arrivals.shift() ?? { at: now, ahead: 0, unreadMs: 0 };
     this.#waiting--;
     this.latestMs = now - at;
+    this.unreadMs = unreadMs;
     this.isOverloaded = this.#overload.observe(ahead < AHEAD_MIN ? 0 : this.latestMs, now);
   }
 }
