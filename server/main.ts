@@ -18,8 +18,9 @@ import { ListenError } from './ports/resources/listen.ts';
 import { NO_ACCESS_EXIT_CODE } from '../common/files/access-denial.ts';
 import { accessProblem } from './data-dir/access.ts';
 
-/** The process exits forcibly if a graceful stop takes longer than this. */
+/** The process exits forcibly if a graceful stop takes longer than this, or than its timeout and the margin. */
 const STOP_GUARD_MS = 9_500;
+const STOP_MARGIN_MS = 1_500;
 /** Shorter limit after a disk or state failure, so that the server can be replaced quickly. */
 const FAILURE_GUARD_MS = 500;
 const PARENT_POLL_MS = 500;
@@ -144,7 +145,8 @@ function stopper(
     if (stopping) return;
     stopping = true;
     logger.info('stopping', { reason });
-    setTimeout(() => process.exit(EXIT.failed), STOP_GUARD_MS).unref();
+    const guardMs = Math.max(STOP_GUARD_MS, options.shutdownTimeoutMs + STOP_MARGIN_MS);
+    setTimeout(() => process.exit(EXIT.failed), guardMs).unref();
     void server
       .stop(options.shutdownTimeoutMs)
       .catch((error: unknown) => {
