@@ -185,7 +185,7 @@ function unreadableNewest(
 
 /**
  * Without its manifest, only the time in its name can tell the age of a backup. That is trusted only
- * in the folders of the newest backup's cluster and of its ancestors.
+ * in the folders of the newest backup's cluster and of its ancestors, and for a backup that was given up.
  */
 function isSuperseded(
   unreadable: CatalogEntry,
@@ -195,6 +195,7 @@ function isSuperseded(
   if (newest === undefined || timeInName(unreadable.name) >= timeInName(newest.name)) return false;
   const { ancestors = [] } = newest.manifest;
   return (
+    abandonedAmong(backups).has(unreadable.name) ||
     backups.some(({ parent }) => parent === unreadable.parent) ||
     ancestors.some(({ clusterId }) => unreadable.parent.endsWith(`/${clusterId}`))
   );

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { basename } from 'node:path';
-import { keptOf } from '../../common/backup/retention.ts';
+import { keptOf, packKept, type Kept } from '../../common/backup/retention.ts';
 import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
 import { admit, keepOf } from '../../operator/backup/admission.ts';
@@ -152,15 +152,21 @@ describe('retention', () => {
     expect(urls).toEqual(rig.jobs.stored);
   });
 
-  it('drops a backup between two that the hourly or daily retention has kept', async () => {
-    rig.configure({ schedule, retention: { count: 1, daily: 2 } });
-    await endAt(['00:02', '00:04']);
-    await rig.until('00:06');
-    const [oldest = ''] = rig.jobs.stored.map((location) => basename(location));
-    rig.jobs.succeed({ oldestKept: oldest, kept: keptOf([oldest, '20260101T000600Z-new']) });
-    await rig.poll();
-    expect(Object.keys(rig.phases())).toEqual([at('0002'), at('0006')]);
-  });
+  it.each([
+    ['list', (kept: Kept) => ({ kept })],
+    ['packed list', (kept: Kept) => ({ packedKept: packKept(kept) })],
+  ])(
+    'drops a backup between two that the hourly or daily retention has kept, by a %s',
+    async (_, report) => {
+      rig.configure({ schedule, retention: { count: 1, daily: 2 } });
+      await endAt(['00:02', '00:04']);
+      await rig.until('00:06');
+      const [oldest = ''] = rig.jobs.stored.map((location) => basename(location));
+      rig.jobs.succeed({ oldestKept: oldest, ...report(keptOf([oldest, '20260101T000600Z-new'])) });
+      await rig.poll();
+      expect(Object.keys(rig.phases())).toEqual([at('0002'), at('0006')]);
+    },
+  );
 
   it('limits the AtomicBackups while the Jobs delete nothing', async () => {
     const minutes = Array.from({ length: 28 }, (_, index) =>

@@ -44,6 +44,15 @@ describe('finding a backup', () => {
     expect(await found(cluster.child(older))).toBe(pathOf(older));
   });
 
+  it('passes over an unreadable backup of another cluster only if it was given up', async () => {
+    const old = await saveSample(destination.child('b'), day(1), { clusterId: 'b' });
+    await writeFile(join(destination.location, 'b', old, 'manifest.json'), '{}');
+    await saveSample(cluster, day(2));
+    await expect(findBackup(destination)).rejects.toMatchObject({ reason: 'Corrupt' });
+    const chosen = await saveSample(cluster, day(3), { choice: { abandons: [old], keeps: [] } });
+    expect((await findBackup(destination)).folder.location).toBe(pathOf(chosen));
+  });
+
   it('orders the backups of one second by their manifests', async () => {
     const names: string[] = [];
     for (let tenth = 0; tenth < 8; tenth++)
