@@ -248,6 +248,7 @@ describe('parseServerFlags', () => {
     ['tls-peer-names: *.example.net', 'put the value in quotes'],
     [Buffer.from('data-path: café', 'latin1'), 'save it as UTF-8'],
     [Buffer.from('\uFEFFport: 1', 'utf16le'), 'save it as UTF-8'],
+    [Buffer.from('port: 1', 'utf16le'), 'save it as UTF-8'],
     ['port: [', 'not valid YAML'],
     ['- 1', 'expected lines such as'],
     ['prot: 1', 'unknown flag "prot"'],
