@@ -5,10 +5,6 @@ import (
 	"log/slog"
 	"sync"
 	"time"
-
-	"google.golang.org/protobuf/types/known/durationpb"
-
-	"atomicraft.dev/client/go/atomicv1"
 )
 
 const (
@@ -112,9 +108,8 @@ func (l *lease) schedule() {
 }
 
 func (l *lease) renew() {
-	extend := &atomicv1.ExtendRequest{ReservationId: l.id, Ttl: durationpb.New(l.ttl)}
 	// The grant has shown that the ID is valid.
-	one, _ := newCall(&atomicv1.SessionCall{Request: &atomicv1.SessionCall_Extend{Extend: extend}}, 1)
+	one, _ := extendCall(l.id, l.ttl, "")
 	one.isRepeatable = true
 	// This leaves time to try another member if one is frozen.
 	one.patience = max(l.ttl/5, backoffMax)

@@ -20,7 +20,7 @@ const (
 type Counter struct {
 	*atomicv1.Counter
 	// Spent is the value without the amounts that reservations hold. It is set only with [WithSpent],
-	// and is 0 for a key of another kind, such as a lock or a rate.
+	// and is 0 for a key that is neither a counter nor a sequence, such as a lock or a rate.
 	Spent int64
 }
 
@@ -54,6 +54,9 @@ func (c *Client) List(ctx context.Context, prefix string, options ...Option) ite
 func (c *Client) setSpent(ctx context.Context, counters []*Counter) *Error {
 	var held []*Counter
 	for _, counter := range counters {
+		if counter.GetKind() == "sequence" {
+			counter.Spent = counter.GetValue()
+		}
 		if cmp.Or(counter.GetKind(), "counter") != "counter" {
 			continue
 		}

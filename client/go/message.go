@@ -180,13 +180,15 @@ func (m *message) fill(sent *atomicv1.SessionCallsRequest) {
 // prune takes out the parts that have ended, and the calls that must no longer be sent.
 func (m *message) prune() {
 	m.parts = slices.DeleteFunc(m.parts, func(p *part) bool {
+		// A part in doubt is resent unchanged or not at all. The others of its message may be resent for hours.
+		isFixed := p.isInDoubt && slices.ContainsFunc(p.calls, func(one *call) bool { return one.isAwaited })
 		p.calls = slices.DeleteFunc(p.calls, func(one *call) bool {
 			switch {
-			case p.isInDoubt:
+			case isFixed:
 				return false
 			// A caller that has left was told whether its write may be applied.
 			case one.hasLeft:
-				m.end(one, errCancelled.withOutcome(p.isRepeated))
+				m.end(one, errCancelled.withOutcome(p.mayBeApplied()))
 			case one.onlyIn != nil && m.session != nil && *one.onlyIn != m.session.epoch:
 				m.end(one, recovered(m.lane.client.history.view().lineage))
 			default:

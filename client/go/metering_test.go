@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -108,7 +109,7 @@ func TestSettlementAfterTheExpiry(t *testing.T) {
 			counter := must(client.Lookup(t.Context(), t.Name()))
 			expect(t, counter.Value, c.expected)
 			expect(t, counter.TTL <= time.Hour, c.spends)
-			expect(t, logged.about(reservation.ID) == "", c.spends)
+			expect(t, logged.about(reservation.ID), "")
 		})
 	}
 }
@@ -270,4 +271,66 @@ func TestCostAboveTheBurstHasNoRetryTime(t *testing.T) {
 	throttle(1)
 	seconds, canSucceed := throttle(1).RetryAfterSeconds()
 	expect(t, canSucceed && seconds > 3000 && seconds <= 3600, true)
+}
+
+func TestReleaseLogsTheAmountsOfAFailedSettleThatHaveExpired(t *testing.T) {
+	reservation := reserve(t, connect(t, address), shortTTL)
+	_, err := reservation.Settle(t.Context(), -1)
+	expectError(t, err, atomicraft.ErrInvalidArgument, false)
+	untilExpired(t)
+	expect(t, reservation.Release(t.Context()), nil)
+	expectLog(t, reservation, "dropped", "[1000]")
+}
+
+func TestAbandonedSettlementIsNotResentWithOthers(t *testing.T) {
+	var isDown, wasResent atomic.Bool
+	var attempts atomic.Int64
+	busy, free := make(chan struct{}), make(chan struct{})
+	client := connect(t, relay(t, func(method string, calls *atomicv1.SessionCallsRequest, forward func() error) error {
+		switch {
+		case method != "SessionFollowUps":
+		case attempts.Add(1) == 1:
+			// The next calls queue behind this one, and share a message.
+			close(busy)
+			<-free
+		case isDown.Load():
+			return errLost
+		case strings.Contains(calls.String(), "reused-id"):
+			wasResent.Store(true)
+		}
+		return forward()
+	}))
+	first, other := reserve(t, client, time.Hour), reserve(t, client, time.Hour)
+	chosen := reserve(t, client, time.Hour, atomicraft.WithID("reused-id"))
+	isDown.Store(true)
+	ctx, cancel := context.WithCancel(t.Context())
+	var patient, abandoned sync.WaitGroup
+	patient.Go(func() { expect(t, first.Release(t.Context()), nil) })
+	<-busy
+	patient.Go(func() { expect(t, other.Release(t.Context()), nil) })
+	abandoned.Go(func() { _, _ = chosen.Settle(ctx, 0) })
+	time.Sleep(100 * time.Millisecond)
+	close(free)
+	until(t, "the message has failed", func() bool { return attempts.Load() > 2 })
+	cancel()
+	abandoned.Wait()
+	seen := attempts.Load()
+	until(t, "the attempt in flight has ended", func() bool { return attempts.Load() > seen+1 })
+	isDown.Store(false)
+	patient.Wait()
+	expect(t, wasResent.Load(), false)
+}
+
+func TestRepeatedReserveRestartsTheTTLThatItsContextCounts(t *testing.T) {
+	ctx, client := t.Context(), connect(t, address)
+	id := atomicraft.WithID("repeated-id")
+	reserve(t, client, time.Hour, id)
+	must(client.Extend(ctx, "repeated-id", time.Minute))
+	reserve(t, client, time.Hour, id)
+	found := 0
+	for reservation, err := range client.Reservations(ctx, "repeated-id") {
+		expect(t, must(reservation, err).GetTtl().AsDuration() > 2*time.Minute, true)
+		found++
+	}
+	expect(t, found, 1)
 }

@@ -76,6 +76,7 @@ func WithBurst(tokens int64) Option {
 func WithAllowDebt() Option { return Option{"WithAllowDebt", func(o *options) { o.allowDebt = true }} }
 
 // WithID sets the ID of a reservation, in 1 to 512 bytes. Default: a random one.
+// Repeating the call for a live reservation adds nothing, and restarts its TTL.
 func WithID(id string) Option { return Option{"WithID", func(o *options) { o.id = id }} }
 
 // WithKeepOnExpiry keeps the amounts of an expired reservation in the counters.

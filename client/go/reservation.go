@@ -103,6 +103,9 @@ func (c *Client) reserve(ctx context.Context, r *Reservation, one *call) *Error 
 	}
 	one.isFollowed = !r.hasChosenID
 	failure := c.writes.run(ctx, one)
+	if failure == nil && r.hasChosenID && one.response.GetReserve().GetApplied() {
+		return c.restartTTL(ctx, one)
+	}
 	// The caller does not know the ID, so it cannot release the amounts.
 	if failure != nil && failure.MayBeApplied && one.isFollowed {
 		c.cleanUp(func() {
@@ -116,6 +119,22 @@ func (c *Client) reserve(ctx context.Context, r *Reservation, one *call) *Error 
 		})
 	}
 	return failure
+}
+
+// restartTTL follows a reserve that may have repeated an older one, whose TTL the lease could not count.
+func (c *Client) restartTTL(ctx context.Context, reserved *call) *Error {
+	reserve := reserved.request.GetReserve()
+	// The grant has shown that the ID is valid.
+	one, _ := extendCall(reserve.ReservationId, reserve.Ttl.AsDuration(), "")
+	one.isRepeatable = true
+	if failure := c.writes.run(ctx, one); failure != nil {
+		return failure.withOutcome(true)
+	}
+	if !one.response.GetExtend().GetApplied() {
+		// It has ended already, so its lease must not be trusted.
+		reserved.part.sentAt = reserved.part.sentAt.Add(-reserve.Ttl.AsDuration())
+	}
+	return nil
 }
 
 func (r *Reservation) denial() *Error {
@@ -239,7 +258,7 @@ func (r *Reservation) settlementOf(amounts []int64) (_ *settlement, isNew bool) 
 	} else if r.spent != nil {
 		r.owed = r.spent
 	}
-	r.settlement = &settlement{reservation: r, amounts: r.owed, isOwed: r.spent != nil, done: make(chan struct{})}
+	r.settlement = &settlement{reservation: r, amounts: r.owed, isOwed: r.spent != nil, isExplicit: amounts != nil, done: make(chan struct{})}
 	return r.settlement, true
 }
 
@@ -265,10 +284,14 @@ func (c *Client) Extend(ctx context.Context, id string, ttl time.Duration, optio
 	if failure != nil {
 		return false, failure
 	}
-	extend := &atomicv1.ExtendRequest{ReservationId: id, Ttl: durationpb.New(ttl), RequestId: o.requestID}
-	one, failure := newCall(&atomicv1.SessionCall{Request: &atomicv1.SessionCall_Extend{Extend: extend}}, 1)
+	one, failure := extendCall(id, ttl, o.requestID)
 	response, err := c.followUp(ctx, one, failure)
 	return response.GetExtend().GetApplied(), err
+}
+
+func extendCall(id string, ttl time.Duration, requestID string) (*call, *Error) {
+	extend := &atomicv1.ExtendRequest{ReservationId: id, Ttl: durationpb.New(ttl), RequestId: requestID}
+	return newCall(&atomicv1.SessionCall{Request: &atomicv1.SessionCall_Extend{Extend: extend}}, 1)
 }
 
 // followUp takes the results of newCall.

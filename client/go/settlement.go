@@ -14,8 +14,10 @@ type settlement struct {
 	reservation *Reservation
 	amounts     []int64
 	// isOwed is whether the amounts are charged even after the expiry.
-	isOwed    bool
-	startedAt time.Time
+	isOwed bool
+	// isExplicit is whether a caller of Settle has started it, who learns the result unless it leaves.
+	isExplicit bool
+	startedAt  time.Time
 
 	// These are set before done is closed.
 	isCharged bool
@@ -77,11 +79,12 @@ func (s *settlement) run(ctx context.Context) (failure *Error) {
 	case !r.keepsOnExpiry && slices.Max(s.amounts) == 0:
 		// There was nothing to charge, and nothing is held.
 		s.isCharged = s.isOwed
-	case one.part.isRepeated || one.epoch != r.epoch:
+	case one.part.isRepeated || s.isOwed && one.epoch != r.epoch:
 		return errorf(ErrSessionExpired, "the reservation has ended, and the group has lost the session or was "+
 			"recovered, so it is not known what was charged; check the counters").withOutcome(true)
+	case !s.isOwed && s.isExplicit && ctx.Err() == nil:
 	case !s.isOwed:
-		s.report(rejected, "the reservation had expired or ended, so this settlement has charged nothing")
+		s.report(dropped, "the reservation had expired or ended, so this settlement has charged nothing")
 	case !r.lease.canHaveExpired():
 		s.report(inDoubt, "another caller has ended the reservation, and may have charged other amounts")
 	default:
