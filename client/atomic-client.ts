@@ -28,6 +28,7 @@ import { parsePosition } from '../common/model/commit-position.ts';
 import { messageOf } from '../common/model/error.ts';
 import { percentEncoded } from '../common/model/lineage-path.ts';
 import { parsePeers } from '../common/model/peer-id.ts';
+import { TIMER_MS_MAX } from '../common/scheduling/timer-limit.ts';
 import { AllocatorCache } from './allocator-cache.ts';
 import { Allowance, type AllowanceOptions } from './allowances/allowance.ts';
 import { Allowances } from './allowances/allowances.ts';
@@ -52,7 +53,6 @@ import {
   UPKEEP,
 } from './api/arguments.ts';
 import { settingsOf, type ConnectOptions } from './api/connect-options.ts';
-import { hasOnce, onceAddResult, onceRequest, onceTransactionResult } from './api/once.ts';
 import { checkNames, invalidArgument } from './api/option-names.ts';
 import { counterPage, transactionResult, valueOf } from './api/results.ts';
 import { withSpentAmounts } from './api/spent.ts';
@@ -107,6 +107,7 @@ import {
   type ClientRequest,
 } from './pipeline/call.ts';
 import { ClientRoute } from './pipeline/client-route.ts';
+import { hasOnce, onceAddResult, onceRequest, onceTransactionResult } from './pipeline/once.ts';
 import { Reservation, type ReservationTerms } from './reservation.ts';
 import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
@@ -114,7 +115,7 @@ import { Outage } from './routing/outage.ts';
 import { SeenPositions } from './routing/seen-positions.ts';
 import { ServerFinder } from './routing/server-finder.ts';
 import type { Amounts } from './settlements/amounts.ts';
-import { Bill } from './settlements/bill.ts';
+import { Bill, type BillTerms } from './settlements/bill.ts';
 import { Settlements } from './settlements/settlements.ts';
 import { canWait, Throttles } from './throttles/throttles.ts';
 import { isTracing, traced, untraced } from './tracing/spans.ts';
@@ -207,6 +208,7 @@ export class AtomicClient implements AsyncDisposable {
       finder,
       preference: 'leader',
       exactlyOnce: true,
+      isBackground: true,
     });
     this.#crowd = new ClientRoute({ ...rest, ...shared, finder, preference: 'leader' });
     this.#settlements = new Settlements(guard, rest.operationsWaitingMax);
@@ -479,15 +481,18 @@ export class AtomicClient implements AsyncDisposable {
     } catch (error) {
       const mayHold = error instanceof AtomicError && error.outcome === 'unknown';
       if (!mayHold || mayExist) throw error;
-      // The caller has no handle. On another route, the release could overtake the reservation.
-      const deps = {
-        route: this.#route,
-        settlements: this.#settlements,
-        timeoutMs: this.#timeoutMs,
-      };
-      void untraced(() => new Bill(deps, terms, () => false).release());
+      this.#settlements.add(id, this.#releaseUnseen(terms));
       throw error;
     }
+  }
+
+  /** Releases a reservation of which the caller has no handle. */
+  async #releaseUnseen(terms: BillTerms): Promise<void> {
+    // On another route, the first attempts could overtake the reservation.
+    if (await this.#settleInBackground(terms.id, 0n, this.#timeoutMs)) return;
+    // No caller waits, so it is postponed at once.
+    const deps = { route: this.#upkeep, settlements: this.#settlements, timeoutMs: 1 };
+    void untraced(() => new Bill(deps, terms, () => false).release());
   }
 
   /** Returns the milliseconds that are left of the call's timeout afterwards. */
@@ -791,20 +796,31 @@ export class AtomicClient implements AsyncDisposable {
     id: string,
     ttlMs: number,
     options: CallOptions = NO_OPTIONS,
-  ): Promise<boolean> => this.#change(() => extendOperations(id, ttlMs, DIALECT), options, true);
+  ): Promise<boolean> => {
+    const extended = this.#change(() => extendOperations(id, ttlMs, DIALECT), options, true);
+    if (options === UPKEEP) return extended;
+    // The route does not keep the process alive for this caller.
+    const timer = setInterval(() => undefined, TIMER_MS_MAX);
+    return extended.finally(() => {
+      clearInterval(timer);
+    });
+  };
 
-  /** It never rejects, even if the queue is full. The slices and the waits bound these calls. */
+  /**
+   * Returns whether the group has answered. It is sent even if the queue is full, because earlier
+   * calls bound the number of these.
+   */
   #settleInBackground(
     id: string,
     amount: Int64,
     timeoutMs: number,
     sender = this.#route.sender,
-  ): Promise<unknown> {
+  ): Promise<boolean> {
     return new Promise((done) => {
       const rows = encodeRows(settleOperations(id, [amount], DIALECT));
       const deadline = performance.now() + timeoutMs;
-      const call = { path: 'write', rows, deadline, succeeded: done, failed: done } as const;
-      sender.enqueue(call);
+      const [succeeded, failed] = [done.bind(undefined, true), done.bind(undefined, false)];
+      sender.enqueue({ path: 'write', rows, deadline, succeeded, failed });
     });
   }
 

@@ -156,7 +156,8 @@ export class Reservation implements AsyncDisposable {
    * and reports problems with `process.emitWarning`.
    *
    * After the client's timeout it returns, and continues in the background until the group answers
-   * or the client is closed. With the option `id`, it continues only after `spend`.
+   * or the client is closed. With the option `id`, it continues only after `spend`. Unsettled usage
+   * keeps the process alive for a minute at most.
    */
   async release(): Promise<void> {
     if (!this.applied) return;

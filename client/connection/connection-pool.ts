@@ -32,6 +32,8 @@ export type Connection = {
 /** Owns one connection per address, which is opened on first use. */
 export class ConnectionPool extends ChannelPool<Connection> {
   readonly usesTls: boolean;
+  /** DNS and the handshake may take seconds, and a caller cannot wait for attempts of growing length. */
+  protected override readonly keepsSlowAttempt = true;
 
   constructor(tls?: DialingTls, options: ChannelOptions = {}) {
     const security = tls === undefined ? credentials.createInsecure() : new TlsCredentials(tls);

@@ -16,6 +16,8 @@ export type ClientRouteOptions = Omit<LinkOptions, 'clock' | 'sender'> & {
   /** Maximum operations waiting for capacity or a server. Further calls fail with `busy`. */
   readonly operationsWaitingMax: number;
   readonly operationsPerBatchMax: number;
+  /** Calls that wait for a server do not keep the process alive. A caller who waits needs a timer. */
+  readonly isBackground?: boolean;
 };
 
 /** Limits how long closing the client waits. The servers eventually evict an unreleased session. */
@@ -31,7 +33,7 @@ export const CANCELLED = clientFailure('cancelled', 'the caller cancelled the ca
 export class ClientRoute implements Route {
   readonly sender: Sender;
   readonly #options: ClientRouteOptions;
-  readonly #clock = new TurnClock();
+  readonly #clock: TurnClock;
   readonly #link: ServerLink;
   /** The cause of the latest retry. Calls that wait behind it have no failure of their own. */
   #lastFailure: Failure | undefined;
@@ -39,7 +41,7 @@ export class ClientRoute implements Route {
   #isClosed = false;
 
   constructor(options: ClientRouteOptions) {
-    const clock = this.#clock;
+    const clock = (this.#clock = new TurnClock(options.isBackground));
     const sender = new Sender({
       clock,
       route: this,

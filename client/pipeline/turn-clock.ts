@@ -6,7 +6,13 @@ import type { SenderClock } from '../../common/session/route.ts';
 /** The clock of a client. It decides when the calls of an event loop turn are sent. */
 export class TurnClock implements SenderClock {
   readonly #callbacks: (() => void)[] = [];
+  readonly #isBackground: boolean;
   #isScheduled = false;
+
+  /** @param isBackground - its timers do not keep the process alive. */
+  constructor(isBackground = false) {
+    this.#isBackground = isBackground;
+  }
 
   now(): number {
     return performance.now();
@@ -14,6 +20,7 @@ export class TurnClock implements SenderClock {
 
   after(delayMs: number, callback: () => void): () => void {
     const timer = setTimeout(callback, delayMs);
+    if (this.#isBackground) timer.unref();
     return () => {
       clearTimeout(timer);
     };

@@ -249,7 +249,10 @@ function roundPauseMs(round: number, elapsedMs: number): number {
   return pauseMs * (0.5 + Math.random() / 2);
 }
 
-/** Starts a pause that ends early when the signal aborts or `end` is called. */
+/**
+ * Starts a pause that ends early when the signal aborts or `end` is called. Only the calls that wait
+ * for a server keep the process alive.
+ */
 function pause(
   forMs: number,
   signal?: AbortSignal,
@@ -260,7 +263,7 @@ function pause(
     signal?.removeEventListener('abort', end);
     resolve(undefined);
   };
-  const timer = setTimeout(end, forMs);
+  const timer = setTimeout(end, forMs).unref();
   signal?.addEventListener('abort', end, { once: true });
   return { ended: promise, end };
 }

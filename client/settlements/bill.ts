@@ -8,7 +8,7 @@ import { checkCallOptions, DIALECT, NO_OPTIONS, OPTION_NAMES } from '../api/argu
 import type { CallOptions } from '../api/call-types.ts';
 import { checkNames } from '../api/option-names.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
-import { errorOf } from '../errors/failure.ts';
+import { clientFailure, errorOf } from '../errors/failure.ts';
 import { warn } from '../errors/warning.ts';
 import { errorOfResults, type ClientRequest } from '../pipeline/call.ts';
 import { CANCELLED, type ClientRoute } from '../pipeline/client-route.ts';
@@ -22,6 +22,7 @@ import {
   type Amounts,
   type Holding,
 } from './amounts.ts';
+import { delayProcessEnd } from './process-end.ts';
 import type { Settlements } from './settlements.ts';
 
 export type BillDependencies = {
@@ -50,10 +51,13 @@ type Settlement = {
 
 type Started = { readonly settlement: Settlement; readonly result: Promise<boolean> };
 
+/** A healthy group answers within this time. */
+const HEALTHY_MS_MAX = 2_000;
+const PROCESS_ENDS = clientFailure('closed', 'the process is ending');
+
 const ABANDONMENTS: Partial<Record<AtomicError['code'], string>> = {
   timeout: 'the group has not answered in time',
   cancelled: 'its caller has cancelled or replaced it',
-  closed: 'the client was closed',
 };
 
 /**
@@ -184,11 +188,28 @@ export class Bill {
       return undefined;
     }
     settlement.state = 'postponed';
-    if (settlements.postpone(result)) {
-      this.#warn(settlement, 'is postponed; the client keeps trying until it is closed');
-    }
+    if (settlements.postpone(result)) void this.#follow({ settlement, result }, end);
     const message = `the settlement continues in the background: ${cause.message}`;
     return errorOf({ ...cause, outcome: 'unknown', message });
+  }
+
+  /** Follows a postponed settlement until it ends. */
+  async #follow({ settlement, result }: Started, end: WaitEnd): Promise<void> {
+    const report = (): void => {
+      this.#warn(settlement, 'is postponed; the client keeps trying until it is closed');
+    };
+    if (end === 'timeout') report();
+    // A caller who hangs up says nothing about the group.
+    const timer = end === 'cancelled' ? setTimeout(report, HEALTHY_MS_MAX).unref() : undefined;
+    const { isLock, keepOnExpiry } = this.#terms;
+    // Otherwise the expiry has the same effect.
+    if (isLock !== true && (keepOnExpiry === true || settlement.amounts.some(Boolean))) {
+      void delayProcessEnd(result, () => {
+        if (this.#call !== undefined) this.#deps.route.sender.cancel(this.#call, PROCESS_ENDS);
+      });
+    }
+    await Promise.allSettled([result]);
+    clearTimeout(timer);
   }
 
   async #run(settlement: Settlement): Promise<boolean> {
@@ -267,7 +288,7 @@ export class Bill {
   #recordFailure(settlement: Settlement, error: AtomicError): void {
     if (!this.hasEnded) this.#started = undefined;
     if (error.outcome === 'unknown') this.#doubt = error;
-    const cause = ABANDONMENTS[error.code];
+    const cause = error.code === 'closed' ? error.message : ABANDONMENTS[error.code];
     if (this.#doubt !== undefined)
       this.#warn(settlement, `is in doubt, because ${cause ?? 'its result is not known'}`);
     else if (cause !== undefined) this.#warn(settlement, `was dropped, because ${cause}`);

@@ -37,10 +37,14 @@ type Pooled<Clients> = {
   attemptTimeoutMs: number;
   /** When the channel was first observed to be connecting, in `performance.now()` milliseconds. */
   connectingSince: number | undefined;
+  /** An attempt that has timed out, and is used after all if it connects first. */
+  earlier: Pooled<Clients> | undefined;
 };
 
 /** Owns one channel per address, which is opened on first use, and the service clients on it. */
 export class ChannelPool<Clients> implements Disposable {
+  /** Whether one attempt that has timed out continues beside the new ones, in case it is only slow. */
+  protected readonly keepsSlowAttempt: boolean = false;
   readonly #pooled = new Map<string, Pooled<Clients>>();
   readonly #credentials: ChannelCredentials;
   readonly #options: ChannelOptions;
@@ -68,9 +72,11 @@ export class ChannelPool<Clients> implements Disposable {
    * connection then gets more time, because a new one would only lengthen the server's queue.
    */
   to(address: string, { isOneServer = false } = {}): Clients {
-    const known = this.#pooled.get(address);
+    const known = this.#fastestTo(address);
     if (known !== undefined && !isStuck(known, isOneServer)) return known.clients;
-    this.drop(address);
+    const mayKeep = this.keepsSlowAttempt && !isOneServer && known && mayStillConnect(known);
+    const earlier = known?.earlier ?? (mayKeep === true ? known : undefined);
+    if (known !== earlier) close(known);
     const attempts = new AbortController();
     // There are two listeners per socket, and a name may resolve to many addresses.
     setMaxListeners(0, attempts.signal);
@@ -87,6 +93,7 @@ export class ChannelPool<Clients> implements Disposable {
       attempts,
       attemptTimeoutMs,
       connectingSince: undefined,
+      earlier,
     });
     return clients;
   }
@@ -114,14 +121,41 @@ export class ChannelPool<Clients> implements Disposable {
   /** Closes the connection once its calls have ended, and stops reconnecting. */
   drop(address: string): void {
     const pooled = this.#pooled.get(address);
-    pooled?.channel.close();
-    pooled?.attempts.abort();
+    close(pooled);
+    close(pooled?.earlier);
     this.#pooled.delete(address);
   }
 
   [Symbol.dispose](): void {
     for (const address of this.#pooled.keys()) this.drop(address);
   }
+
+  /** Returns the current channel, after it has ended a race with an earlier attempt that is decided. */
+  #fastestTo(address: string): Pooled<Clients> | undefined {
+    const known = this.#pooled.get(address);
+    const earlier = known?.earlier;
+    if (known === undefined || earlier === undefined) return known;
+    if (!isReady(known) && mayStillConnect(earlier)) return known;
+    const [kept, left] = isReady(earlier) && !isReady(known) ? [earlier, known] : [known, earlier];
+    close(left);
+    known.earlier = undefined;
+    this.#pooled.set(address, kept);
+    return kept;
+  }
+}
+
+function close(pooled: Pooled<unknown> | undefined): void {
+  pooled?.channel.close();
+  pooled?.attempts.abort();
+}
+
+function isReady({ channel }: Pooled<unknown>): boolean {
+  return channel.getConnectivityState(false) === connectivityState.READY;
+}
+
+function mayStillConnect({ channel, connectingSince = -Infinity }: Pooled<unknown>): boolean {
+  const isConnecting = channel.getConnectivityState(false) === connectivityState.CONNECTING;
+  return isConnecting && performance.now() - connectingSince < ATTEMPT_TIMEOUT_MS.last;
 }
 
 /** Records the channel's state and returns whether it has been connecting for too long. */

@@ -1,4 +1,6 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { createConnection, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
@@ -143,6 +145,25 @@ describe('a client whose addresses lead to two groups', () => {
     });
     expect(other.sessionsOpened).toBe(0);
   });
+});
+
+it('keeps a slow connection while it tries others, and uses it if it is first', async () => {
+  const server = await serve();
+  const sockets: Socket[] = [];
+  const gate = createServer((socket) => sockets.push(socket.on('error', () => undefined)));
+  const port = leasePort();
+  await once(gate.listen(port, '127.0.0.1'), 'listening');
+  const client = clientOf([{ address: `127.0.0.1:${port}` }], { direct: false });
+  const added = client.add('a', 1, { timeoutMs: OTHER_PROCESSES.hangGuardMs });
+  await until(() => sockets.length === 2);
+  const back = createConnection(server.port, '127.0.0.1').on('error', () => undefined);
+  sockets[0]?.pipe(back).pipe(sockets[0]);
+  try {
+    expect(await added).toMatchObject({ value: 1n });
+  } finally {
+    for (const socket of [back, ...sockets]) socket.destroy();
+    gate.close();
+  }
 });
 
 describe('streams', () => {

@@ -1,11 +1,15 @@
 // `spend`, `once` and reports through the JavaScript client and the command, on a real server.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { execFile } from 'node:child_process';
+import process from 'node:process';
+import { promisify } from 'node:util';
 import {
   connect,
   type AtomicClient,
   type ConnectOptions,
   type Hold,
 } from '../../../client/index.ts';
+import { OTHER_PROCESSES } from '../../../scripts/until.ts';
 import { recordWarnings } from '../../support/client/warnings.ts';
 import { leasePort } from '../../support/network/port-lease.ts';
 import { TcpProxy } from '../../support/network/tcp-proxy.ts';
@@ -74,6 +78,16 @@ describe('spend', () => {
       denied.spend(1);
     }).toThrow('was denied');
     expect(await client.get('replaced')).toBe(7n);
+  });
+
+  it('is settled without a warning although the caller of settle hangs up', async () => {
+    const hold = await client.reserve(one('hung-up'), LONG);
+    const caller = new AbortController();
+    const settled = hold.settle(7, { signal: caller.signal });
+    caller.abort();
+    await expect(settled).rejects.toMatchObject({ code: 'cancelled' });
+    await untilValue('hung-up', 7n);
+    expect(warnings).toEqual([]);
   });
 
   it('is settled when the client is closed', async () => {
@@ -161,6 +175,38 @@ describe('in an outage', () => {
     await untilValue('outage', 700n);
     expect(await client.withLock('outage-lock', { waitMs: 60_000 }, () => 'free')).toBe('free');
   });
+
+  it.each(['down', 'frozen'])(
+    'a process ends and reports its lost usage while the server is %s',
+    async (fault) => {
+      const port = leasePort();
+      const proxy = resources.use(await TcpProxy.listen(port, () => cluster.ports.first));
+      proxy.onSent = (_socket, bytes) => {
+        if (!bytes.includes('last-call')) return;
+        if (fault === 'down') proxy.cut();
+        else proxy.block('toClient', 'toTarget');
+      };
+      const program = `
+        import { connect } from './client/index.ts';
+        // This shortens the minute for which usage keeps the process alive.
+        const timer = setTimeout;
+        globalThis.setTimeout = (run, ms, ...rest) => timer(run, ms === 60_000 ? 500 : ms, ...rest);
+        const client = connect({ servers: '127.0.0.1:${port}', direct: false, timeoutMs: 200 });
+        const reserve = () =>
+          client.reserve([{ key: 'exits', amount: 1, max: 9 }], { ttlMs: 1e6, timeoutMs: 1e6 });
+        const [unused, used] = [await reserve(), await reserve()];
+        await client.reserve([{ key: 'last-call', amount: 1, max: 9 }], { ttlMs: 1 }).catch(String);
+        await used.extend(1e6).catch(String);
+        used.spend(9);
+        await Promise.all([unused.release(), used.release()]);`;
+      const { stderr } = await promisify(execFile)(
+        process.execPath,
+        ['--input-type=module', '--eval', program],
+        { timeout: OTHER_PROCESSES.hangGuardMs },
+      );
+      expect(stderr).toMatch(/\("exits": 9\) was dropped, because the process is ending/);
+    },
+  );
 
   it('a full queue and close drop settlements, with a warning', async () => {
     const [other, proxy] = await behindProxy({ ...IMPATIENT, operationsWaitingMax: 1 });

@@ -6,16 +6,16 @@ import { TRANSACTION_OPERATIONS_MAX, type Operation } from '../../common/counter
 import { CLIENT_OPERATIONS } from '../../common/counters/operations/table.ts';
 import { NOT_APPLIED, resultAt, type ResultColumns } from '../../common/counters/results.ts';
 import { operationOf, typeName } from '../../common/counters/validation.ts';
-import type { ClientRequest } from '../pipeline/call.ts';
-import { checkString, DIALECT, requestIdOf } from './arguments.ts';
+import { checkString, DIALECT, requestIdOf } from '../api/arguments.ts';
 import type {
   OnceAddResult,
   OnceOptions,
   OnceTransactionResult,
   WriteOptions,
-} from './call-types.ts';
-import { invalidArgument } from './option-names.ts';
-import { transactionResult } from './results.ts';
+} from '../api/call-types.ts';
+import { invalidArgument } from '../api/option-names.ts';
+import { transactionResult } from '../api/results.ts';
+import type { ClientRequest } from './call.ts';
 
 type Options = WriteOptions & Partial<OnceOptions>;
 
