@@ -74,9 +74,7 @@ export class ChannelPool<Clients> implements Disposable {
   to(address: string, { isOneServer = false } = {}): Clients {
     const known = this.#fastestTo(address);
     if (known !== undefined && !isStuck(known, isOneServer)) return known.clients;
-    const mayKeep = this.keepsSlowAttempt && !isOneServer && known && mayStillConnect(known);
-    const earlier = known?.earlier ?? (mayKeep === true ? known : undefined);
-    if (known !== earlier) close(known);
+    const earlier = known && giveUp(known, this.keepsSlowAttempt && !isOneServer);
     const attempts = new AbortController();
     // There are two listeners per socket, and a name may resolve to many addresses.
     setMaxListeners(0, attempts.signal);
@@ -142,6 +140,13 @@ export class ChannelPool<Clients> implements Disposable {
     this.#pooled.set(address, kept);
     return kept;
   }
+}
+
+/** Ends a stuck attempt, unless it may be kept and is the first. Returns the one that continues. */
+function giveUp<Clients>(stuck: Pooled<Clients>, mayKeep: boolean): Pooled<Clients> | undefined {
+  if (mayKeep && stuck.earlier === undefined && mayStillConnect(stuck)) return stuck;
+  close(stuck);
+  return stuck.earlier;
 }
 
 function close(pooled: Pooled<unknown> | undefined): void {

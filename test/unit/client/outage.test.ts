@@ -180,7 +180,11 @@ describe('an outage', () => {
     const server = await serve({ leader: () => '127.0.0.1:1:0:0', script: () => CUT_OFF });
     const client = clientOf([server]);
     await tryUntilRejected(client);
-    await pass(3_000);
+    // A clock that outran the probes on a busy machine would outdate their observations.
+    for (const end = performance.now() + 3_000; performance.now() < end; skippedMs += 200) {
+      const attempts = server.batches.length;
+      await until(() => server.batches.length > attempts);
+    }
     await expect(client.add('a')).rejects.toMatchObject(NOT_SENT);
     await expect(client.add('a')).rejects.toThrow(/; check the network between the members$/);
     server.script = () => ({ type: 'apply' });
