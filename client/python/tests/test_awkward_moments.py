@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import itertools
 import os
 import signal
 import socket
@@ -16,10 +17,11 @@ from contextlib import ExitStack
 from datetime import timedelta
 from types import FrameType
 from typing import Any
+from unittest.mock import patch
 
 from server import URL, new_key, until
 
-from atomicraft import AsyncClient, AtomicError, Client, Hold
+from atomicraft import Add, AsyncClient, AtomicError, Client, Description, Hold
 
 MINUTE = timedelta(minutes=1)
 HEAD = """
@@ -83,6 +85,14 @@ class EventLoops(ClientTest):
             self.assertEqual(sorted(each.value for each in results), list(range(1, 41)))
         asyncio.run(client.close())
 
+    def test_do_not_cut_a_blocking_listing_short(self) -> None:
+        async def first() -> object:
+            return next(counters)
+
+        self.client.transaction([Add(f"{self.key}/{at}") for at in range(3)])
+        counters = self.client.list(self.key)
+        self.assertEqual(len([asyncio.run(first()), *counters]), 3)
+
 
 class Interruptions(ClientTest):
     def interrupt_each_step(self, work: Any) -> list[BaseException]:
@@ -132,6 +142,49 @@ class Interruptions(ClientTest):
             stack.enter_context(lock)
             time.sleep(1.2)
             self.assertEqual(self.client.describe(self.key).holder_count, 1)
+
+    def test_do_not_end_a_lock_that_is_taken_out_of_its_exit_stack(self) -> None:
+        with ExitStack() as stack:
+            lock = stack.enter_context(self.client.lock(self.key, ttl=timedelta(seconds=3)))
+            stack.pop_all()
+        time.sleep(1.2)
+        self.assertEqual(self.client.describe(self.key).holder_count, 1)
+        with self.assertLogs("atomicraft") as logs:
+            del lock
+            until(lambda: logs.output)
+        self.assertRegex(logs.output[0], f"{self.key}.* lost")
+
+    def test_lose_no_usage_if_they_end_the_reservation_or_the_client(self) -> None:
+        """The handler runs at each step of `spend`, as that of SIGTERM can."""
+
+        def spend(key: str, step: int, ends_client: bool) -> bool:
+            def profile(*_: object) -> None:
+                if next(steps) == step:
+                    client.close() if ends_client else hold.release()
+                    counted.append(self.client.describe(key))
+
+            steps, counted, used = itertools.count(), list[Description](), 1
+            with Client(URL, timeout=MINUTE) as client:
+                hold = client.reserve([Hold(key, 9, max=9)], ttl=MINUTE)
+                hold.spend(1)
+                try:
+                    sys.setprofile(profile)
+                    hold.spend(1)
+                    used = 2
+                except AtomicError:
+                    pass
+                finally:
+                    sys.setprofile(None)
+            for each in counted:
+                self.assertIn(each.value, (used, 2))
+            return bool(counted)
+
+        # With this much time, `close` cannot give up because the machine is slow.
+        self.enterContext(patch("atomicraft._core._CLOSE_SECONDS", 5))
+        for ends_client in (False, True):
+            step = 0
+            while spend(new_key(), step, ends_client):
+                step += 1
 
     def test_may_call_the_client_from_a_signal_handler(self) -> None:
         def handle(*_: object) -> None:

@@ -7,12 +7,14 @@ import time
 from datetime import timedelta
 from functools import partial
 from typing import Any
+from unittest.mock import patch
 
 from relay import MINUTE, MOMENT, Failed, Forward, RelayTest, pass_on, refuse
 from server import URL, new_key, until
 
 from atomicraft import Add, AddResult, AsyncClient, AtomicError, Client, Hold, Reservation
 from atomicraft._once import marker_of
+from atomicraft._transport import Transport
 
 DAY = timedelta(days=1)
 
@@ -79,6 +81,22 @@ class Spending(MeteringTest):
         self.assertEqual(self.observer.get(self.key), 11)
         self.assertRaisesRegex(AtomicError, "closed", kept.spend, 1)
 
+    def test_costs_linear_time_when_the_client_closes(self) -> None:
+        async def main() -> None:
+            async with AsyncClient(URL, timeout=MINUTE) as client:
+                calls = [client.reserve([hold], ttl=MINUTE) for _ in range(300)]
+                for each in (_kept := await asyncio.gather(*calls)):
+                    each.spend(1)
+
+        hold, has_ended = Hold(self.key, 9, max=10**9), Transport.has_ended
+        with (
+            patch("atomicraft._core._CLOSE_SECONDS", 60),
+            patch.object(Transport, "has_ended", autospec=True, side_effect=has_ended) as checks,
+        ):
+            asyncio.run(main())
+        self.assertEqual(self.observer.get(self.key), 300)
+        self.assertLess(checks.call_count, 300 * 30)
+
     def test_fails_clearly(self) -> None:
         denied = self.client.reserve([Hold(self.key, 2, max=1)], ttl=MINUTE)
         self.assertRaisesRegex(AtomicError, "denied", denied.spend, 1)
@@ -126,6 +144,42 @@ class Expiry(MeteringTest):
             self.assertTrue(self.observer.settle(hold.id, 1))
             self.assertTrue(hold.wait_lost())
             self.assertRaisesRegex(AtomicError, "reservation", hold.check)
+
+    def test_does_not_follow_from_an_invalid_extension(self) -> None:
+        with self.reserve(ttl=timedelta(seconds=2), renew=True) as hold:
+            for ttl in (timedelta(0), 100_000 * DAY):
+                self.assertRaisesRegex(AtomicError, "ttl", hold.extend, ttl)
+            self.assertFalse(hold.wait_lost(timedelta(seconds=2.2)))
+
+    def test_is_not_reported_as_free_while_the_late_charge_runs(self) -> None:
+        def overloaded(kinds: set[str], _request: Any, forward: Forward) -> Any:
+            if "transaction" in kinds:
+                raise Failed("EBUSY", status=8)
+            return forward()
+
+        hold = self.reserve(self.impatient_client(), ttl=MOMENT, timeout=MINUTE)
+        hold.spend(7)
+        self.until_ended()
+        self.relay.intercept = overloaded
+        with self.assertLogs("atomicraft") as logs:
+            hold.release()
+            until(lambda: logs.output and self.relay.requests("transaction"))
+            self.assertRaisesRegex(AtomicError, "background", hold.settle, 7)
+        self.relay.intercept = pass_on
+        until(lambda: self.observer.get(self.key) == 7)
+
+    def test_is_not_reported_as_free_if_the_charge_is_in_doubt(self) -> None:
+        for kind in ("settle", "transaction"):
+            hold = self.reserve(ttl=MOMENT)
+            hold.spend(7)
+            self.until_ended()
+            self.relay.lose_reply(kind, self.relay.evict)
+            with self.assertLogs("atomicraft") as logs:
+                for _ in range(2):
+                    with self.assertRaises(AtomicError) as caught:
+                        hold.settle(7)
+                    self.assertTrue(caught.exception.may_be_applied)
+            self.assertEqual(len(logs.output), 1)
 
     def test_follows_when_the_holder_of_a_renewed_reservation_is_gone(self) -> None:
         self.reserve(ttl=MOMENT, renew=True)

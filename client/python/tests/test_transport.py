@@ -103,6 +103,37 @@ class Resends(RelayTest):
             self.client.add(self.key, request_id="id")
         self.assertEqual(caught.exception.code, "busy")
 
+    def test_pause_while_the_disk_is_full(self) -> None:
+        def full(kinds: set[str], _request: Any, forward: Forward) -> Any:
+            if "write" in kinds:
+                raise Failed("ENOSPC", status=8)
+            return forward()
+
+        self.client.add(self.key)
+        self.relay.intercept = full
+        self.assertRaises(AtomicError, self.client.add, self.key, timeout=timedelta(seconds=1))
+        self.assertLess(len(self.relay.requests("write")), 20)
+
+    def test_end_when_the_client_closes_during_their_pause(self) -> None:
+        async def main(kind: str, failure: Failed) -> None:
+            def fail(kinds: set[str], _request: Any, forward: Forward) -> Any:
+                if kind in kinds:
+                    raise failure
+                return forward()
+
+            self.relay.intercept = fail
+            async with AsyncClient(self.relay.address, timeout=MINUTE) as client:
+                work: Any = client.lock("k").acquire() if kind == "lock" else client.describe("k")
+                task = asyncio.create_task(work)
+                await asyncio.to_thread(until, lambda: len(self.relay.requests(kind)) > 1)
+                await asyncio.sleep(0.1)
+            with self.assertRaisesRegex(AtomicError, "closed"):
+                await asyncio.wait_for(task, 10)
+
+        with patch("atomicraft._transport._BACKOFF_SECONDS_FIRST", 1):
+            asyncio.run(main("Describe", Failed("EBUSY", status=8)))
+        asyncio.run(main("lock", Failed("RANGE_EXHAUSTED", status=9)))
+
     def test_wait_for_a_lock_while_its_range_is_exhausted(self) -> None:
         def exhausted(_request: Any, _forward: Forward) -> None:
             raise Failed("RANGE_EXHAUSTED", status=9)

@@ -53,13 +53,18 @@ class Bill:
         self._keep_on_expiry = keep_on_expiry
         self._is_chosen = is_chosen
         self._epoch = core.transport.origin.epoch
-        self._mutex = new_reentrant_lock()
+        #: Only `spend` takes this, because the core must not wait for an interrupted caller.
+        self._spending = new_reentrant_lock()
+        self._is_ending = False
         #: What `release` settles. It is None until the holder begins to end the reservation.
         self._owed: Amounts | None = None
         self._release: Pending[bool] | None = None
         self._running: tuple[Amounts, Pending[None]] | None = None
         self._call: Call | None = None
         self._in_doubt = False
+        #: A settlement has found no reservation. The failure of what follows is then final.
+        self._is_gone = False
+        self._failure: AtomicError | None = None
 
     @property
     def may_continue(self) -> bool:
@@ -68,35 +73,29 @@ class Bill:
 
     def spend(self, amounts: int | Sequence[int]) -> None:
         each = self._checked(amounts, may_share=False)
-        with self._mutex:
-            if self._owed is not None:
-                message = f"the reservation {self.id!r} was settled or released; spend before that"
-                raise AtomicError("invalidArgument", message)
+        with self._spending:
             # Repeats if a signal handler has spent in between.
-            while True:
+            while not self._is_ending:
                 before = self.spent
-                sums = (
-                    each
-                    if before is None
-                    else self._checked(list(map(add, before, each, strict=True)))
-                )
+                sums = self._checked(list(map(add, before, each, strict=True))) if before else each
                 if self.spent is before:
                     self.spent = sums
+                    self.core.unsettled[self] = self.release
                     break
-            self.core.unsettled[self] = self.release
+        # This comes last, because an end in between may have missed the amounts.
+        if self._is_ending:
+            message = f"the reservation {self.id!r} was settled or released; spend before that"
+            raise AtomicError("invalidArgument", message)
 
     def settle(self, amounts: int | Sequence[int]) -> Pending[bool]:
-        with self._mutex:
-            # If the amounts are invalid, the cost is not known, and these are the best substitutes.
-            self._owed = self._owed or self.spent or tuple(hold.amount for hold in self.holds)
-            each = self._owed = self._checked(amounts)
+        # If the amounts are invalid, the cost is not known, and these are the best substitutes.
+        self._end(tuple(hold.amount for hold in self.holds))
+        each = self._owed = self._checked(amounts)
         return self._start(each)
 
     def release(self) -> Pending[bool]:
-        with self._mutex:
-            owed = self._owed = self._owed or self.spent or (0,) * len(self.holds)
-            self._release = self._release or self._start(owed)
-            return self._release
+        self._release = self._release or self._start(self._end((0,) * len(self.holds)))
+        return self._release
 
     def copy_for(self, core: Core) -> Bill:
         """Returns a bill with which a forked child can settle."""
@@ -128,12 +127,17 @@ class Bill:
         if outcome.may_be_applied if isinstance(outcome, AtomicError) else outcome.applied:
             self.release()
 
+    def _end(self, default: Amounts) -> Amounts:
+        self._is_ending = True
+        self._owed = self._owed or self.spent or default
+        return self._owed
+
     def _start(self, amounts: Amounts) -> Pending[bool]:
         if self.lease is not None:
             self.lease.end()
         result: Pending[bool] = Pending()
         if self.charged is not None:
-            result.finish(self.charged == amounts)
+            result.finish(self._failure or self.charged == amounts)
         elif self.core.scheduler.is_stopped or sys.is_finalizing():
             if any(amounts) and self._running is None:
                 LOGGER.warning("%s", self._text(amounts, "is dropped: its client has stopped"))
@@ -154,19 +158,16 @@ class Bill:
         try:
             while self._running is not None and not self._running[1].is_done:
                 call = self._call
-                is_replaced = self._running[0] != amounts and self.charged is None
+                is_replaced = self._running[0] != amounts and not self._is_gone
                 if is_replaced and call is not None and not call.may_be_applied:
                     call.finish(AtomicError("timeout", "a later call to settle has replaced it"))
                 await until(self._running[1])
             if self.charged is None:
                 self._running = amounts, ended
                 await self._settle(amounts, deadline)
+            if self._failure is not None:
+                raise self._failure
             return self.charged == amounts
-        except AtomicError as error:
-            self._in_doubt |= error.may_be_applied
-            state = "dropped" if error.code in ("timeout", "closed", "busy") else "rejected"
-            await self._warn(amounts, f"is {'in doubt' if self._in_doubt else state}: {error}")
-            raise
         finally:
             same_id.remove(ended)
             if not same_id:
@@ -174,19 +175,33 @@ class Bill:
             ended.finish(None)
 
     async def _settle(self, amounts: Amounts, deadline: float) -> None:
-        if await self._send_settlement(amounts, deadline):
-            self.charged = amounts
-            return
-        self.charged = ()
-        if not any(amounts):
-            return
+        had_doubt = self._in_doubt
+        try:
+            if await self._send_settlement(amounts, deadline):
+                self.charged = amounts
+                return
+            self._is_gone = True
+            if self._in_doubt and not had_doubt and any(amounts):
+                raise AtomicError("sessionExpired", "the settlement's session was lost", True)
+            self.charged = amounts if any(amounts) and await self._make_up_for(amounts) else ()
+        except AtomicError as error:
+            self._in_doubt |= error.may_be_applied
+            if self._is_gone:
+                self._failure, self.charged = error, ()
+            state = "dropped" if error.code in ("timeout", "closed", "busy") else "rejected"
+            await self._warn(amounts, f"is {'in doubt' if self._in_doubt else state}: {error}")
+            raise
+
+    async def _make_up_for(self, amounts: Amounts) -> bool:
+        """Charges a settlement that has found no reservation, or else logs it and returns False."""
         if doubt := self._doubt():
             await self._warn(amounts, f"is in doubt: {doubt}")
         elif self.spent is not None:
             await self._charge_late(amounts)
-            self.charged = amounts
+            return True
         elif not self.is_awaited:
             await self._warn(amounts, "is dropped: the reservation had expired or ended")
+        return False
 
     def _doubt(self) -> str | None:
         """Returns why a settlement that has found no reservation may be charged all the same."""

@@ -1,6 +1,7 @@
 """The blocking client. Its `AsyncClient` blocks where it would suspend, so it needs no loop."""
 
 import functools
+import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from datetime import timedelta
@@ -39,9 +40,17 @@ def _iterating[**Arguments, Item](
     @functools.wraps(method)
     def run(self: Any, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Iterator[Item]:
         items = method(self._async, *args, **kwargs)
+        # A running event loop would adopt the generator, and close it when the loop ends.
+        hooks = sys.get_asyncgen_hooks()
+        try:
+            sys.set_asyncgen_hooks(None, None)
+            step = anext(items)
+        finally:
+            sys.set_asyncgen_hooks(*hooks)
         with suppress(StopAsyncIteration):
             while True:
-                yield _run(anext(items))
+                yield _run(step)
+                step = anext(items)
 
     return run
 

@@ -67,6 +67,8 @@ class Lane:
             raise busy_error(WAITING_MAX, "calls")
         if not self._transport.rejects(call):
             self._queue.append(call)
+            if self._transport.closing.is_done:
+                self._scheduler.post(partial(self._transport.has_ended, call))
             if not self._is_sending or call.deadline < self._sweep_at:
                 self._scheduler.post(partial(self._wake, call.deadline))
         return call
@@ -89,8 +91,6 @@ class Lane:
             self._wake(max(earliest, min(call.deadline for call in calls)))
 
     def _wake(self, deadline: float) -> None:
-        if self._transport.closing.is_done:
-            self._live(self.calls())
         if deadline < self._sweep_at:
             self._sweep_at = deadline
             self._scheduler.cancel(self._sweep_timer)
@@ -110,7 +110,7 @@ class Lane:
             except Exception as error:  # Such as a response that does not match its request.
                 failure = Failure("rejected", f"the call has failed: {error!r}", is_unknown=True)
                 self._fail([call for batch in self._batches for call in batch.calls], failure)
-            if failure is not None and failure.is_transient:
+            if failure is not None:
                 await until(seconds=pace.delay_after(failure))
             # A caller that has seen the flag set has already appended its call.
             self._is_sending = False

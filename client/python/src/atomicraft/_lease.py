@@ -1,6 +1,8 @@
 """Tracks and renews the TTL of a lock or a reservation, by the rules of docs/guides/locks.md."""
 
+import dis
 import math
+import sys
 import time
 import weakref
 from collections.abc import Callable
@@ -177,12 +179,15 @@ class BlockExit[**Arguments, Result]:
         if holder is None:
             return self._method
         bound = partial(self._method, holder)
-        holder._block = weakref.ref(bound)
+        # ExitStack looks it up too, but `pop_all` may drop it while the work goes on.
+        frame = sys._getframe(1)
+        if dis.opname[frame.f_code.co_code[frame.f_lasti]] == "LOAD_SPECIAL":
+            holder._block = weakref.ref(bound)
         return bound
 
 
 def block_of(holder: Any) -> weakref.ref[Any]:
-    """Returns what lives as long as the block that is being entered. ExitStack keeps `holder`."""
+    """Returns what lives as long as the `with` block that is being entered, or else `holder`."""
     block: weakref.ref[Any] | None = getattr(holder, "_block", None)
     return block if block is not None and block() is not None else weakref.ref(holder)
 

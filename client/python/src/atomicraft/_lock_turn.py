@@ -21,6 +21,7 @@ _WAITS_MAX = 512
 _WAIT_SECONDS_PER_CALL = 1.0
 _SHARED_WAIT_SECONDS = 0.05
 _STALE_GRANTS_MAX = 5
+_ABANDONED = "was released, because its block was left without a release"
 
 
 class Turn:
@@ -66,7 +67,10 @@ class Turn:
             self._end()
             return
         await self.lease.keep()
-        if self.lease.loss is None or self.lease.is_ended:
+        if self.lease.is_ended:
+            self._end()
+        elif self.lease.loss is None:
+            self.lease.lose(_ABANDONED)
             self._end()
         else:
             self.core.spawn(self._report_loss(self.lease), is_cleanup=True)
@@ -91,7 +95,7 @@ class Turn:
                     # The group has no fencing number to grant now, but may have one later.
                     if seconds <= 0:
                         return None
-                    await until(seconds=min(BACKOFF_SECONDS_MAX, seconds))
+                    await until(core.transport.closing, seconds=min(BACKOFF_SECONDS_MAX, seconds))
                     continue
                 # A client that has never reached a server may have a wrong URL.
                 is_outage = error.code in ("timeout", "sessionExpired")

@@ -16,6 +16,7 @@ from ._process import current_process
 from ._results import optional
 from ._scheduler import Pending
 
+_TTL_MAX = timedelta(days=36_525)
 _DENIED = "was denied, because a key would exceed its maximum; check `applied` first"
 
 
@@ -108,7 +109,9 @@ class AsyncReservation:
 
     async def extend(self, ttl: timedelta) -> bool:
         """Sets a new TTL from now, which renewals then use. Returns False if it had ended."""
-        checked_time("ttl", ttl)
+        # A TTL that the server rejects must not reach the lease, which would renew with it.
+        if not timedelta(0) < checked_time("ttl", ttl) <= _TTL_MAX:
+            raise AtomicError("invalidArgument", "ttl: use more than 0, and at most 100 years")
         if not self.applied or self._bill.charged is not None:
             return False
         core = self._handle.core()

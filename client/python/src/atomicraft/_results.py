@@ -96,7 +96,7 @@ class Counter:
     kind: str
     value: int | None
     ttl: timedelta | None
-    #: Only with `with_spent`, and for the kind "counter": the value without the held amounts.
+    #: Only with `with_spent`, and for a counter or a sequence: the value without the held amounts.
     spent: int | None = None
 
 

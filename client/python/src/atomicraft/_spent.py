@@ -21,7 +21,7 @@ async def counters_with_spent(
         message = "with_spent needs Atomicraft 0.8.0 or newer on all members; finish the upgrade"
         raise AtomicError("upgradePending", message)
     found = {
-        each.name: replace(each, spent=each.value) if each.kind == "counter" else each
+        each.name: replace(each, spent=each.value) if each.kind in ("counter", "sequence") else each
         for each in counters
     }
     names = [each.name for each in listed if each.kind == "counter" and each.has_holds]

@@ -162,7 +162,7 @@ class Transport:
             call.attempt = None
             if isinstance(outcome, Failure):
                 self.record_failure(call, outcome)
-                await until(call, seconds=pace.delay_after(outcome))
+                await until(call, self.closing, seconds=pace.delay_after(outcome))
             else:
                 self.record_success()
                 call.finish(outcome)
