@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 import textwrap
+import threading
 import time
 import unittest
 import warnings
@@ -219,6 +220,22 @@ class Interruptions(ClientTest):
             Request(client.reserve([Hold(key, 1_000, max=10**9)], ttl=10 * MINUTE))
         until(lambda: gc.collect() >= 0 and len(outcomes) == 40)
         until(lambda: client.get(key) == sum(outcomes))
+
+    def test_do_not_block_the_thread_on_which_grpc_ends_the_waits_for_locks(self) -> None:
+        def destructor(frame: FrameType, *_: object) -> None:
+            if "/grpc/" in frame.f_code.co_filename:
+                sys.setprofile(None)
+                try:
+                    self.client.lock(self.key, wait=timedelta(seconds=0.5)).acquire()
+                except AtomicError as error:
+                    codes.append(error.code)
+
+        codes: list[str] = []
+        with self.client.lock(self.key):
+            self.addCleanup(threading.setprofile, None)
+            threading.setprofile(destructor)
+            self.assertFalse(self.client.lock(self.key, wait=timedelta(seconds=1)).acquire())
+        self.assertEqual(set(codes), {"rejected"})
 
 
 class Processes(ClientTest):

@@ -13,7 +13,7 @@ from ._errors import AtomicError
 from ._failure import Failure, failure_of_detail, failure_of_status
 from ._generated import atomic_pb2 as pb
 from ._origin import Origin
-from ._process import uses_gevent
+from ._process import serves_futures, uses_gevent
 from ._scheduler import Pending, Pool, Scheduler
 from ._url import Target, Url
 
@@ -103,7 +103,8 @@ class Link:
             # gRPC serves futures on a thread of `threading`, which gevent turns into a greenlet.
             self._pool.run_blocking(lambda: stub.with_call(data, **options)[1], finish)
         else:
-            future = stub.future(data, **options)
+            with serves_futures.set(True):
+                future = stub.future(data, **options)
             future.add_done_callback(lambda call: self._scheduler.post(partial(finish, call)))
         return result
 

@@ -6,6 +6,7 @@ import os
 import sys
 import time
 from collections.abc import Callable
+from contextvars import ContextVar
 from queue import SimpleQueue
 from threading import Lock, RLock
 from typing import Any
@@ -33,6 +34,8 @@ _sleep = _unpatched("time", "sleep")
 _forks = 0
 _fork_gate = new_lock()
 _own_threads: set[int] = set()
+#: Marks the thread that gRPC starts for futures, which inherits the context of the first one.
+serves_futures = ContextVar("serves_futures", default=False)
 #: For how long each busy thread may delay a fork.
 _busy_threads: dict[int, float] = {}
 
@@ -67,7 +70,7 @@ def start_thread(run: Callable[[], None]) -> None:
 
 def can_wait() -> bool:
     """False in a destructor that has interrupted a client's thread, or runs after they stopped."""
-    return _thread_id() not in _own_threads and not sys.is_finalizing()
+    return not (_thread_id() in _own_threads or serves_futures.get() or sys.is_finalizing())
 
 
 def between_forks[Result](work: Callable[[], Result], *, may_block: bool = False) -> Result:
