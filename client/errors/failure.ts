@@ -1,5 +1,6 @@
 import { status, type ServiceError } from '@grpc/grpc-js';
 import { CUT_OFF_REMEDY, type Failure } from '../../common/counters/failure.ts';
+import { isMemoryFull } from '../../common/counters/status-table.ts';
 import { AtomicError, type AtomicErrorCode } from './atomic-error.ts';
 
 /** A failure that may have arisen in the client itself, which then knows its error code. */
@@ -34,7 +35,8 @@ export function errorOf(failure: ClientFailure): AtomicError {
   const reason =
     errorCode !== undefined && failure.reason === 'ECANCELED' ? undefined : failure.reason;
   const otherwise = code === 'unknown' ? 'lostLeadership' : 'rejected';
-  const known = errorCode ?? CODES_BY_REASON[failure.reason];
+  const known =
+    errorCode ?? (isMemoryFull(failure) ? 'memoryFull' : CODES_BY_REASON[failure.reason]);
   return new AtomicError(known ?? otherwise, withClientAdvice(message), { outcome, reason });
 }
 

@@ -159,3 +159,11 @@ export function statusInFormat(status: number, format: number): number {
   const added = ROWS.get(status)?.added;
   return added === undefined || supports(format, added.by) ? status : added.nearest;
 }
+
+/**
+ * Returns whether a whole call has failed because the memory is full, as a keyspace's first lock can.
+ * A full disk and a full table of request IDs have the same reason, so only the message tells.
+ */
+export function isMemoryFull({ message }: Pick<Failure, 'message'>): boolean {
+  return message === REJECTIONS.get(results.MEMORY_FULL)?.message;
+}

@@ -1,4 +1,5 @@
 import type { Failure, FailureCode } from '../counters/failure.ts';
+import { isMemoryFull } from '../counters/status-table.ts';
 
 /** What determines whether a failed attempt may be repeated. */
 export type FailedAttempt = {
@@ -49,8 +50,8 @@ export function backoffMs(failures: number, random: number): number {
 /** Whether a later attempt, possibly at another server, can succeed without the caller's help. */
 function isTransient({ isPatient, hasRequestId }: FailedAttempt, failure: Failure): boolean {
   const { code, reason } = failure;
-  // The queues of locks and the request table free space slowly, and a backoff would delay other calls.
-  if (reason === 'TOO_MANY_WAITERS') return false;
+  // The memory, the queues of locks and the request table free space slowly, and a backoff would delay other calls.
+  if (reason === 'TOO_MANY_WAITERS' || isMemoryFull(failure)) return false;
   if (code === 'exhausted') return reason !== 'ENOSPC' || (isPatient && !hasRequestId);
   // A member's service also reports a call that its caller has cancelled as timed out.
   if (code === 'timeout') return isPatient;

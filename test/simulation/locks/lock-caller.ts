@@ -7,6 +7,7 @@ import {
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import { DONE, MEMORY_FULL, NOT_APPLIED, STILL_WAITING } from '../../../common/counters/results.ts';
 import type { LockCall } from '../../../common/counters/service.ts';
+import { isMemoryFull } from '../../../common/counters/status-table.ts';
 import { acquireLock } from '../../../common/session/acquire-lock.ts';
 import { check } from '../checkers/violation.ts';
 import { spanOf, type OperationStart } from '../clients/client-recorder.ts';
@@ -127,6 +128,10 @@ export class LockCaller extends Contender {
       waitMs,
       signal,
     });
+    if (body.type === 'failed' && isMemoryFull(body.detail)) {
+      call.succeeded({ status: MEMORY_FULL, value: 0n });
+      return;
+    }
     if (body.type !== 'lock' || observer === undefined) {
       call.failed(STOPPING);
       return;

@@ -4,6 +4,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MembershipClient } from '../../../client/admin/index.ts';
+import { connect } from '../../../client/index.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 import { RawClient } from '../../support/resp/raw-client.ts';
 
@@ -112,4 +113,16 @@ it('continues above the grants that reset_peer has lost', async () => {
   });
   await cluster.serving(survivor);
   await expectRise();
+});
+
+it('fails the first lock as memoryFull if its counter does not fit', async () => {
+  await cluster.stop();
+  cluster = new ClusterProcess({ size: 1, flags: ['--memory_budget_mib=1'] });
+  await cluster.start();
+  await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
+  for (const length of [500, 0]) {
+    const fill = (_: unknown, at: number) => client.add(`fill:${at}`.padEnd(length));
+    await Promise.allSettled(Array.from({ length: 2_500 }, fill));
+  }
+  await expect(client.lock('full')).rejects.toMatchObject({ code: 'memoryFull' });
 });
