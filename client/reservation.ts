@@ -116,9 +116,9 @@ export class Reservation implements AsyncDisposable {
   }
 
   /**
-   * Records usage as it happens, without a call to the group. The amounts add up, and `release` or
-   * the client's `close` settles their sum, which no maximum limits. It is charged even if the
-   * reservation has expired. No other client may settle a reservation on which its holder spends.
+   * Records usage as it happens, without a call to the group. The amounts add up, and `release`, the
+   * client's `close` or an empty event loop settles their sum, which no maximum limits. It is charged
+   * even if the reservation has expired. No other client may settle a reservation on which its holder spends.
    *
    * @param amounts - one for each key. Each is at least 0.
    * @throws AtomicError `reservationLost` if `applied` is false, or after `settle` or `release`;

@@ -11,7 +11,7 @@ import (
 )
 
 // The position in a batch means nothing to the caller of one operation.
-var positionPrefix = regexp.MustCompile(`^operations\[\d+\]\.`)
+var positionPrefix = regexp.MustCompile(`^operations\[\d+\]\.((\w+\.)?name or id: )?`)
 
 // A message is the calls that share a gRPC call, with all their attempts. Only its sender changes it,
 // apart from awaited. Its methods need the lane's mutex, except for send, resend and number.

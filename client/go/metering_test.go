@@ -237,7 +237,7 @@ func TestOnceCountsAnEventOnceForItsKeys(t *testing.T) {
 
 	_, err := client.Transaction(ctx, []atomicraft.Op{atomicraft.OpAdd("", 1)}, once)
 	expect(t, strings.Contains(err.Error(), "operations[0]"), true)
-	for _, invalid := range []atomicraft.Option{atomicraft.WithOnce("", time.Hour), atomicraft.WithOnce("id", 0)} {
+	for _, invalid := range []atomicraft.Option{atomicraft.WithOnce("", time.Hour), atomicraft.WithOnce("id", 0), atomicraft.WithOnce("id", 3600)} {
 		_, err = client.Add(ctx, t.Name(), 1, invalid)
 		expectError(t, err, atomicraft.ErrInvalidArgument, false)
 	}
@@ -280,6 +280,31 @@ func TestReleaseLogsTheAmountsOfAFailedSettleThatHaveExpired(t *testing.T) {
 	untilExpired(t)
 	expect(t, reservation.Release(t.Context()), nil)
 	expectLog(t, reservation, "dropped", "[1000]")
+}
+
+func TestSecondHolderOfAnIDIsLogged(t *testing.T) {
+	client, id := connect(t, address), atomicraft.WithID("twins")
+	holders := []*atomicraft.Reservation{reserve(t, client, time.Hour, id), reserve(t, client, time.Hour, id)}
+	var group sync.WaitGroup
+	for _, holder := range holders {
+		expect(t, holder.Spend(9), nil)
+		group.Go(func() { expect(t, holder.Release(t.Context()), nil) })
+	}
+	group.Wait()
+	expect(t, must(client.Get(t.Context(), t.Name())), 9)
+	expectLog(t, holders[0], "in doubt", "[9]")
+}
+
+func TestErrorsUseTheCallersTerms(t *testing.T) {
+	ctx, client := t.Context(), connect(t, address)
+	_, err := client.Reserve(ctx, []atomicraft.Hold{{Key: t.Name(), Amount: 1, Max: 1}}, 60)
+	expectError(t, err, atomicraft.ErrInvalidArgument, false)
+	must(client.Throttle(ctx, t.Name(), 1, time.Hour))
+	for _, options := range [][]atomicraft.Option{nil, {atomicraft.WithRequestID("terms")}, {atomicraft.WithOnce("terms", time.Hour)}} {
+		if _, err = client.Add(ctx, t.Name(), 1, options...); strings.Contains(err.Error(), "name or id") {
+			t.Error(err)
+		}
+	}
 }
 
 func TestAbandonedSettlementIsNotResentWithOthers(t *testing.T) {

@@ -20,7 +20,7 @@ type event struct {
 
 // marker returns the first operation of an event's transaction. Every client derives the same key.
 func (e *event) marker(ops []Op) Op {
-	if e.id == "" || e.ttl <= 0 || e.ttl >= Forever {
+	if e.id == "" || e.ttl < time.Millisecond || e.ttl >= Forever {
 		return Op{failure: errorf(ErrInvalidArgument, "WithOnce needs the event's ID, and how long to remember it, from 1 ms to 100 years")}
 	}
 	if len(ops) == 0 || len(ops) >= operationsMax {

@@ -55,6 +55,9 @@ func (c *Client) Reserve(ctx context.Context, holds []Hold, ttl time.Duration, o
 	if failure != nil {
 		return nil, failure
 	}
+	if ttl < time.Millisecond {
+		return nil, errorf(ErrInvalidArgument, "the ttl is %v; use at least 1 ms, and a unit as in 60*time.Second", ttl)
+	}
 	r := &Reservation{ID: cmp.Or(o.id, rand.Text()), hasChosenID: o.id != "", keepsOnExpiry: o.keepOnExpiry, owed: make([]int64, len(holds))}
 	for _, hold := range holds {
 		one := &atomicv1.Hold{Name: hold.Key, Amount: &hold.Amount, Max: &hold.Max}

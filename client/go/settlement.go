@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"atomicraft.dev/client/go/atomicv1"
@@ -44,14 +45,18 @@ func (s *settlement) start(ctx context.Context) {
 		close(s.done)
 		return
 	}
+	var earlier any
 	if r.hasChosenID {
-		c.settling.Store(r.ID, s)
+		earlier, _ = c.settling.Swap(r.ID, s)
 	}
 	go func() {
 		defer c.leaveRelease()
 		defer close(s.done)
 		if r.hasChosenID {
 			defer c.settling.CompareAndDelete(r.ID, s)
+		}
+		if earlier != nil && s.isOwed {
+			<-earlier.(*settlement).done
 		}
 		if s.failure = s.run(ctx); s.failure != nil {
 			s.reportFailure()
@@ -65,6 +70,18 @@ func (s *settlement) run(ctx context.Context) (failure *Error) {
 	r, c := s.reservation, s.reservation.lease.client
 	one, _ := settleCall(r.ID, s.amounts, "")
 	one.isRepeatable = !r.hasChosenID
+	if r.hasChosenID && s.isOwed {
+		// The group would take the settlement for a repeat if another holder of the ID has settled equal
+		// amounts. An extension succeeds only while the reservation exists.
+		check, _ := extendCall(r.ID, r.lease.ttl, "")
+		check.isRepeatable = true
+		if failure := c.followUps.finish(check); failure != nil {
+			return failure.withOutcome(false)
+		}
+		if !check.response.GetExtend().GetApplied() {
+			return s.withoutReservation(ctx, check.epoch, false)
+		}
+	}
 	if s.outlivesCaller() {
 		failure = c.followUps.finish(one)
 	} else {
@@ -73,13 +90,20 @@ func (s *settlement) run(ctx context.Context) (failure *Error) {
 	if failure != nil {
 		return failure
 	}
-	s.isCharged = one.response.GetSettle().GetApplied()
+	if s.isCharged = one.response.GetSettle().GetApplied(); s.isCharged {
+		return nil
+	}
+	return s.withoutReservation(ctx, one.epoch, one.part.isRepeated)
+}
+
+// withoutReservation continues after the group has reported, in that epoch, that the reservation is gone.
+func (s *settlement) withoutReservation(ctx context.Context, epoch int, mayBeCharged bool) (failure *Error) {
+	r := s.reservation
 	switch {
-	case s.isCharged:
 	case !r.keepsOnExpiry && slices.Max(s.amounts) == 0:
 		// There was nothing to charge, and nothing is held.
 		s.isCharged = s.isOwed
-	case one.part.isRepeated || s.isOwed && one.epoch != r.epoch:
+	case mayBeCharged || s.isOwed && epoch != r.epoch:
 		return errorf(ErrSessionExpired, "the reservation has ended, and the group has lost the session or was "+
 			"recovered, so it is not known what was charged; check the counters").withOutcome(true)
 	case !s.isOwed && s.isExplicit && ctx.Err() == nil:
@@ -169,6 +193,8 @@ func (s *settlement) report(fate fate, cause string) {
 	for _, hold := range s.reservation.holds {
 		keys = append(keys, hold.Name)
 	}
+	// The remedy for a new call does not apply to a settlement.
+	cause = strings.TrimSuffix(positionPrefix.ReplaceAllString(cause, ""), "; create a new one")
 	slog.Warn("atomicraft: settlement "+string(fate), "id", s.reservation.ID, "keys", keys, "amounts", s.amounts, "cause", cause)
 }
 

@@ -43,8 +43,11 @@ func parseURL(text string) (*access, error) {
 		scheme, rest = "atomicraft", scheme
 	}
 	scheme = strings.ToLower(scheme)
-	if len(text) > urlLengthMax || scheme != "atomicraft" && scheme != "atomicrafts" {
-		return nil, errors.New("it has the wrong scheme or is too long; use " + urlForm)
+	if len(text) > urlLengthMax {
+		return nil, errors.New("it is too long; use " + urlForm)
+	}
+	if scheme != "atomicraft" && scheme != "atomicrafts" {
+		return nil, errors.New("it has the wrong scheme; use " + urlForm)
 	}
 	a := new(access)
 	if at := strings.LastIndex(rest, "@"); at >= 0 {

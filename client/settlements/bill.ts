@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import type { RowOperation } from '../../common/counters/operation.ts';
-import { settleOperations } from '../../common/counters/reservations.ts';
+import { extendOperations, settleOperations } from '../../common/counters/reservations.ts';
 import { DONE } from '../../common/counters/results.ts';
 import { encodeRows } from '../../common/counters/row-writer.ts';
 import type { PendingCall } from '../../common/session/batch.ts';
@@ -22,7 +22,7 @@ import {
   type Amounts,
   type Holding,
 } from './amounts.ts';
-import { delayProcessEnd } from './process-end.ts';
+import { delayProcessEnd, onProcessEnd } from './process-end.ts';
 import type { Settlements } from './settlements.ts';
 
 export type BillDependencies = {
@@ -72,6 +72,9 @@ export class Bill {
   #spent: readonly bigint[] | undefined;
   /** What `release` settles. It is undefined until the holder begins to end the reservation. */
   #owed: Amounts | undefined;
+  /** What `release` settles without `spend` or a valid `settle`. */
+  #substitute: Amounts = 0n;
+  #unwatchProcess: (() => void) | undefined;
   /** It stays once the group has answered, so a repeat is not sent: the ID may be in use again. */
   #started: Started | undefined;
   /** The latest write of `#started`. */
@@ -101,6 +104,11 @@ export class Bill {
     return this.#end !== undefined;
   }
 
+  /** A late settlement could end the ID's next reservation. Only usage is worth that risk. */
+  get #mayContinue(): boolean {
+    return this.#terms.mayReuseId !== true || this.#spent !== undefined;
+  }
+
   /** Records that the group has not found the reservation. */
   recordAbsence(): void {
     this.#end ??= this.#mayHaveExpired() ? 'mayHaveExpired' : 'endedByOther';
@@ -110,6 +118,7 @@ export class Bill {
   spend(amounts: Amounts): void {
     this.#spent = spentAmounts(this.#terms, this.#spent, amounts);
     this.#deps.settlements.unsettled.add(this);
+    this.#unwatchProcess ??= onProcessEnd(() => void this.release());
   }
 
   /** See `Reservation.settle`. */
@@ -121,7 +130,7 @@ export class Bill {
 
   /** See `Reservation.release`. */
   async release(): Promise<void> {
-    this.#owed ??= this.#spent ?? 0n;
+    this.#owed ??= this.#spent ?? this.#substitute;
     const settle = (): Promise<unknown> =>
       this.#settle(this.#owed ?? 0n, NO_OPTIONS, 'released').catch(() => undefined);
     // The previous call may still fail, and must not be overtaken.
@@ -134,8 +143,8 @@ export class Bill {
     options: CallOptions,
     state: Settlement['state'],
   ): Promise<boolean> {
-    // If the amounts are invalid, the cost is not known, and these are the best substitutes.
-    this.#owed ??= this.#spent ?? this.#terms.holds.map(({ amount }) => amount);
+    // If the amounts are invalid, the cost is not known, and the estimate is the best substitute.
+    this.#substitute = this.#terms.holds.map(({ amount }) => amount);
     const amounts = settledAmounts(this.#terms, given);
     this.#owed = amounts;
     checkNames('options', options, OPTION_NAMES.call);
@@ -144,7 +153,8 @@ export class Bill {
     const isSame = ({ settlement }: Started): boolean =>
       settlement.amounts.join() === amounts.join();
     if (this.#started !== undefined && !isSame(this.#started)) await this.#withdraw(this.#started);
-    if (this.#started === undefined && signal?.aborted === true) throw errorOf(CANCELLED);
+    if (signal?.aborted === true && this.#started === undefined && !this.#mayContinue)
+      throw errorOf(CANCELLED);
     const started = (this.#started ??= this.#start(amounts, timeoutMs, state));
     const wait = (): Promise<boolean> =>
       waitFor(started.result, { timeoutMs, signal }, (end) => this.#giveUp(started, end));
@@ -161,15 +171,14 @@ export class Bill {
   }
 
   #start(amounts: readonly bigint[], timeoutMs: number, state: Settlement['state']): Started {
-    // A late settlement could end the ID's next reservation. Only usage is worth that risk.
-    const mayContinue = this.#terms.mayReuseId !== true || this.#spent !== undefined;
-    const deadline = mayContinue ? Infinity : performance.now() + timeoutMs;
+    const deadline = this.#mayContinue ? Infinity : performance.now() + timeoutMs;
     const settlement = { amounts, deadline, state };
     const result = this.#run(settlement).catch((error: unknown) => {
       if (error instanceof AtomicError) this.#recordFailure(settlement, error);
       throw error;
     });
     this.#deps.settlements.unsettled.delete(this);
+    this.#unwatchProcess?.();
     this.#deps.settlements.add(this.#terms.id, result);
     return { settlement, result };
   }
@@ -241,16 +250,25 @@ export class Bill {
 
   /** Unlike an add, a settlement can be repeated in another session, because it ends its reservation. */
   async #sendSettlement({ amounts, deadline }: Settlement): Promise<boolean> {
-    const operations = settleOperations(this.#terms.id, amounts, DIALECT);
-    const path = deadline === Infinity ? 'endlessWrite' : 'write';
     for (;;) {
       try {
-        return await this.#send({ operations, path }, deadline);
+        return await this.#send(this.#requestOf(amounts, deadline), deadline);
       } catch (error) {
         if (!(error instanceof AtomicError) || error.code !== 'sessionExpired') throw error;
         if (error.outcome === 'unknown') this.#doubt = error;
       }
     }
+  }
+
+  #requestOf(amounts: readonly bigint[], deadline: number): ClientRequest<RowOperation> {
+    const { id, mayReuseId } = this.#terms;
+    const operations = settleOperations(id, amounts, DIALECT);
+    if (mayReuseId !== true || this.#spent === undefined || this.#doubt !== undefined)
+      return { operations, path: deadline === Infinity ? 'endlessWrite' : 'write' };
+    // The group would take this for a repeat if another holder of the ID has settled equal amounts.
+    // An extension succeeds only while the reservation exists.
+    const ifLive = [...extendOperations(id, 1, DIALECT), ...operations];
+    return { operations: ifLive, path: 'write', transaction: true, method: 'settle' };
   }
 
   async #chargeLate({ amounts }: Settlement): Promise<boolean> {
@@ -286,7 +304,8 @@ export class Bill {
   }
 
   #recordFailure(settlement: Settlement, error: AtomicError): void {
-    if (!this.hasEnded) this.#started = undefined;
+    // After `closed`, a repeat would only report the same loss again.
+    if (!this.hasEnded && error.code !== 'closed') this.#started = undefined;
     if (error.outcome === 'unknown') this.#doubt = error;
     const cause = error.code === 'closed' ? error.message : ABANDONMENTS[error.code];
     if (this.#doubt !== undefined)

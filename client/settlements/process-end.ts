@@ -1,22 +1,30 @@
-// Postponed usage delays the end of the process, but not for as long as the servers may stay away.
+// Usage must not vanish with the process, and must not keep it alive for as long as the servers stay away.
 import process from 'node:process';
 
 const DELAY_MS = 60_000;
 
-/** One listener serves all clients. */
-const onEnd = new Set<() => void>();
+/** One listener of the process serves all clients. */
+const listeners = new Set<() => void>();
 
 function notify(): void {
-  for (const giveUp of onEnd) giveUp();
+  for (const listener of [...listeners]) listener();
+}
+
+/** Calls `listener` whenever the event loop has emptied. Returns a function that stops that. */
+export function onProcessEnd(listener: () => void): () => void {
+  if (listeners.size === 0) process.on('beforeExit', notify);
+  listeners.add(listener);
+  return () => {
+    listeners.delete(listener);
+    if (listeners.size === 0) process.off('beforeExit', notify);
+  };
 }
 
 /** Keeps the process alive for `work`, up to a minute. Calls `giveUp` if it is about to end after that. */
 export async function delayProcessEnd(work: Promise<unknown>, giveUp: () => void): Promise<void> {
   const timer = setTimeout(() => undefined, DELAY_MS);
-  if (onEnd.size === 0) process.on('beforeExit', notify);
-  onEnd.add(giveUp);
+  const stop = onProcessEnd(giveUp);
   await Promise.allSettled([work]);
   clearTimeout(timer);
-  onEnd.delete(giveUp);
-  if (onEnd.size === 0) process.off('beforeExit', notify);
+  stop();
 }

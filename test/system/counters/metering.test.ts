@@ -82,12 +82,36 @@ describe('spend', () => {
 
   it('is settled without a warning although the caller of settle hangs up', async () => {
     const hold = await client.reserve(one('hung-up'), LONG);
-    const caller = new AbortController();
-    const settled = hold.settle(7, { signal: caller.signal });
-    caller.abort();
+    const settled = hold.settle(7, { signal: AbortSignal.abort() });
     await expect(settled).rejects.toMatchObject({ code: 'cancelled' });
     await untilValue('hung-up', 7n);
     expect(warnings).toEqual([]);
+  });
+
+  it('continues after a settle with invalid amounts', async () => {
+    const hold = await client.reserve(one('continues'), LONG);
+    await expect(hold.settle(-1)).rejects.toMatchObject({ code: 'invalidArgument' });
+    hold.spend(3);
+    await hold.release();
+    expect(await client.get('continues')).toBe(3n);
+  });
+
+  it('warns if another holder of the ID has settled equal amounts', async () => {
+    const reserve = () => client.reserve(one('twins'), { ...LONG, id: 'twins' });
+    const holds = [await reserve(), await reserve()];
+    for (const hold of holds) hold.spend(9);
+    await Promise.all(holds.map((hold) => hold.release()));
+    expect(await client.get('twins')).toBe(9n);
+    expect(warnings).toEqual([containing('("twins": 9) is in doubt')]);
+  });
+
+  it('is settled when the event loop empties', async () => {
+    const program = `
+      import { connect } from './client/index.ts';
+      const client = connect({ servers: '${cluster.conf}', timeoutMs: 1e5 });
+      (await client.reserve([{ key: 'forgotten', amount: 50, max: 50 }], { ttlMs: 1e6 })).spend(9);`;
+    await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program]);
+    expect(await client.get('forgotten')).toBe(9n);
   });
 
   it('is settled when the client is closed', async () => {
@@ -220,6 +244,7 @@ describe('in an outage', () => {
       await hold.release();
     }
     await other.close();
+    await holds[0]?.release();
     expect(warnings).toEqual([
       containing('("first": 9) is postponed'),
       containing('("second": 9) was dropped'),
