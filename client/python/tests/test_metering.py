@@ -99,15 +99,32 @@ class Spending(MeteringTest):
 
     def test_fails_clearly(self) -> None:
         denied = self.client.reserve([Hold(self.key, 2, max=1)], ttl=MINUTE)
-        self.assertRaisesRegex(AtomicError, "denied", denied.spend, 1)
+        with self.assertRaisesRegex(AtomicError, "denied") as caught:
+            denied.spend(1)
+        self.assertEqual(caught.exception.code, "reservationLost")
         holds = [Hold(self.key, 1, max=9), Hold(new_key(), 1, max=9)]
         with self.client.reserve(holds, ttl=MINUTE) as hold:
             hold.spend([1, 2**63 - 1])
-            invalid: list[Any] = [1, [1], [1, -1], [1, 0.5], None, "ab", [0, 1]]
+            invalid: list[Any] = [1, [1], [1, -1], [1, 0.5], None, "ab", [0, 1], b"5\0", [True, 0]]
             for amounts in invalid:
                 self.assertRaisesRegex(AtomicError, "^amounts", hold.spend, amounts)
         self.assertRaisesRegex(AtomicError, "released", hold.spend, [1, 1])
         self.assertEqual(self.observer.get(self.key), 1)
+
+    def test_continues_after_an_invalid_settlement(self) -> None:
+        with self.reserve() as hold:
+            self.assertRaisesRegex(AtomicError, "^amounts", hold.settle, -1)
+            self.assertRaisesRegex(AtomicError, "^amounts", self.client.settle, hold.id, b"5")
+            hold.spend(3)
+        self.assertEqual(self.observer.get(self.key), 3)
+
+    def test_is_logged_if_another_holder_of_the_id_has_settled_the_same_amounts(self) -> None:
+        with self.assertLogs("atomicraft") as logs:
+            for hold in [self.reserve(each, id=self.key) for each in (self.client, self.observer)]:
+                hold.spend(9)
+                hold.release()
+        self.assertEqual(self.observer.get(self.key), 9)
+        self.assertRegex(logs.output[0], ": 9.*in doubt")
 
     def test_charges_the_estimate_after_an_invalid_settlement(self) -> None:
         with self.reserve() as hold:
@@ -237,7 +254,7 @@ class Outages(MeteringTest):
         with self.assertLogs("atomicraft") as logs:
             self.client.close()
             until(lambda: logs.output)
-        self.assertRegex(logs.output[0], f"{hold.id}.*: 7.*dropped")
+        self.assertRegex(logs.output[0], f"{hold.id}.*: 7.*dropped: the client was closed$")
 
     def test_drop_the_release_of_a_chosen_id(self) -> None:
         hold = self.reserve(self.impatient_client(), id=self.key, timeout=MINUTE)

@@ -1,4 +1,5 @@
 import asyncio
+import http.server
 import socket
 import threading
 import time
@@ -222,6 +223,20 @@ class Connections(RelayTest):
         self.assertRegex(error_of(lambda: client.settle("id", 1)), "timed out: no leader$")
         self.relay.intercept = pass_on
         self.assertEqual(client.add(self.key, timeout=MINUTE).value, 1)
+
+    def test_recognize_a_port_for_http(self) -> None:
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def handle(self) -> None:
+                self.wfile.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+                self.rfile.read()
+
+        with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as web:
+            threading.Thread(target=web.serve_forever).start()
+            with Client(f"127.0.0.1:{web.server_port}", timeout=timedelta(seconds=1)) as client:
+                try:
+                    self.assertRaisesRegex(AtomicError, "not speak gRPC", client.get, "k")
+                finally:
+                    web.shutdown()
 
     def test_give_no_advice_about_tls_without_it(self) -> None:
         with socket.socket() as unused:

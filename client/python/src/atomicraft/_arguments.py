@@ -1,6 +1,6 @@
 """Checks only size and encoding, which could fail a whole batch. The server checks the rest."""
 
-from collections.abc import Callable, Sized
+from collections.abc import Callable, Sequence, Sized
 from datetime import timedelta
 from typing import Any
 
@@ -19,6 +19,14 @@ def checked_text(name: str, text: object, bytes_max: int = 512) -> str:
 
 def key_fields(key: object) -> dict[str, Any]:
     return {"id": key} if isinstance(key, int) else {"name": checked_text("key", key)}
+
+
+def amounts_of(amounts: int | Sequence[int]) -> Sequence[int]:
+    """Python would take bytes and booleans for numbers."""
+    each = amounts if isinstance(amounts, Sequence) else (amounts,)
+    if isinstance(each, bytes | bytearray | memoryview) or bool in map(type, each):
+        raise AtomicError("invalidArgument", "amounts: use integers, not bytes or booleans")
+    return each
 
 
 def checked_time(name: str, time: object) -> timedelta:

@@ -10,7 +10,15 @@ from typing import Any, Self, cast
 
 from . import _operations as op
 from . import _results as results
-from ._arguments import build, checked_length, checked_text, checked_time, duration, key_fields
+from ._arguments import (
+    amounts_of,
+    build,
+    checked_length,
+    checked_text,
+    checked_time,
+    duration,
+    key_fields,
+)
 from ._bill import Bill, Hold
 from ._call import Call
 from ._core import Handle
@@ -292,7 +300,7 @@ class AsyncClient:
         timeout: timedelta | None = None,
     ) -> bool:
         """Ends a reservation with one amount for all keys, or one each. False if it had ended."""
-        each = amounts if isinstance(amounts, Sequence) else [amounts]
+        each = amounts_of(amounts)
         checked_length("amounts", each, _HOLDS_MAX)
         request = build(pb.SettleRequest, reservation_id=checked_text("id", id), amounts=each)
         return await self._follow_up(

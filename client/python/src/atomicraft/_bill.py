@@ -9,11 +9,12 @@ from datetime import timedelta
 from operator import add, index
 from typing import Any
 
+from ._arguments import amounts_of
 from ._call import Call
 from ._core import LOGGER, Core
-from ._errors import AtomicError, closed_error
+from ._errors import AtomicError, cause_of, closed_error
 from ._generated import atomic_pb2 as pb
-from ._lease import Lease, follow_up
+from ._lease import Lease, extension, follow_up
 from ._operations import Add, Key
 from ._process import new_reentrant_lock
 from ._scheduler import Pending, until
@@ -56,8 +57,9 @@ class Bill:
         #: Only `spend` takes this, because the core must not wait for an interrupted caller.
         self._spending = new_reentrant_lock()
         self._is_ending = False
-        #: What `release` settles. It is None until the holder begins to end the reservation.
+        #: `release` settles the amounts of `settle`, or else those spent, or else the substitute.
         self._owed: Amounts | None = None
+        self._substitute = (0,) * len(self.holds)
         self._release: Pending[bool] | None = None
         self._running: tuple[Amounts, Pending[None]] | None = None
         self._call: Call | None = None
@@ -85,16 +87,18 @@ class Bill:
         # This comes last, because an end in between may have missed the amounts.
         if self._is_ending:
             message = f"the reservation {self.id!r} was settled or released; spend before that"
-            raise AtomicError("invalidArgument", message)
+            raise AtomicError("reservationLost", message)
 
     def settle(self, amounts: int | Sequence[int]) -> Pending[bool]:
-        # If the amounts are invalid, the cost is not known, and these are the best substitutes.
-        self._end(tuple(hold.amount for hold in self.holds))
+        # If the amounts are invalid, the cost is not known, so the estimate stands in for it.
+        self._substitute = tuple(hold.amount for hold in self.holds)
         each = self._owed = self._checked(amounts)
+        self._is_ending = True
         return self._start(each)
 
     def release(self) -> Pending[bool]:
-        self._release = self._release or self._start(self._end((0,) * len(self.holds)))
+        self._is_ending = True
+        self._release = self._release or self._start(self._owed or self.spent or self._substitute)
         return self._release
 
     def copy_for(self, core: Core) -> Bill:
@@ -126,11 +130,6 @@ class Bill:
         outcome: Any = reserve.outcome
         if outcome.may_be_applied if isinstance(outcome, AtomicError) else outcome.applied:
             self.release()
-
-    def _end(self, default: Amounts) -> Amounts:
-        self._is_ending = True
-        self._owed = self._owed or self.spent or default
-        return self._owed
 
     def _start(self, amounts: Amounts) -> Pending[bool]:
         if self.lease is not None:
@@ -189,7 +188,8 @@ class Bill:
             if self._is_gone:
                 self._failure, self.charged = error, ()
             state = "dropped" if error.code in ("timeout", "closed", "busy") else "rejected"
-            await self._warn(amounts, f"is {'in doubt' if self._in_doubt else state}: {error}")
+            cause = cause_of(error)
+            await self._warn(amounts, f"is {'in doubt' if self._in_doubt else state}: {cause}")
             raise
 
     async def _make_up_for(self, amounts: Amounts) -> bool:
@@ -222,6 +222,8 @@ class Bill:
         while True:
             call = follow_up("settle", request, deadline - time.monotonic(), is_cleanup=True)
             try:
+                if await self._is_absent(amounts):
+                    return False
                 return bool(
                     (await self._result(self.core.follow_ups.submit(call), amounts)).applied
                 )
@@ -229,6 +231,15 @@ class Bill:
                 if error.code != "sessionExpired":
                     raise
                 self._in_doubt |= error.may_be_applied
+
+    async def _is_absent(self, amounts: Amounts) -> bool:
+        """The group would see a repeat if another holder of the ID had settled equal amounts."""
+        if not self._is_chosen or self.spent is None or self.lease is None or self._in_doubt:
+            return False
+        call = extension(self.id, self.lease.ttl, math.inf)
+        # It charges nothing, so its failure leaves no doubt.
+        call.is_cleanup, call.is_write = True, False
+        return not (await self._result(self.core.follow_ups.submit(call), amounts)).applied
 
     async def _charge_late(self, amounts: Amounts) -> None:
         request = pb.TransactionRequest()
@@ -259,7 +270,7 @@ class Bill:
         return f"the settlement of {self.id!r} ({usage}) {text}"
 
     def _checked(self, amounts: int | Sequence[int], may_share: bool = True) -> Amounts:
-        each = amounts if isinstance(amounts, Sequence) else (amounts,)
+        each = amounts_of(amounts)
         count = len(self.holds)
         if len(each) != count and not (may_share and len(each) == 1):
             remedy = "one amount, or one for each hold" if may_share else "one amount for each hold"

@@ -1,5 +1,6 @@
 """The error of every failed call."""
 
+import re
 from typing import Literal
 
 ErrorCode = Literal[
@@ -40,6 +41,16 @@ class AtomicError(Exception):
 
 def closed_error(may_be_applied: bool = False) -> AtomicError:
     return AtomicError("closed", "the client was closed; create a new one", may_be_applied)
+
+
+def cause_of(error: AtomicError) -> str:
+    """For a log, whose reader has not made the call."""
+    return "the client was closed" if error.code == "closed" else without_position(error.message)
+
+
+def without_position(message: str) -> str:
+    """A position means nothing to a caller who has not listed the operations."""
+    return re.sub(r"^operations\[\d+\]\.", "", message)
 
 
 def busy_error(limit: int, what: str) -> AtomicError:

@@ -49,7 +49,7 @@ class Failure:
 def failure_of_detail(detail: pb.OutcomeDetail) -> Failure:
     """Converts the server's report about a call, or about one operation of a batch."""
     status = _STATUSES.get(detail.status, StatusCode.UNKNOWN)
-    reason, message = detail.reason, detail.message
+    reason, message = detail.reason, detail.message.replace(".name or id:", ".key:", 1)
     if detail.outcome != pb.OutcomeDetail.OUTCOME_NOT_PROPOSED:
         return _unknown(message, reason, is_silence=reason == "ETIMEDOUT")
     if reason == "ENOSPC":
@@ -74,6 +74,8 @@ def failure_of_status(status: StatusCode, text: str, address: str, uses_tls: boo
         return Failure("upgradePending", message, is_transient=True, blames_member=True)
     suspects = "its TLS settings" if uses_tls else "that the server runs"
     message = f"{address} did not respond; check the address and {suspects} ({text})"
+    if "Failed parsing HTTP/2" in text:
+        message = f"{address} does not speak gRPC: check the port"
     return _unknown(message, "", is_silence=status == StatusCode.DEADLINE_EXCEEDED)
 
 

@@ -1,7 +1,6 @@
 """Sends concurrent calls in shared messages, and makes their writes exactly-once."""
 
 import math
-import re
 import time
 from collections import deque
 from dataclasses import dataclass, replace
@@ -9,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from ._call import Call
-from ._errors import AtomicError, busy_error
+from ._errors import AtomicError, busy_error, without_position
 from ._failure import Failure, failure_of_detail
 from ._generated import atomic_pb2 as pb
 from ._link import Link
@@ -271,6 +270,7 @@ def _numbers_of(call: Call) -> int:
 def _deliver(batch: _Batch, result: pb.SessionCallResult) -> Failure | None:
     """Finishes the calls of a batch, or returns why its attempt has failed."""
     first, case = batch.calls[0], result.WhichOneof("response")
+    is_plain = first.kind in ("operation", "batch")
     if case in ("failure", "rejection"):
         failure = failure_of_detail(getattr(result, case))
         if batch.is_shortened and failure.reason == "EINVAL":
@@ -279,8 +279,8 @@ def _deliver(batch: _Batch, result: pb.SessionCallResult) -> Failure | None:
         if case == "failure":
             return failure
         for call in batch.calls:
-            call.finish(failure.error())
-    elif first.kind in ("operation", "batch"):
+            call.finish(_error_of(result.rejection) if is_plain else failure.error())
+    elif is_plain:
         for call, each in zip(batch.calls, result.batch.results, strict=True):
             call.finish(_error_of(each.failure) if each.HasField("failure") else each)
     elif case == first.kind:
@@ -291,6 +291,5 @@ def _deliver(batch: _Batch, result: pb.SessionCallResult) -> Failure | None:
 
 
 def _error_of(detail: pb.OutcomeDetail) -> AtomicError:
-    # The position in a shared batch means nothing to a caller.
-    detail.message = re.sub(r"^operations\[\d+\]\.", "", detail.message)
+    detail.message = without_position(detail.message)
     return failure_of_detail(detail).error()

@@ -47,7 +47,7 @@ class Lease:
         #: What the holder keeps alive while it works. Renewal stops without it.
         self.holder: weakref.ref[Any] | None = None
         self._loss: str | None = None
-        self._ttl = ttl
+        self.ttl = ttl
         #: Extensions in progress or with an unknown outcome. Any of them may be applied last.
         self._extensions_in_doubt = 0
         self._shortest_ttl = ttl.total_seconds()
@@ -87,7 +87,7 @@ class Lease:
                 await until(self.over, self._changed, self.core.transport.closing, seconds=seconds)
             else:
                 with suppress(AtomicError):
-                    await self.extend(self._ttl, self.trusted_seconds())
+                    await self.extend(self.ttl, self.trusted_seconds())
         self.over.finish(None)
 
     async def extend(self, ttl: timedelta, timeout: float) -> bool:
@@ -97,7 +97,7 @@ class Lease:
             min(self._shortest_ttl, seconds) if self._extensions_in_doubt else seconds
         )
         self._extensions_in_doubt += 1
-        self._ttl = ttl
+        self.ttl = ttl
         # A shorter TTL takes effect before its response arrives.
         self._trusted_until = min(self._trusted_until, _trusted_end(core.clock.now(), seconds))
         try:

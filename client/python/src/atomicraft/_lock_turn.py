@@ -9,7 +9,7 @@ from typing import Any
 
 from ._call import Call
 from ._core import Core
-from ._errors import AtomicError, busy_error
+from ._errors import AtomicError, busy_error, cause_of
 from ._generated import atomic_pb2 as pb
 from ._lease import ENDED, RENEWAL_SHARE, Lease, follow_up
 from ._process import uses_gevent
@@ -206,7 +206,8 @@ class Turn:
             except AtomicError as error:
                 if error.code != "sessionExpired":
                     if self.lease is not None:
-                        await until(self.core.warn(f"{subject} is dropped: {error}"), seconds=1)
+                        text = f"{subject} is dropped: {cause_of(error)}"
+                        await until(self.core.warn(text), seconds=1)
                     return True
 
     async def _report_loss(self, lease: Lease) -> None:

@@ -73,11 +73,11 @@ class AsyncReservation:
         `release` charges the sum, even if the reservation has expired by then. No other caller may
         settle the reservation after this.
 
-        Raises AtomicError if the reservation was denied, ended, or inherited through a fork.
+        Raises AtomicError "reservationLost" if it was denied, ended, or inherited through a fork.
         """
         if not self.applied or self._is_inherited():
             cause = INHERITED if self.applied else _DENIED
-            raise AtomicError("invalidArgument", f"the reservation {self.id!r} {cause}")
+            raise AtomicError("reservationLost", f"the reservation {self.id!r} {cause}")
         if self._core.transport.closing.is_done:
             raise closed_error()
         self._bill.spend(amounts)
