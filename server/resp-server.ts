@@ -98,6 +98,7 @@ function serverFacts(
 /** Returns the functions that log the port's events. Clients cause them, so the rate is limited. */
 function reporters({
   logger,
+  users,
   onConnectionLimit,
 }: RespDependencies): Pick<
   RespPortOptions,
@@ -117,7 +118,10 @@ function reporters({
       }
     },
     onWrongPassword: (peer) => {
-      connections.warn('denied a RESP login', peer, 'the user name or the password is wrong');
+      const why = users.hasFile
+        ? 'the user name or the password is wrong'
+        : 'it names a user, but this server has no --users-file';
+      connections.warn('denied a RESP login', peer, why);
     },
     onUnsupported: (command, peer, clientName = '') => {
       if (PROBES.has(command)) return;

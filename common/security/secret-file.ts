@@ -56,8 +56,10 @@ function readSecrets(path: string): readonly string[] {
   }
   const lines = filledLines(text);
   if (lines.length === 0) throw unusable('it is empty');
-  if (lines.length > SECRETS_MAX) throw unusable(`it has more than ${SECRETS_MAX} lines`);
   const secrets = lines.map((line) => line.trim());
+  if (secrets.some((secret) => secret.startsWith('# ')))
+    throw unusable('a line starts with "# ", but the file cannot have comments');
+  if (lines.length > SECRETS_MAX) throw unusable(`it has more than ${SECRETS_MAX} lines`);
   if (secrets.every((secret) => PRINTABLE.test(secret))) return secrets;
   throw unusable('a secret must have 16 to 1024 printable ASCII characters');
 }

@@ -129,7 +129,12 @@ function pemOf(certificates: readonly X509Certificate[]): string {
 export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): TlsIdentity {
   const [certificate, ...intermediates] = certificatesIn(names.cert, cert);
   const trusted = certificatesIn(names.ca, ca);
-  if (!certificate.checkPrivateKey(privateKey(names.key, key))) {
+  const ownKey = privateKey(names.key, key);
+  if (!certificate.checkPrivateKey(ownKey)) {
+    if (intermediates.some((later) => later.checkPrivateKey(ownKey))) {
+      const cause = `the certificate of ${names.key} is not the first`;
+      throw unusable(names.cert, `${cause}; put it before the certificates of its CAs`);
+    }
     throw unusable(names.key, `it does not match the certificate ${names.cert}`);
   }
   const issuers = issuersOf(certificate, trusted, intermediates);
@@ -184,10 +189,15 @@ export function validateCertificate(
   );
 }
 
-/** PEM is ASCII, and the comments around it may have any encoding. OpenSSL ends no line at a lone CR. */
+/**
+ * PEM is ASCII, and the comments around it may have any encoding. OpenSSL ends no line at a lone CR,
+ * and takes a blank line for the end of a header.
+ */
 function pemIn(path: string): string {
   try {
-    return bytesOf(path).toString().replaceAll(/\r\n?/g, '\n');
+    return bytesOf(path)
+      .toString()
+      .replaceAll(/[\r\n]\s*/g, '\n');
   } catch (error) {
     throw unusable(path, messageOf(error));
   }

@@ -209,8 +209,30 @@ function jsonOf(text: string): unknown {
     return JSON.parse(text);
   } catch (error) {
     // The parser's message may quote the text, which may hold a password by mistake.
-    const [position = ''] = / \(line \d+ column \d+\)$/.exec(String(error)) ?? [];
+    const [position = ` (line ${faultyLine(text)})`] =
+      / \(line \d+ column \d+\)$/.exec(String(error)) ?? [];
     throw new RaftError('EINVAL', `it is not valid JSON${position}; correct its syntax`);
+  }
+}
+
+/** Returns the line of an unexpected token, whose position the parser omits, or else the last line. */
+function faultyLine(json: string): number {
+  const lines = json.trimEnd().split('\n');
+  let [low, high] = [1, lines.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (hasUnexpectedToken(`${lines.slice(0, middle).join('\n')}\n`)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+function hasUnexpectedToken(json: string): boolean {
+  try {
+    JSON.parse(json);
+    return false;
+  } catch (error) {
+    return String(error).startsWith('SyntaxError: Unexpected token');
   }
 }
 

@@ -40,6 +40,10 @@ async function yamlIn(path: string): Promise<unknown> {
   const document = parseDocument(contentOf(path), { schema: 'failsafe', customTags: ['null'] });
   // A warning means that a part was dropped, such as the unknown tag in `cluster-id: !a`.
   const [problem] = [...document.errors, ...document.warnings];
+  if (problem?.code === 'MULTIPLE_DOCS') {
+    const line = problem.linePos?.[0].line;
+    throw new UsageError(`${path}: line ${line} starts a second YAML document; merge the two`);
+  }
   if (problem !== undefined) {
     throw new UsageError(`${path}: not valid YAML: ${problem.message.split('\n')[0] ?? ''}`);
   }

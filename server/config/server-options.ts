@@ -60,6 +60,8 @@ export type ServerCommandLine =
   | { readonly type: 'print'; readonly text: string };
 
 const HTTP_PORT_OFFSET = 100;
+/** An unset variable in a template must not start a server without its protection. */
+const NONEMPTY_FLAGS = ['usersFile', 'authSecretFile', 'tlsPath', 'config'];
 
 const EPILOGUE = `Write a flag as --flag=value, --flag value or -flag=value, with hyphens or underscores.
 Turn a boolean on with --flag, and off with --noflag. The file of --config uses the same names.
@@ -103,6 +105,9 @@ export async function parseServerFlags(
       ? `${String(path)}: ${kebabCase(name)}`
       : `--${kebabCase(name)}`;
   const chosen = { ...fromFile, ...given };
+  const empty = NONEMPTY_FLAGS.find((name) => chosen[name] === '');
+  if (empty !== undefined)
+    throw new UsageError(`${where(empty)}: the value is empty; give a path, or omit the flag`);
   const { dev } = validateFlags(serverFlagsSchema, chosen, where);
   if (dev) checkDevFlags(chosen);
   const flags = validateFlags(serverFlagsSchema, { ...defaultsOf(dev), ...chosen }, where);

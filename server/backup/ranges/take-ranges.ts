@@ -26,6 +26,16 @@ type Group = Pick<MembershipClient, 'listSequences' | 'grantRange'>;
 
 export type TakenRanges = { readonly grants: RangeGrant[]; readonly warnings: string[] };
 
+/** Some rules have failed, and the message names them all. `taken` has what the others got. */
+export class FailedRulesError extends BackupError {
+  readonly taken: TakenRanges;
+
+  constructor(first: BackupError, others: readonly BackupError[], taken: TakenRanges) {
+    super(first.reason, [first, ...others].map(messageOf).join('; also, '), { cause: first });
+    this.taken = taken;
+  }
+}
+
 /**
  * Records a range in the destination for each rule that needs one, and only then grants it. Any number
  * of commands may do this at once, also for different groups.
@@ -42,7 +52,8 @@ export async function takeRanges(group: Group, destination: BackupFolder): Promi
     if (round === 1) taken.warnings.push(...(await mistypedRules(rules, destination)));
     const due = round === 1 ? rules : rules.filter(needsRange);
     const { failures, isRejected } = await takeEach(due, group, destination, taken);
-    if (failures[0] !== undefined) throw failures[0];
+    const [first, ...others] = failures;
+    if (first !== undefined) throw new FailedRulesError(first, others, taken);
     if (due.length === 0 || (round === ROUNDS_MAX && !isRejected)) return taken;
     if (round < ROUNDS_MAX) continue;
     const problem = 'the group keeps rejecting the ranges, because its rules change meanwhile';
@@ -78,8 +89,8 @@ async function takeEach(
   group: Group,
   destination: BackupFolder,
   { grants, warnings }: TakenRanges,
-): Promise<{ readonly failures: readonly Error[]; readonly isRejected: boolean }> {
-  const failures: Error[] = [];
+): Promise<{ readonly failures: readonly BackupError[]; readonly isRejected: boolean }> {
+  const failures: BackupError[] = [];
   let isRejected = false;
   for (const status of rules) {
     const { keyspace, prefix, token } = status;

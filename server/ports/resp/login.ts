@@ -84,6 +84,8 @@ export class Login implements LoginState {
     if (!this.hasUsers) {
       // Commands that are pipelined behind the login must not run in the keyspace `default`.
       this.#identity = undefined;
+      this.#context.stats.wrongPasswords++;
+      this.#context.onWrongPassword(this.#host);
       done(() => error(WRONG_PASSWORD));
       return;
     }

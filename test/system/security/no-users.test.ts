@@ -1,4 +1,5 @@
 // A server without a users file must not give the callers of several users the same keys.
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Client, credentials, Metadata, status } from '@grpc/grpc-js';
 import { connect } from '../../../client/index.ts';
@@ -56,4 +57,12 @@ it.each([
     '+OK\r\n',
     ':0\r\n',
   ]);
+});
+
+it('logs a rejected Redis login with its cause', async () => {
+  using client = await RawClient.connect(cluster.server(0).respPort);
+  client.write('AUTH shop secret\r\n');
+  const log = () => readFileSync(cluster.server(0).log, 'utf8');
+  await cluster.until('it is logged', () => log().includes('denied a RESP login'));
+  expect(log()).toMatch(/denied a RESP login.*has no --users-file/);
 });

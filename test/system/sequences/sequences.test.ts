@@ -257,20 +257,30 @@ it('keeps fencing numbers above those that a restore has lost, under a rule that
 });
 
 it('refuses the first range of a rule that can protect nothing, and serves the other rules', async () => {
-  const useless = [
+  const rules = [
     { keyspace: 'default', prefix: 'bills:*' },
     { keyspace: 'shpo', prefix: 'orders' },
+    { keyspace: 'default', prefix: 'orders' },
   ];
-  const causes = ['remove the *', 'no user has that keyspace'];
-  for (const [at, rule] of useless.entries()) {
-    const rules = [rule, { keyspace: 'default', prefix: 'orders' }];
-    const flag = `--sequences=${JSON.stringify(rules.map((each) => ({ ...each, step: 100 })))}`;
-    const cluster = newCluster(1, `useless-${at}`, flag);
-    await cluster.start();
-    expect(await take(cluster, `useless-${at}`)).toMatch(/^1: .*would protect nothing/);
-    expect(await take(cluster, `useless-${at}`)).toContain(causes[at]);
-    expect(await (await redisAt(cluster, 0)).call('INCR', 'orders')).toMatch(/^:\d+/);
+  const flag = `--sequences=${JSON.stringify(rules.map((each) => ({ ...each, step: 100 })))}`;
+  const cluster = newCluster(1, 'useless', flag);
+  await cluster.start();
+  const into = '--into=s3://backups/useless';
+  const taken = await cluster.atomic('admin', 'take_ranges', into, `--conf=${cluster.conf}`);
+  const first = `${String(taken.code)}: ${taken.stderr}`;
+  expect(taken.stdout).toMatch(/Granted 1 to \d+ to .*orders/);
+  const { stderr: listed } = await cluster.atomic(
+    'admin',
+    'list_sequences',
+    `--conf=${cluster.conf}`,
+  );
+  const second = await take(cluster, 'useless');
+  for (const output of [first, second]) expect(output).toMatch(/^1: /);
+  for (const output of [first, second, listed]) {
+    expect(output).toContain('remove the *');
+    expect(output).toContain('no user has that keyspace');
   }
+  expect(await (await redisAt(cluster, 0)).call('INCR', 'orders')).toMatch(/^:\d+/);
 });
 
 it('closes a rule that is added after the restore of a backup from before the rule', async () => {

@@ -6,6 +6,7 @@ import {
   remainderOf,
   ruleText,
   SEQUENCE_SET_MAX,
+  uselessRuleProblem,
   type KeyPrefix,
   type RangeGrant,
   type SequenceStatus,
@@ -13,6 +14,7 @@ import {
 } from '../../../../common/counters/sequences.ts';
 import { claimDestination, type Writer } from '../../../backup/owner.ts';
 import {
+  FailedRulesError,
   fromGroup,
   missingRules,
   takeRanges,
@@ -77,7 +79,11 @@ function listCommand(terminal: Terminal): Command {
     const flags = command.opts<GroupFlags>();
     await using client = groupClientOf(flags);
     const sequences = await client.listSequences();
-    for (const warning of missingRules(sequences)) terminal.warn(`atomic: warning: ${warning}`);
+    const useless = sequences.flatMap(
+      (status) => uselessRuleProblem(status, status.lacksUser === true) ?? [],
+    );
+    for (const warning of [...missingRules(sequences), ...useless])
+      terminal.warn(`atomic: warning: ${warning}`);
     const rows = sequences.map((status) => [
       printableName(status.keyspace),
       printableName(status.prefix),
@@ -99,12 +105,19 @@ function takeCommand(terminal: Terminal): Command {
     .addOption(terminationLogOption());
   return command.action(async () => {
     const flags = command.opts<TakeFlags>();
-    const { grants, warnings } = await withTerminationLog(flags.terminationLog, () =>
-      take(flags, terminal.stopSignal()),
-    );
-    for (const warning of warnings) terminal.warn(`atomic: warning: ${warning}`);
-    const text = grants.map(grantText).join('\n') || 'No sequence needs a range';
-    terminal.print(flags.json === true ? jsonOf({ grants }) : text);
+    const report = ({ grants, warnings }: TakenRanges): void => {
+      for (const warning of warnings) terminal.warn(`atomic: warning: ${warning}`);
+      const text = grants.map(grantText).join('\n') || 'No sequence needs a range';
+      terminal.print(flags.json === true ? jsonOf({ grants }) : text);
+    };
+    try {
+      report(
+        await withTerminationLog(flags.terminationLog, () => take(flags, terminal.stopSignal())),
+      );
+    } catch (error) {
+      if (error instanceof FailedRulesError && error.taken.grants.length > 0) report(error.taken);
+      throw error;
+    }
   });
 }
 

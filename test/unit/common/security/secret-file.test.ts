@@ -44,6 +44,7 @@ describe('SecretFile', () => {
     ['holds a short secret', '15 characters..', '16 to 1024'],
     ['holds a long secret', 'x'.repeat(1_025), '16 to 1024'],
     ['holds a non-ASCII character', 'sixteen letters \u00e4', '16 to 1024'],
+    ['holds a comment', `# rotated in January 2027\n${NEW}`, 'cannot have comments'],
     ['holds three lines', `${OLD}\n${NEW}\n${OLD}`, 'more than 2 lines'],
   ])('is rejected when it %s', (_name, text, reason) => {
     if (text !== undefined) writeFileSync(path, text);

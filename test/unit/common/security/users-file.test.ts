@@ -60,6 +60,15 @@ describe('a users file', () => {
     expect(() => parseUsersFile(text)).toThrow('not valid JSON (line 3 column 1)');
   });
 
+  it.each([
+    ['{"users": [\n{"name": "a"},\n]\n}\n', 3],
+    ['{\n"users": hunter2,\n"a": 1,\n"b": 2\n}', 2],
+    ['users\n\n[]', 1],
+    ['{\n"users": [\n', 2],
+  ])('is rejected with the line of the fault in %j', (text, line) => {
+    expect(() => parseUsersFile(text)).toThrow(`not valid JSON (line ${line});`);
+  });
+
   it('counts the limit of a shared keyspace once', () => {
     const reader = { name: 'c', keyspace: 'k' };
     const { users } = parse(

@@ -236,6 +236,13 @@ describe('parseServerFlags', () => {
     ]);
   });
 
+  it.each(['users-file', 'auth-secret-file', 'tls-path', 'config'])(
+    'rejects an empty --%s',
+    async (flag) => {
+      expect(await usageError(`--${flag}=`)).toContain(`--${flag}: the value is empty`);
+    },
+  );
+
   it('rejects a path that only a shell would expand', async () => {
     const path = configFile('data-path: ~/atomic');
     expect(await usageError(`--config=${path}`)).toContain('only a shell expands');
@@ -243,6 +250,10 @@ describe('parseServerFlags', () => {
 
   it.each([
     ['data-path: a\ndata_path: b', '"data_path" repeats an earlier flag'],
+    ['users-file: ""', 'users-file: the value is empty'],
+    ['auth-secret-file: ""', 'auth-secret-file: the value is empty'],
+    ['tls-path: ""', 'tls-path: the value is empty'],
+    ['port: 1\n---\nport: 2', 'line 2 starts a second YAML document'],
     ['data-path: [a, b]', 'expected one value'],
     ['cluster-id: !a', 'not valid YAML'],
     ['tls-peer-names: *.example.net', 'put the value in quotes'],

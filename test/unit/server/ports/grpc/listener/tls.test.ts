@@ -1,5 +1,5 @@
 import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import {
   connect,
   createServer as createPlainServer,
@@ -283,6 +283,22 @@ describe('rotated certificates', () => {
 });
 
 describe('a folder of certificates', () => {
+  it.each(['\n\n', '\r\r\n', '\n \n'])('is read with the line end %j', async (end) => {
+    const folder = await folderOf([PEERS]);
+    for (const name of ['tls.crt', 'tls.key', 'ca.crt']) {
+      const path = join(folder, name);
+      writeFileSync(path, readFileSync(path, 'utf8').replaceAll('\n', end));
+    }
+    expect(() => read(folder)).not.toThrow();
+  });
+
+  it('is rejected for the order of tls.crt when the CA comes first', async () => {
+    const folder = await folderOf([PEERS]);
+    const path = join(folder, 'tls.crt');
+    writeFileSync(path, readFileSync(join(folder, 'ca.crt'), 'utf8') + readFileSync(path, 'utf8'));
+    expect(() => read(folder)).toThrow(/tls\.crt: the certificate of .* is not the first/);
+  });
+
   it.each([
     ['tls.crt', undefined, 'it does not exist'],
     ['tls.crt', 'text', 'it contains no certificate in PEM format'],
