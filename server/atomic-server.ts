@@ -61,7 +61,7 @@ const DISMISS_INTERVAL_MS = 500;
 const DRAIN_MAX_MS = 1_000;
 /** Maximum wait for forwarded and held calls after the node has stopped. It covers an election. */
 const ROUTER_DRAIN_MAX_MS = 4_000;
-/** How long the pipelines of Redis clients are executed. It ends before the router closes. */
+/** How long the pipelines of Redis clients are executed. It exceeds the timeout of their commands. */
 const RESP_EXECUTE_MAX_MS = 4_000;
 const DRAIN_POLL_MS = 2;
 
@@ -207,16 +207,17 @@ export class AtomicServer {
     this.#port.stopListening();
     this.#port.dismissClients();
     this.#watchers.close();
-    this.#resp?.drain(Math.min(graceMs, RESP_EXECUTE_MAX_MS));
+    const executeMs = Math.min(graceMs, RESP_EXECUTE_MAX_MS);
+    this.#resp?.drain(executeMs);
     // Redis clients cannot move a command to another member, so they finish while this one serves.
-    await waitWhile(() => this.#resp?.isExecuting === true, Math.min(graceMs, DRAIN_MAX_MS));
+    // An election would use up the time of their commands, and leave a batch's outcome unknown.
+    await waitWhile(() => this.#resp?.isExecuting === true, executeMs);
     for (const group of this.#groups) group.close();
     // Stepping down would leave the outcomes of proposed writes unknown.
     await waitWhile(() => this.#isBusy('service'), Math.min(graceMs, DRAIN_MAX_MS));
     for (const { availability } of this.#groups) availability.stop();
     await this.#closeGroups();
-    const isRouting = () => this.#isBusy('router') || this.#resp?.isExecuting === true;
-    await waitWhile(isRouting, Math.min(graceMs, ROUTER_DRAIN_MAX_MS));
+    await waitWhile(() => this.#isBusy('router'), Math.min(graceMs, ROUTER_DRAIN_MAX_MS));
     for (const { router } of this.#groups) router.close();
     await this.#transport.close();
     await Promise.all([

@@ -1,9 +1,11 @@
 // Clients with default settings resend commands. The server must give them no reason to count twice.
-import { afterAll, beforeAll, describe, expect } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { budget } from '../../support/budget.ts';
 import { leasePort } from '../../support/network/port-lease.ts';
 import { TcpProxy } from '../../support/network/tcp-proxy.ts';
 import { requires } from '../../support/requires.ts';
+import { RawClient } from '../../support/resp/raw-client.ts';
 import { RespGroup } from './group.ts';
 import { GO_REDIS, IOREDIS, PATIENT_GO_REDIS, REDIS_PY } from './libraries.ts';
 
@@ -59,6 +61,26 @@ describe('a graceful restart in the middle of a pipeline', () => {
       }
     });
   }
+
+  it('starts no election while commands of the pipeline may still be executed', async () => {
+    const leader = await cluster.leader();
+    const log = () => readFileSync(leader.log, 'utf8');
+    using client = await RawClient.connect(leader.respPort);
+    client.write('INCR unfinished\r\nINCR unfini');
+    expect(await client.reply()).toBe(':1\r\n');
+    const { length } = log();
+    const exited = cluster.kill(leader, 'SIGTERM');
+    await cluster.until('it steps down', () => log().includes('is shutting down', length));
+    client.write('shed\r\n');
+    const reply = await client.rest();
+    client[Symbol.dispose]();
+    const code = await exited;
+    cluster.restart(leader);
+    await cluster.serving(leader);
+
+    expect(reply).toMatch(/^-ERR not applied: /);
+    expect([code, await group.valueOf('unfinished')]).toEqual([0, 1]);
+  });
 });
 
 requires(...LIBRARIES.flatMap(({ facilities }) => facilities))(
