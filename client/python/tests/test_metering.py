@@ -47,6 +47,14 @@ class Spending(MeteringTest):
             raise KeyError
         self.assertEqual((self.observer.get(self.key), self.observer.get(slots)), (200, 0))
 
+    def test_gets_a_whole_ttl_from_a_repeated_reserve(self) -> None:
+        holds = [Hold(self.key, 100, max=1_000)]
+        self.observer.reserve(holds, ttl=DAY, id=self.key)
+        self.observer.extend(self.key, MINUTE)
+        with self.client.reserve(holds, ttl=DAY, id=self.key):
+            [held] = self.observer.reservations(key=self.key)
+            self.assertGreater(held.ttl or MINUTE, DAY / 2)
+
     def test_is_replaced_by_a_settlement(self) -> None:
         with self.reserve() as hold:
             hold.spend(9)

@@ -267,8 +267,9 @@ class AsyncClient:
         """Holds amounts in 1 to 16 keys, or in none, until they are settled or `ttl` has passed.
 
         `renew` extends the reservation after each third of `ttl`, until you end it or drop the
-        result. Repeating the `id` and the arguments of a live reservation adds nothing. Without
-        `id`, a call that fails or is cancelled releases its amounts in the background.
+        result. Repeating the `id` and the arguments of a live reservation adds nothing, and
+        restarts its TTL. Without `id`, a call that fails or is cancelled releases its amounts in
+        the background.
         """
         checked_length("holds", holds, _HOLDS_MAX)
         name = str(uuid.uuid4()) if id is None else checked_text("id", id)
@@ -284,12 +285,19 @@ class AsyncClient:
             else:
                 core.spawn(bill.reserve_in_turn(call))
             await self._handle.result(core, call)
-            return AsyncReservation(self._handle, bill, call, ttl, renew)
+            reservation = AsyncReservation(self._handle, bill, call, ttl, renew)
         except BaseException as error:
             had_no_effect = isinstance(error, AtomicError) and not error.may_be_applied
             if id is None and not had_no_effect and not core.scheduler.is_stopped:
                 core.spawn(bill.release_after(call), is_cleanup=True)
             raise
+        if id is not None:
+            # The call may have repeated an older one, whose TTL this holder cannot count.
+            try:
+                await reservation._extend(ttl, call.deadline - time.monotonic())
+            except AtomicError as error:
+                raise AtomicError(error.code, error.message, True, error.reason) from None
+        return reservation
 
     async def settle(
         self,

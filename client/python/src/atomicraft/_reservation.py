@@ -112,11 +112,14 @@ class AsyncReservation:
         # A TTL that the server rejects must not reach the lease, which would renew with it.
         if not timedelta(0) < checked_time("ttl", ttl) <= _TTL_MAX:
             raise AtomicError("invalidArgument", "ttl: use more than 0, and at most 100 years")
+        return await self._extend(ttl, self._core.timeout)
+
+    async def _extend(self, ttl: timedelta, seconds: float) -> bool:
         if not self.applied or self._bill.charged is not None:
             return False
         core = self._handle.core()
         lease = Lease(core, self.id, ttl, 0) if self._is_inherited() else self._lease
-        extended = core.spawn(lease.extend(ttl, core.timeout))
+        extended = core.spawn(lease.extend(ttl, seconds))
         if await self._handle.wait(core, extended):
             return extended.result()
         raise closed_error(may_be_applied=True)
