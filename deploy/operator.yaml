@@ -118,7 +118,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 28
+          title: Schema revision 29
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -5168,7 +5168,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 28
+          title: Schema revision 29
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5769,7 +5769,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 28
+          title: Schema revision 29
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -6056,7 +6056,7 @@ spec:
                       items:
                         type: string
                         maxLength: 255
-                      description: The part of each name after the time.
+                      description: The part of each name after the time, or its first characters.
                       x-kubernetes-list-type: atomic
                     until:
                       type: string
