@@ -12,6 +12,16 @@ import { FENCE_KEY } from '../model/keyspace.ts';
 /** Applications may raise the counter up to here. Its numbers then stay exact in Lua and JavaScript. */
 export const FENCE_RAISED_MAX = 2n ** 52n;
 
+const EPOCH_MS = Date.UTC(2026, 0, 1);
+/** More than a keyspace can grant. Until 2057, the numbers stay below 10^14, which Lua prints exactly. */
+const NUMBERS_PER_MS = 100;
+
+/** Returns the floor of the fencing numbers at a Unix time. */
+export function fenceFloorAt(wallTimeMs: number): bigint {
+  const floor = Math.floor((wallTimeMs - EPOCH_MS) * NUMBERS_PER_MS);
+  return BigInt(Math.min(floor, Number(FENCE_RAISED_MAX)));
+}
+
 /** The permits of a shared lock. An exclusive holder takes this amount, and any other holder 1. */
 export const PERMITS_MAX = 1_000_000;
 

@@ -1,6 +1,6 @@
 // See "Continuity" in docs/design/sequences.md.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { lockOperations, type LockResult } from '../../../common/counters/locks.ts';
+import { fenceFloorAt, lockOperations, type LockResult } from '../../../common/counters/locks.ts';
 import { DONE, resultAt, type ResultColumns } from '../../../common/counters/results.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import { Continuity } from '../../../server/atomic/service/sequences/continuity.ts';
@@ -522,7 +522,8 @@ describe('a restarted leader that needs both other members', () => {
     };
     await group.run(async () => {
       group.reportTimeoutMs = 2_000;
-      expect(await fenceAt(group.member('a'))).toBe(1n);
+      const fence = await fenceAt(group.member('a'));
+      expect(fence).toBeGreaterThan(0n);
       // A client renews after a third of the TTL.
       await group.scheduler.sleep(request.ttlMs / 3);
       await group.draw(group.member('a'), { key: 'views' });
@@ -531,7 +532,7 @@ describe('a restarted leader that needs both other members', () => {
       expect(await fenceAt(leader)).toBeUndefined();
       await check(group, leader);
       // A new grant would have the next fencing number.
-      expect(await fenceAt(leader)).toBe(1n);
+      expect(await fenceAt(leader)).toBe(fence);
     });
   });
 
@@ -548,7 +549,11 @@ describe('a restarted leader that needs both other members', () => {
       const leader = await restartLeader(group);
       expect(await awaitLock(leader)).toBeUndefined();
       expect(await check(group, leader)).toEqual({ status: 'doubtful', seconds: 1 });
-      expect(await awaitLock(leader)).toMatchObject({ status: DONE, value: 1n });
+      // A grant during the check would have a number from before this time.
+      const floor = fenceFloorAt(group.wallTimeMs());
+      const grant = await awaitLock(leader);
+      expect(grant?.status).toBe(DONE);
+      expect(grant?.value).toBeGreaterThan(floor);
     });
   });
 });

@@ -287,11 +287,14 @@ export class Group {
       node,
       stateMachine: machine,
       clock,
+      wallTimeMs: this.wallTimeMs,
       sequences,
       evaluator,
     });
     this.members.set(letter, { letter, node, machine, core });
   }
+
+  readonly wallTimeMs = (): number => Date.UTC(2027, 0, 1) + this.scheduler.now();
 
   #memberAt(id: PeerId): Member | undefined {
     return [...this.members.values()].find(({ node }) => node.peer === id);

@@ -2,7 +2,7 @@
 // first grant in a term, the leader raises the counter to a floor from its wall clock, with an
 // ordinary add. See docs/design/locks.md.
 import type { Failure } from '../../../../common/counters/failure.ts';
-import { FENCE_RAISED_MAX } from '../../../../common/counters/locks.ts';
+import { fenceFloorAt } from '../../../../common/counters/locks.ts';
 import { NOT_FOR_RATE } from '../../../../common/counters/results.ts';
 import { RowReader } from '../../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../../common/counters/row-writer.ts';
@@ -18,16 +18,6 @@ import { Results } from '../../state/results.ts';
 import type { BatcherDependencies } from '../batching.ts';
 import { BATCH_FAILURES, failureOfWrite, notLeader } from '../failures.ts';
 import type { Opening } from '../opening.ts';
-
-const EPOCH_MS = Date.UTC(2026, 0, 1);
-/** More than a keyspace can grant. Until 2057, the numbers stay below 10^14, which Lua prints exactly. */
-const NUMBERS_PER_MS = 100;
-
-/** Returns the floor of the fencing numbers at a Unix time. */
-export function fenceFloorAt(wallTimeMs: number): bigint {
-  const floor = Math.floor((wallTimeMs - EPOCH_MS) * NUMBERS_PER_MS);
-  return BigInt(Math.min(floor, Number(FENCE_RAISED_MAX)));
-}
 
 export type FenceFloorDependencies = Pick<
   BatcherDependencies,

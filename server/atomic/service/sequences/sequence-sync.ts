@@ -2,6 +2,7 @@
 // keys with a prefix, and issues no numbers while it is closed. The opening of a new
 // lineage (../opening.ts) closes all rules. "The flag" is --sequences.
 import { isDeepStrictEqual } from 'node:util';
+import { fenceFloorAt } from '../../../../common/counters/locks.ts';
 import {
   covers,
   followsClock,
@@ -24,7 +25,6 @@ import type {
   SequenceChange,
 } from '../../state/sequences/sequence-encoding.ts';
 import { isOrphaned } from '../../state/sequences/sequences.ts';
-import { fenceFloorAt } from '../locks/fence-floor.ts';
 import { Continuity, type ContinuityReport } from './continuity.ts';
 import type { ServiceNode } from '../service-node.ts';
 
