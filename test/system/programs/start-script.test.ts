@@ -208,7 +208,7 @@ describe('the progress of npm start', () => {
     const stream = Object.assign(new PassThrough(), terminal);
     const output = new StartOutput(stream);
     for (const line of lines) output.showClientLine(line);
-    return String(stream.read());
+    return String(stream.read(stream.readableLength));
   }
 
   it('overwrites one line of a terminal, and does not let it wrap', () => {
