@@ -32,7 +32,7 @@ const EMBEDDED = [
 ] as const;
 
 /** These packages are published as bundles, so our bundler never sees their dependencies' files. */
-const PREBUNDLED_PACKAGES: ReadonlySet<string> = new Set(['@so-ric/colorspace', 'jsonpath-plus']);
+const PREBUNDLED_PACKAGES: ReadonlySet<string> = new Set(['@so-ric/colorspace']);
 
 const Manifest = z.object({
   name: z.string(),

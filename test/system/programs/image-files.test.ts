@@ -63,7 +63,7 @@ describe("the image's files", () => {
     ],
     ['licensed in a subfolder', ['lib/web/fetch/LICENSE:', 'google/LICENSE:']],
     ['credited only in a comment', ['Georges Menie', 'The Closure Library Authors']],
-    ['bundled by a dependency', ['\njsep ', '\ncolor-convert ']],
+    ['bundled by a dependency', ['\ncolor-convert ']],
     ['generated from protocol files', ['protobuf (embedded)', '2015 The gRPC Authors']],
   ])('include the notices of code that is %s', (_kind, notices) => {
     const text = readFileSync(join(root, 'app/THIRD-PARTY-NOTICES'), 'utf8');
