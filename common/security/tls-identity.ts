@@ -16,7 +16,7 @@ const PEM_REMEDY = 'save it as PEM in UTF-8, not in UTF-16 or DER';
 
 /**
  * The weakest protocol and keys that a connection may use. From Node 24, OpenSSL's security level is 2
- * by default, which rejects RSA keys below 2048 bits. The client also runs on Node 22.
+ * by default, which rejects RSA keys below 2048 bits. Nothing stops the client on an older Node.
  */
 export const TLS_MINIMUMS = {
   minVersion: 'TLSv1.2',

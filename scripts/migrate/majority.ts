@@ -16,9 +16,9 @@ export function mostUpToDate(members: readonly Member[]): Member {
       )
       .at(-1) ?? assert.fail('there is no member');
   const { identity, configuration } = best.status;
-  const stranger = members.find(({ status }) => status.identity.lineage !== identity.lineage);
-  if (stranger !== undefined) {
-    const text = `${stranger.directory} and ${best.directory} do not have the same history`;
+  const diverged = members.find(({ status }) => status.identity.lineage !== identity.lineage);
+  if (diverged !== undefined) {
+    const text = `${diverged.directory} and ${best.directory} do not have the same history`;
     throw new Error(`${text}; give only the members of one group`);
   }
   const { voters, outgoing = voters, incarnations } = configuration.configuration;
