@@ -27,7 +27,7 @@ const MAIN = '(^|/)main\\.ts$';
 /** The files that assemble a program from the layers. */
 const COMPOSITION = [
   '^(server|client|operator)/[^/]+\\.ts$',
-  '^server/(backup|cli|config|data-dir|library|observability)/',
+  '^server/(backup|cli|config|data-dir|library|observability|startup)/',
 ];
 
 /** The part of the client that the operator and the plugin use. */
@@ -279,14 +279,14 @@ module.exports = {
       'observability-is-a-part',
       'The files that assemble the server import observability/, and pass it what it needs.',
       { path: '^server/observability/' },
-      { path: '^server/[^/]+\\.ts$' },
+      { path: '^server/(startup/)?[^/]+\\.ts$' },
     ),
     forbid(
       'server-uses-the-public-raft-api',
       'Export what the server needs from server/raft/index.ts.',
       {
         path: '^server/(?!raft/|ports/(access|grpc/listener|resources|tls)/)',
-        pathNot: [MAIN, ...COMPOSITION],
+        pathNot: [MAIN, ...COMPOSITION, '^server/ports/grpc/admin-relay\\.ts$'],
       },
       { path: RAFT, pathNot: [RAFT_API, '^server/raft/transport/member-channels\\.ts$'] },
     ),

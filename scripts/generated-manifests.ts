@@ -2,14 +2,14 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { stringify } from 'yaml';
-import { customResourceDefinitions, specJsonSchema } from '../operator/api/crd.ts';
+import { customResourceDefinitions, specJsonSchema } from '../operator/api/definitions/crd.ts';
 import {
   approverRole,
   installationGuards,
   sharedGuards,
   type Guard,
-} from '../operator/api/guard-policy.ts';
-import { SCHEMA } from '../operator/api/schema-revision.ts';
+} from '../operator/api/definitions/guard-policy.ts';
+import { SCHEMA } from '../operator/api/definitions/schema-revision.ts';
 import { chartReadme } from './chart-readme.ts';
 import { MEMORY_PAGE, memoryPage } from './memory-table.ts';
 import { generatedReferences } from './docs/references.ts';
@@ -23,7 +23,7 @@ export function generatedManifests(): ReadonlyMap<string, string> {
   const schema = currentSchema(SCHEMA);
   const definitions = customResourceDefinitions(schema.revision);
   return new Map([
-    ['operator/api/schema-revision.ts', schemaModule(schema)],
+    ['operator/api/definitions/schema-revision.ts', schemaModule(schema)],
     ['deploy/crd.yaml', NOTICE + yaml(definitions)],
     ['helm/atomic-operator/templates/crd.yaml', chartDefinitions(definitions, schema.revision)],
     ['deploy/guard-policies.yaml', plainGuards()],

@@ -9,7 +9,7 @@ function delayOptimization() {
   setFlagsFromString('--invocation-count-for-turbofan=30000');
 }
 
-// server/tune-engine.ts lowers these thresholds, also in released versions.
+// server/startup/tune-engine.ts lowers these thresholds, also in released versions.
 v8.setFlagsFromString = (flag) => {
   if (flag.startsWith('--invocation-count-for-')) delayOptimization();
   else setFlagsFromString(flag);

@@ -3,21 +3,21 @@ import {
   BACKUP_CONDITIONS,
   CONDITIONS,
   RECOVERY_CONDITIONS,
-} from '../operator/api/condition-reasons.ts';
+} from '../operator/api/conditions/condition-reasons.ts';
 import {
   atomicBackupDefinition,
   atomicClusterDefinition,
   atomicClusterRecoveryDefinition,
-} from '../operator/api/crd.ts';
-import { DETAIL_STALL_RULES } from '../operator/api/detail-stall-rules.ts';
+} from '../operator/api/definitions/crd.ts';
+import { DETAIL_STALL_RULES } from '../operator/api/conditions/detail-stall-rules.ts';
 import { NOT_ALLOWED } from '../operator/api/pod-template/schema.ts';
-import { isStableStatus, type Kind } from '../operator/api/stable-api.ts';
+import { isStableStatus, type Kind } from '../operator/api/definitions/stable-api.ts';
 import {
   AFTER_SPEC_CHANGE,
   DEADLINE_MINUTES,
   STALL_RULES,
   type StallRule,
-} from '../operator/api/stall-rules.ts';
+} from '../operator/api/conditions/stall-rules.ts';
 
 type Schema = {
   readonly type?: string;

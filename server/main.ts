@@ -1,12 +1,12 @@
 #!/usr/bin/env node
 import { rmSync, writeFileSync } from 'node:fs';
-import { AtomicServer } from './atomic-server.ts';
-import { tuneEngine } from './tune-engine.ts';
+import { AtomicServer } from './startup/atomic-server.ts';
+import { tuneEngine } from './startup/tune-engine.ts';
 import { UsageError } from './config/command-line.ts';
 import { DEV_WARNING, devUrls } from './config/dev-server.ts';
 import { isLoopback } from './config/loopback.ts';
 import { isInImage, parseServerFlags, type ServerOptions } from './config/server-options.ts';
-import { InspectServer } from './inspect-server.ts';
+import { InspectServer } from './startup/inspect-server.ts';
 import { openStandardOutput, type LogOutput } from '../common/process/log-output.ts';
 import { chosenFormat, createProcessLogger } from '../common/process/process-logger.ts';
 import { AUDIT_MESSAGE } from './ports/grpc/listener/audit-log.ts';

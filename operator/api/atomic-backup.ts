@@ -1,14 +1,14 @@
 import { z } from 'zod';
 import { keptSchema } from '../../common/backup/retention.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
-import { backupLocationSchema, backupOriginFields } from './backup-spec.ts';
-import { rule } from './validation-rule.ts';
+import { backupLocationSchema, backupOriginFields } from './cluster/backup-spec.ts';
+import { rule } from './fields/validation-rule.ts';
 import {
   conditionsSchema,
   observedGenerationSchema,
   optionalTime,
   optionalText,
-} from './common-fields.ts';
+} from './fields/common-fields.ts';
 
 /** API group, version and names of the AtomicBackup resource. */
 export const ATOMIC_BACKUP = {

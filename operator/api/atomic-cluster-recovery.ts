@@ -1,12 +1,12 @@
 import { z } from 'zod';
-import { raiseListSchema, backupLocationSchema } from './backup-spec.ts';
-import { rule } from './validation-rule.ts';
+import { raiseListSchema, backupLocationSchema } from './cluster/backup-spec.ts';
+import { rule } from './fields/validation-rule.ts';
 import {
   conditionsSchema,
   observedGenerationSchema,
   optionalTime,
   optionalText,
-} from './common-fields.ts';
+} from './fields/common-fields.ts';
 
 /** API group, version and names of the AtomicClusterRecovery resource. */
 export const ATOMIC_CLUSTER_RECOVERY = {

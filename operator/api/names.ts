@@ -1,4 +1,4 @@
-import { REPLICAS_MAX } from './voters.ts';
+import { REPLICAS_MAX } from './cluster/voters.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
 
 /** Name of the single Raft group of a cluster. */

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Retention } from '../../common/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { FINAL_STATES } from '../api/atomic-cluster-recovery.ts';
-import { conditionOf, isHibernating } from '../api/condition.ts';
+import { conditionOf, isHibernating } from '../api/conditions/condition.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { locationRejection, locationText } from '../resources/backup-location.ts';
 import { isPending, isRunning, scheduledTimeOf } from './backup-object.ts';

@@ -4,8 +4,9 @@ import {
   type AtomicBackupObject,
 } from '../api/atomic-backup.ts';
 import type { RecoveryProgress } from '../api/atomic-cluster-recovery.ts';
-import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
-import { limiterFor } from '../api/limits.ts';
+import { ATOMIC_CLUSTER } from '../api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../api/cluster/cluster-spec.ts';
+import { limiterFor } from '../api/fields/limits.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import type { Clock } from '../controller/clock.ts';

@@ -1,7 +1,7 @@
 // Computes `status.backup` and the BackedUp condition of a cluster.
-import { isHibernating } from '../api/condition.ts';
+import { isHibernating } from '../api/conditions/condition.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
-import type { BackupSummary } from '../api/backup-spec.ts';
+import type { BackupSummary } from '../api/cluster/backup-spec.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import type { BackupReport } from '../observation/observed.ts';

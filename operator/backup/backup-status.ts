@@ -1,5 +1,5 @@
 import { ATOMIC_BACKUP, type AtomicBackupObject, type BackupStatus } from '../api/atomic-backup.ts';
-import type { BACKUP_CONDITIONS } from '../api/condition-reasons.ts';
+import type { BACKUP_CONDITIONS } from '../api/conditions/condition-reasons.ts';
 import type { RecordedEvent } from '../controller/event-recorder.ts';
 import { typeMetaOf } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';

@@ -1,8 +1,9 @@
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import type { RecoveryProgress } from '../api/atomic-cluster-recovery.ts';
-import type { AtomicClusterSpec, AtomicClusterStatus } from '../api/atomic-cluster.ts';
-import type { BackupSummary } from '../api/backup-spec.ts';
-import { conditionOf } from '../api/condition.ts';
+import type { AtomicClusterSpec } from '../api/cluster/cluster-spec.ts';
+import type { AtomicClusterStatus } from '../api/cluster/cluster-status.ts';
+import type { BackupSummary } from '../api/cluster/backup-spec.ts';
+import { conditionOf } from '../api/conditions/condition.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
 import { isStoredIn } from '../resources/backup-location.ts';
 import { belongsTo } from './backup-object.ts';

@@ -1,7 +1,7 @@
 // Decides when the operator creates a backup: by the schedule, or as the first of a lineage.
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
-import type { BackupPolicy } from '../api/backup-spec.ts';
-import { conditionOf } from '../api/condition.ts';
+import type { BackupPolicy } from '../api/cluster/backup-spec.ts';
+import { conditionOf } from '../api/conditions/condition.ts';
 import { locationRejection } from '../resources/backup-location.ts';
 import { obstacleOf } from './admission.ts';
 import { firstBackup, isUnfinished, scheduledBackup, scheduledTimeOf } from './backup-object.ts';

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { isMissingFrom } from '../../common/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
-import type { BackupPolicy } from '../api/backup-spec.ts';
+import type { BackupPolicy } from '../api/cluster/backup-spec.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { isStoredIn } from '../resources/backup-location.ts';
 import { belongsTo, scheduledTimeOf } from './backup-object.ts';

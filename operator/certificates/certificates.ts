@@ -1,6 +1,6 @@
-import { atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../api/cluster/cluster-spec.ts';
 import { issuedAuthoritySecretName, type ClusterName } from '../api/names.ts';
-import type { TlsSpec } from '../api/tls.ts';
+import type { TlsSpec } from '../api/cluster/tls.ts';
 import type { Writing } from '../cluster/objects/write-attempts.ts';
 import type { Plan } from '../cluster/plan/action.ts';
 import { isRestart } from '../cluster/plan/new-pods.ts';

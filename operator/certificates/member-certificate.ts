@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { namesIn } from '../../common/security/name-rule.ts';
-import { REPLICAS_MAX } from '../api/voters.ts';
+import { REPLICAS_MAX } from '../api/cluster/voters.ts';
 import { leaderServiceName, memberServiceName, type ClusterName } from '../api/names.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import type { Authority } from './authorities.ts';

@@ -1,4 +1,4 @@
-import { quorumOf } from '../api/voters.ts';
+import { quorumOf } from '../api/cluster/voters.ts';
 import type { ClaimView, DiskCorruption, Fact, Observed, PodView, VoterView } from './observed.ts';
 import {
   hasFailedDisk,

@@ -1,6 +1,6 @@
 import type { ReplicaStatus } from '../../client/admin/index.ts';
 import { supersedes } from '../../common/model/lineage-path.ts';
-import { atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../api/cluster/cluster-spec.ts';
 import { ANNOTATIONS, ordinalOf, ordinalOfPeer, type ClusterName } from '../api/names.ts';
 import { recordedReference, serverImage, type ImageName } from '../resources/image.ts';
 import type { PodTemplate } from '../resources/stateful-set.ts';

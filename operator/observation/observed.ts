@@ -1,10 +1,11 @@
 import type { Problem } from '../../common/model/problem.ts';
 import type { BackupStatus } from '../api/atomic-backup.ts';
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
-import type { AtomicClusterSpec, AtomicClusterStatus, Termination } from '../api/atomic-cluster.ts';
-import type { BackupSummary } from '../api/backup-spec.ts';
-import type { ReasonOf } from '../api/condition-reasons.ts';
-import type { UserStatus } from '../api/users.ts';
+import type { AtomicClusterSpec } from '../api/cluster/cluster-spec.ts';
+import type { AtomicClusterStatus, Termination } from '../api/cluster/cluster-status.ts';
+import type { BackupSummary } from '../api/cluster/backup-spec.ts';
+import type { ReasonOf } from '../api/conditions/condition-reasons.ts';
+import type { UserStatus } from '../api/cluster/users.ts';
 import type { Transport } from '../resources/tls.ts';
 import type { CertificateView } from './pods/pod-tls.ts';
 import type { ObservedJob } from './jobs/job-state.ts';

@@ -1,7 +1,7 @@
 // Measures the progress of a cluster towards its spec. The times are kept in the status, so that
 // the deadlines for Stalled survive a restart of the operator.
 import { createHash } from 'node:crypto';
-import type { AtomicClusterStatus } from '../api/atomic-cluster.ts';
+import type { AtomicClusterStatus } from '../api/cluster/cluster-status.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { recordedVoters } from './group/membership.ts';
 import type { Observed } from './observed.ts';

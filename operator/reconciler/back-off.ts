@@ -1,7 +1,7 @@
 // While no server of a cluster runs, the operator has no member to poll. A change then arrives as a
 // watch event, or is a deadline that passes, or concerns an object that is not watched, such as a
 // Secret. So the operator reconciles such a cluster rarely, but always in time for its deadlines.
-import { durationMs } from '../api/duration.ts';
+import { durationMs } from '../api/fields/duration.ts';
 import type { Plan } from '../cluster/plan/action.ts';
 import { plan } from '../cluster/plan/plan.ts';
 import { BACK_OFF_MS } from '../observation/evidence.ts';

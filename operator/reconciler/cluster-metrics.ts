@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Gauge, type Registry } from '@prometheus-io/client';
-import { atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
-import { conditionOf } from '../api/condition.ts';
+import { atomicClusterSpecSchema } from '../api/cluster/cluster-spec.ts';
+import { conditionOf } from '../api/conditions/condition.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import type { Worker } from '../controller/manager.ts';
 import type { WatchedNamespaces } from '../controller/watched-namespaces.ts';

@@ -1,5 +1,5 @@
 import { ATOMIC_CLUSTER_RECOVERY } from '../api/atomic-cluster-recovery.ts';
-import { durationMs } from '../api/duration.ts';
+import { durationMs } from '../api/fields/duration.ts';
 import { ApiError } from '../controller/api-error.ts';
 import { isMajorityReady } from '../observation/group/reachability.ts';
 import type { Fact } from '../observation/observed.ts';

@@ -4,7 +4,7 @@ import {
   approvalsGuard,
   type Guard,
   type GuardObject,
-} from '../api/guard-policy.ts';
+} from '../api/definitions/guard-policy.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import type { Clock } from '../controller/clock.ts';

@@ -6,9 +6,9 @@ import {
   type RecoverySpec,
   type RecoveryStatus,
 } from '../api/atomic-cluster-recovery.ts';
-import { durationMs } from '../api/duration.ts';
-import { invalidSpecText } from '../api/invalid-spec.ts';
-import { limiterFor } from '../api/limits.ts';
+import { durationMs } from '../api/fields/duration.ts';
+import { invalidSpecText } from '../api/fields/invalid-spec.ts';
+import { limiterFor } from '../api/fields/limits.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { byAge, typeMetaOf } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';

@@ -1,6 +1,6 @@
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
-import type { RECOVERY_CONDITIONS } from '../api/condition-reasons.ts';
-import { DEADLINE_MINUTES } from '../api/stall-rules.ts';
+import type { RECOVERY_CONDITIONS } from '../api/conditions/condition-reasons.ts';
+import { DEADLINE_MINUTES } from '../api/conditions/stall-rules.ts';
 import { mergeConditions, type Condition } from '../controller/status-writer.ts';
 import type { RecoveryStep } from './recovery-observation.ts';
 import type { RecoveryObject } from './recovery-object.ts';

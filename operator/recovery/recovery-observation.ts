@@ -5,7 +5,7 @@ import type {
   RecoveryState,
   RecoveryStatus,
 } from '../api/atomic-cluster-recovery.ts';
-import type { RaiseSpec } from '../api/backup-spec.ts';
+import type { RaiseSpec } from '../api/cluster/backup-spec.ts';
 import type { Inventory, LogPosition } from './inventory/inventory.ts';
 
 /**

@@ -1,7 +1,7 @@
 // The CRD accepts CIDRs that Kubernetes' strict IP validation (KEP-4858) rejects in a Service or a
 // NetworkPolicy. A stricter CRD would reject existing manifests, so the operator rewrites them.
 import { Address4, Address6 } from 'ip-address';
-import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../api/cluster/cluster-spec.ts';
 
 /** The older form of `loadBalancerSourceRanges`, which Kubernetes validates in the same way. */
 const RANGES_ANNOTATION = 'service.beta.kubernetes.io/load-balancer-source-ranges';

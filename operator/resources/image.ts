@@ -1,4 +1,5 @@
-import type { AtomicClusterSpec, AtomicClusterStatus } from '../api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../api/cluster/cluster-spec.ts';
+import type { AtomicClusterStatus } from '../api/cluster/cluster-status.ts';
 
 /** A version of an image: a tag, a digest or both. If there is a digest, it selects the image. */
 type ImageVersion = {

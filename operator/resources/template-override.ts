@@ -1,4 +1,4 @@
-import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../api/cluster/cluster-spec.ts';
 import { CONTAINERS } from '../api/names.ts';
 import { RESTRICTED_CONTAINER } from './pod-security.ts';
 import { isMap } from '../controller/merge-patch.ts';

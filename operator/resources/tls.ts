@@ -1,5 +1,5 @@
 import { issuedSecretName, peerServiceName, type ClusterName } from '../api/names.ts';
-import type { TlsSpec } from '../api/tls.ts';
+import type { TlsSpec } from '../api/cluster/tls.ts';
 
 /** Name and mount path of the certificate volume. */
 export const TLS_VOLUME = 'tls';

@@ -1,6 +1,6 @@
 import { messageOf } from '../../common/model/error.ts';
 import type { SequenceStatus } from '../../common/counters/sequences.ts';
-import type { SequencesStatus } from '../api/sequences.ts';
+import type { SequencesStatus } from '../api/cluster/sequences.ts';
 import type { Replicas } from '../observation/group/replicas.ts';
 import type { Observation } from '../observation/observe.ts';
 import { RangeJobs, type RangeContext } from './range-jobs.ts';

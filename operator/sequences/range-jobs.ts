@@ -1,5 +1,5 @@
 import { ANNOTATIONS } from '../api/names.ts';
-import type { SequencesStatus } from '../api/sequences.ts';
+import type { SequencesStatus } from '../api/cluster/sequences.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import type { OwnerReference } from '../controller/kubernetes-object.ts';
 import { participating } from '../observation/group/membership.ts';

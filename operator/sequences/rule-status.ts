@@ -5,7 +5,7 @@ import {
   SEQUENCE_RULES_MAX,
   type SequenceStatus,
 } from '../../common/counters/sequences.ts';
-import { ruleName, type RuleStatus, type SequencesStatus } from '../api/sequences.ts';
+import { ruleName, type RuleStatus, type SequencesStatus } from '../api/cluster/sequences.ts';
 import type { Observation } from '../observation/observe.ts';
 import { destinationText } from '../resources/backup-location.ts';
 import type { JobReport } from './range-jobs.ts';

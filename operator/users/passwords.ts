@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { checkKeyspaceName } from '../../common/model/keyspace.ts';
 import { parsePasswordHash, PASSWORD_HASHES_MAX } from '../../common/security/users-file.ts';
-import type { UserSpec } from '../api/users.ts';
+import type { UserSpec } from '../api/cluster/users.ts';
 
 const GENERATED_BYTES = 24;
 

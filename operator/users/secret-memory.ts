@@ -1,4 +1,4 @@
-import type { AtomicClusterStatus } from '../api/atomic-cluster.ts';
+import type { AtomicClusterStatus } from '../api/cluster/cluster-status.ts';
 import { ANNOTATIONS, issuedAuthoritySecretName, usersStateSecretName } from '../api/names.ts';
 import { recordEvent, type ClusterScope } from '../observation/reconciliation.ts';
 import { RENEWAL_KEY } from './renewal.ts';

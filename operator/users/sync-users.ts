@@ -1,7 +1,7 @@
 import { formatUsersFile, usersRevisionOf } from '../../common/security/users-file.ts';
-import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../api/cluster/cluster-spec.ts';
 import { USERS_FILE, usersSecretName, usersStateSecretName } from '../api/names.ts';
-import { fileEntryOf, type UserStatus } from '../api/users.ts';
+import { fileEntryOf, type UserStatus } from '../api/cluster/users.ts';
 import type { UsersView } from '../observation/observed.ts';
 import { withFittingLimits } from './memory-limits.ts';
 import { OwnedSecret } from './owned-secret.ts';

@@ -1,7 +1,7 @@
 import { certificateTexts } from '../../common/security/tls-identity.ts';
 import { checkPassword } from '../../common/security/users-file.ts';
 import { userSecretName } from '../api/names.ts';
-import type { UserSpec, UserStatus } from '../api/users.ts';
+import type { UserSpec, UserStatus } from '../api/cluster/users.ts';
 import { ForeignObject, TerminatingObject } from '../cluster/objects/ownership.ts';
 import { ApiError } from '../controller/api-error.ts';
 import { SECRETS } from '../resources/resource-types.ts';

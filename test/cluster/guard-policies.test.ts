@@ -5,7 +5,8 @@ import {
   ATOMIC_CLUSTER_RECOVERY,
   type RecoverySpec,
 } from '../../operator/api/atomic-cluster-recovery.ts';
-import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/cluster/cluster-spec.ts';
 import { ANNOTATIONS, commonLabels, USERS_SECRET_TYPE } from '../../operator/api/names.ts';
 import type { ApiClient } from '../../operator/controller/api-client.ts';
 import { systemClock } from '../../operator/controller/clock.ts';

@@ -1,7 +1,8 @@
 // Tests spec.networkPolicy and the NetworkPolicies rendered from it on a real API server. Nothing
 // enforces the policies here.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ATOMIC_CLUSTER, type AtomicClusterSpec } from '../../operator/api/atomic-cluster.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../../operator/api/cluster/cluster-spec.ts';
 import type { ApiClient } from '../../operator/controller/api-client.ts';
 import type { KubernetesObject } from '../../operator/controller/kubernetes-object.ts';
 import { networkPolicy } from '../../operator/resources/protection.ts';

@@ -2,7 +2,8 @@
 // plays the kubelet. The controller is killed after every one of its writes.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../operator/api/atomic-backup.ts';
-import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/cluster/cluster-spec.ts';
 import { completionOf } from '../../operator/backup/backup-object.ts';
 import { BackupReconciler } from '../../operator/backup/backup-reconciler.ts';
 import type { ApiClient, KubernetesApi } from '../../operator/controller/api-client.ts';

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
-import { conditionOf } from '../../operator/api/condition.ts';
+import { conditionOf } from '../../operator/api/conditions/condition.ts';
 import { ANNOTATIONS, LABELS } from '../../operator/api/names.ts';
 import type { ApiClient } from '../../operator/controller/api-client.ts';
 import { systemClock } from '../../operator/controller/clock.ts';

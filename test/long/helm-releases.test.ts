@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { SCHEMA } from '../../operator/api/schema-revision.ts';
+import { SCHEMA } from '../../operator/api/definitions/schema-revision.ts';
 import { systemClock } from '../../operator/controller/clock.ts';
 import { SchemaCheck } from '../../operator/schema-check.ts';
 import { run } from '../../scripts/local-kubernetes/command.ts';

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
-import { atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/cluster/cluster-spec.ts';
 import { LABELS, selectorLabels } from '../../operator/api/names.ts';
 import type { ApiClient } from '../../operator/controller/api-client.ts';
 import type { KubernetesObject } from '../../operator/controller/kubernetes-object.ts';

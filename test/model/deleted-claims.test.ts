@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { conditionOf } from '../../operator/api/condition.ts';
+import { conditionOf } from '../../operator/api/conditions/condition.ts';
 import { plan } from '../../operator/cluster/plan/plan.ts';
 import { budget } from '../support/budget.ts';
 import { edit } from './correction.ts';

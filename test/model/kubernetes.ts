@@ -1,8 +1,6 @@
-import {
-  atomicClusterSpecSchema,
-  type AtomicClusterStatus,
-} from '../../operator/api/atomic-cluster.ts';
-import { quantityBytes } from '../../operator/api/quantity.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/cluster/cluster-spec.ts';
+import type { AtomicClusterStatus } from '../../operator/api/cluster/cluster-status.ts';
+import { quantityBytes } from '../../operator/api/fields/quantity.ts';
 import type { Observed, PodRejection } from '../../operator/observation/observed.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import { RaftGroup, type Disk, type Server } from './raft-group.ts';

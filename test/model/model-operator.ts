@@ -1,4 +1,4 @@
-import { quantityBytes } from '../../operator/api/quantity.ts';
+import { quantityBytes } from '../../operator/api/fields/quantity.ts';
 import {
   isRestoreAction,
   type Action,

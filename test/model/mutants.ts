@@ -1,4 +1,4 @@
-import { quantityBytes } from '../../operator/api/quantity.ts';
+import { quantityBytes } from '../../operator/api/fields/quantity.ts';
 import type { Action, Plan } from '../../operator/cluster/plan/action.ts';
 import type { Observed } from '../../operator/observation/observed.ts';
 import { plan } from '../../operator/cluster/plan/plan.ts';

@@ -1,5 +1,5 @@
-import { quantityBytes } from '../../operator/api/quantity.ts';
-import { quorumOf } from '../../operator/api/voters.ts';
+import { quantityBytes } from '../../operator/api/fields/quantity.ts';
+import { quorumOf } from '../../operator/api/cluster/voters.ts';
 import type { Action } from '../../operator/cluster/plan/action.ts';
 import { SPARE_VOTERS_MIN } from '../../operator/observation/group/membership.ts';
 import { holds, type Disk } from './raft-group.ts';

@@ -1,5 +1,5 @@
 import type { Plan } from '../../operator/cluster/plan/action.ts';
-import { quantityBytes } from '../../operator/api/quantity.ts';
+import { quantityBytes } from '../../operator/api/fields/quantity.ts';
 import type { Observed } from '../../operator/observation/observed.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import { SafetyChecker } from './safety-checker.ts';

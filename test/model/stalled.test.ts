@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { conditionOf } from '../../operator/api/condition.ts';
-import { DEADLINE_MINUTES } from '../../operator/api/stall-rules.ts';
+import { conditionOf } from '../../operator/api/conditions/condition.ts';
+import { DEADLINE_MINUTES } from '../../operator/api/conditions/stall-rules.ts';
 import { plan } from '../../operator/cluster/plan/plan.ts';
 import { budget } from '../support/budget.ts';
 import { edit, OPERATIONS } from './correction.ts';

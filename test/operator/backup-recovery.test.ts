@@ -2,7 +2,7 @@
 // remedy is run in the state that names it.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { protectionText } from '../../operator/recovery/plan/protected-sequences.ts';
-import { atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/cluster/cluster-spec.ts';
 import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
 import type { ClaimObject } from '../../operator/observation/kubernetes-objects.ts';

@@ -1,8 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import {
-  atomicClusterSpecSchema,
-  type AtomicClusterStatus,
-} from '../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/cluster/cluster-spec.ts';
+import type { AtomicClusterStatus } from '../../operator/api/cluster/cluster-status.ts';
 import { dueBackup } from '../../operator/backup/due-backup.ts';
 import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
 import { flagOf, variableOf } from '../support/operator/fake-backup-jobs.ts';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { basename } from 'node:path';
 import { keptOf, packKept, type Kept } from '../../common/backup/retention.ts';
 import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
-import { atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/cluster/cluster-spec.ts';
 import { admit, keepOf } from '../../operator/backup/admission.ts';
 import { scheduledBackup } from '../../operator/backup/backup-object.ts';
 import type { ClusterBackups } from '../../operator/backup/backup-view.ts';

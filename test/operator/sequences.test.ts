@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
-import type { ConditionType } from '../../operator/api/condition-reasons.ts';
+import type { ConditionType } from '../../operator/api/conditions/condition-reasons.ts';
 import { ANNOTATIONS, LABELS } from '../../operator/api/names.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
 import type { StatefulSetObject } from '../../operator/observation/kubernetes-objects.ts';

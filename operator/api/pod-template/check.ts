@@ -3,7 +3,7 @@
 // the same fields, because kubernetes-types.ts derives it from this list.
 import { z } from 'zod';
 import { isMap } from '../../controller/merge-patch.ts';
-import type { AtomicClusterSpec } from '../atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../cluster/cluster-spec.ts';
 import { CONTAINERS, PORTS, serverPorts } from '../names.ts';
 import {
   CANONICAL_PATH,

@@ -5,7 +5,7 @@
 // They have no defaults or required fields, so a partial template stays valid and unchanged.
 import * as clientNode from '@kubernetes/client-node';
 import { z } from 'zod';
-import type { JsonSchema } from '../structural-schema.ts';
+import type { JsonSchema } from '../definitions/structural-schema.ts';
 import { allowedTemplate } from './check.ts';
 
 type Attribute = { readonly baseName: string; readonly type: string };

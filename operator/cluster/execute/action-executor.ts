@@ -1,4 +1,4 @@
-import { hasNetworkPolicy } from '../../api/network-policy.ts';
+import { hasNetworkPolicy } from '../../api/cluster/network-policy.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { StaleObservation, type Observation } from '../../observation/observe.ts';
 import type { UsersView } from '../../observation/observed.ts';

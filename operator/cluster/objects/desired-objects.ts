@@ -1,6 +1,6 @@
-import { conditionOf } from '../../api/condition.ts';
-import { hasNetworkPolicy } from '../../api/network-policy.ts';
-import { REPLICAS_MAX } from '../../api/voters.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
+import { hasNetworkPolicy } from '../../api/cluster/network-policy.ts';
+import { REPLICAS_MAX } from '../../api/cluster/voters.ts';
 import type {
   KubernetesObject,
   OwnerReference,

@@ -1,4 +1,4 @@
-import { conditionOf } from '../../api/condition.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
 import { LABELS, selectorLabels } from '../../api/names.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import type { KubernetesObject, OwnerReference } from '../../controller/kubernetes-object.ts';

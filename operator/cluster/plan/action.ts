@@ -1,6 +1,6 @@
-import type { RestoreStatus } from '../../api/backup-spec.ts';
-import type { ReasonOf } from '../../api/condition-reasons.ts';
-import type { StallReason } from '../../api/stall-rules.ts';
+import type { RestoreStatus } from '../../api/cluster/backup-spec.ts';
+import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
+import type { StallReason } from '../../api/conditions/stall-rules.ts';
 import type { RestoreTask } from '../../jobs/kinds/restore-job.ts';
 import type { JobHistory } from '../../observation/jobs/job-state.ts';
 

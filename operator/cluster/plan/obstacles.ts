@@ -13,8 +13,8 @@ import { RESOURCE_RULE } from '../../observation/jobs/job-state.ts';
 import { isUpdateWithoutNode, NODE_WAIT_MS } from '../../observation/pods/node-wait.ts';
 import { lacksUsableCertificate } from '../../observation/pods/pod-tls.ts';
 import { sinceSpecChangeMs } from '../../observation/progress.ts';
-import { durationMs } from '../../api/duration.ts';
-import { AFTER_SPEC_CHANGE } from '../../api/stall-rules.ts';
+import { durationMs } from '../../api/fields/duration.ts';
+import { AFTER_SPEC_CHANGE } from '../../api/conditions/stall-rules.ts';
 
 /** How long a Secret may be missing after a change of the spec, while cert-manager issues it. */
 const SECRET_WAIT_MS = 60_000;

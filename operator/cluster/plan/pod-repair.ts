@@ -1,5 +1,5 @@
-import { durationMs } from '../../api/duration.ts';
-import { quorumOf } from '../../api/voters.ts';
+import { durationMs } from '../../api/fields/duration.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import { notReadyFact, rejectedFact } from '../../observation/evidence.ts';
 import { voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';

@@ -1,5 +1,5 @@
-import { conditionOf, recordedQuorumLoss } from '../../api/condition.ts';
-import { durationMs } from '../../api/duration.ts';
+import { conditionOf, recordedQuorumLoss } from '../../api/conditions/condition.ts';
+import { durationMs } from '../../api/fields/duration.ts';
 import type { Plan } from './action.ts';
 import { supersedes } from '../../../common/model/lineage-path.ts';
 import { lineageStarted, lineageOf } from '../../observation/group/lineage.ts';

@@ -1,5 +1,5 @@
-import { conditionOf } from '../../api/condition.ts';
-import { durationMs } from '../../api/duration.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
+import { durationMs } from '../../api/fields/duration.ts';
 import type { Plan } from './action.ts';
 import { absentFact, diskCorruptFact, diskLostFact } from '../../observation/evidence.ts';
 import type { GroupView, Observed, VoterView } from '../../observation/observed.ts';

@@ -1,5 +1,5 @@
-import { durationMs } from '../../api/duration.ts';
-import { quorumOf } from '../../api/voters.ts';
+import { durationMs } from '../../api/fields/duration.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import type { Action, Plan } from './action.ts';
 import { claimLostFact, notReadyFact } from '../../observation/evidence.ts';
 import type { DiskCorruption, GroupView, Observed, PodView } from '../../observation/observed.ts';

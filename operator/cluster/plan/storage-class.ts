@@ -3,7 +3,7 @@
 // spare pod above the members shows that the class works. In a group that tolerates no failure,
 // the spare also votes until the last member has moved.
 import { ANNOTATIONS, claimName, podName } from '../../api/names.ts';
-import { REPLICAS_MAX } from '../../api/voters.ts';
+import { REPLICAS_MAX } from '../../api/cluster/voters.ts';
 import {
   claimsOfOtherClass,
   hasOtherClass,

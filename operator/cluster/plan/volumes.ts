@@ -1,9 +1,9 @@
-import { quantityBytes } from '../../api/quantity.ts';
+import { quantityBytes } from '../../api/fields/quantity.ts';
 import { claimName } from '../../api/names.ts';
 import type { OperationType, Plan } from './action.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
 import { REQUEUE_IDLE_MS, act, REQUEUE_SOON_MS } from './waiting.ts';
-import { durationMs } from '../../api/duration.ts';
+import { durationMs } from '../../api/fields/duration.ts';
 import {
   desiredSize,
   isClaimTemplateOutdated,

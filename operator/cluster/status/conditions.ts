@@ -1,8 +1,8 @@
 import type { RecoveryState } from '../../api/atomic-cluster-recovery.ts';
-import type { ReasonOf } from '../../api/condition-reasons.ts';
-import { recordedQuorumLoss } from '../../api/condition.ts';
-import { durationMs } from '../../api/duration.ts';
-import { quorumOf } from '../../api/voters.ts';
+import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
+import { recordedQuorumLoss } from '../../api/conditions/condition.ts';
+import { durationMs } from '../../api/fields/duration.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import { podName } from '../../api/names.ts';
 import type { OperationType, Plan, Stall } from '../plan/action.ts';
 import { conflictText, openConflict } from '../../observation/group/history-conflict.ts';

@@ -1,4 +1,4 @@
-import type { Termination } from '../../api/atomic-cluster.ts';
+import type { Termination } from '../../api/cluster/cluster-status.ts';
 import { podOf, voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { DISK_FULL } from '../../observation/pods/pod-causes.ts';

@@ -1,7 +1,7 @@
 // Finds the settings of the spec that have not taken effect in an otherwise healthy cluster.
-import { DETAIL_STALL_RULES } from '../../api/detail-stall-rules.ts';
-import { ruleName } from '../../api/sequences.ts';
-import { DEADLINE_MINUTES, NEVER, type StallRule } from '../../api/stall-rules.ts';
+import { DETAIL_STALL_RULES } from '../../api/conditions/detail-stall-rules.ts';
+import { ruleName } from '../../api/cluster/sequences.ts';
+import { DEADLINE_MINUTES, NEVER, type StallRule } from '../../api/conditions/stall-rules.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { type Progress, settingsProgressOf } from '../../observation/progress.ts';
 import type { Stall } from '../plan/action.ts';

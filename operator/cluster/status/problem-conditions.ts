@@ -3,7 +3,7 @@ import { conflictText, openConflict } from '../../observation/group/history-conf
 import type { Observed, ProblemView } from '../../observation/observed.ts';
 import { DATA_PROBLEMS } from '../../observation/group/problems.ts';
 import { ordinalOf, podName } from '../../api/names.ts';
-import type { Termination } from '../../api/atomic-cluster.ts';
+import type { Termination } from '../../api/cluster/cluster-status.ts';
 import { budgetRemedy } from '../../observation/template/memory-budget.ts';
 import { planLineage } from '../plan/presence.ts';
 import { type ConditionState, condition } from './condition-state.ts';

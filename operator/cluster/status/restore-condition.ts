@@ -1,5 +1,5 @@
 import { rootOf } from '../../../common/model/lineage-path.ts';
-import type { RestoreStatus } from '../../api/backup-spec.ts';
+import type { RestoreStatus } from '../../api/cluster/backup-spec.ts';
 import { clusterIdOf, lineageOf } from '../../observation/group/lineage.ts';
 import type { Observed } from '../../observation/observed.ts';
 import type { Plan } from '../plan/action.ts';

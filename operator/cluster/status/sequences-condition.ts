@@ -1,5 +1,10 @@
-import type { ReasonOf } from '../../api/condition-reasons.ts';
-import { lacksUser, ruleName, type RuleStatus, type SequencesStatus } from '../../api/sequences.ts';
+import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
+import {
+  lacksUser,
+  ruleName,
+  type RuleStatus,
+  type SequencesStatus,
+} from '../../api/cluster/sequences.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 

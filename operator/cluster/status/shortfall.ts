@@ -1,4 +1,4 @@
-import type { ReasonOf } from '../../api/condition-reasons.ts';
+import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
 import { podOf, voterOf } from '../../observation/group/membership.ts';
 import type { GroupView, Observed } from '../../observation/observed.ts';
 import { isUsable } from '../../observation/pods/pod-tls.ts';

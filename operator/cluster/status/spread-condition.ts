@@ -1,4 +1,4 @@
-import { quorumOf } from '../../api/voters.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import { voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { podName } from '../../api/names.ts';

@@ -1,6 +1,6 @@
-import type { ReasonOf } from '../../api/condition-reasons.ts';
-import { durationMs } from '../../api/duration.ts';
-import { DEADLINE_MINUTES, STALL_RULES, type StallRule } from '../../api/stall-rules.ts';
+import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
+import { durationMs } from '../../api/fields/duration.ts';
+import { DEADLINE_MINUTES, STALL_RULES, type StallRule } from '../../api/conditions/stall-rules.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { undersizedClaims } from '../../observation/pods/claim-state.ts';
 import { type Progress, progressOf } from '../../observation/progress.ts';

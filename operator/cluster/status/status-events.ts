@@ -1,4 +1,4 @@
-import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.ts';
+import type { AtomicClusterStatus, MemberState } from '../../api/cluster/cluster-status.ts';
 import type { RecordedEvent } from '../../controller/event-recorder.ts';
 import type { NewCondition } from '../../controller/status-writer.ts';
 

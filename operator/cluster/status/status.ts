@@ -1,6 +1,6 @@
 import { resetsOf, shortLineage } from '../../../common/model/lineage-path.ts';
-import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.ts';
-import { quorumOf } from '../../api/voters.ts';
+import type { AtomicClusterStatus, MemberState } from '../../api/cluster/cluster-status.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import { PORTS, podName, selectorLabels } from '../../api/names.ts';
 import type { Plan } from '../plan/action.ts';
 import { moveAttemptsOf } from '../plan/move.ts';

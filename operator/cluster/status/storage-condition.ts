@@ -1,5 +1,5 @@
 import { claimName } from '../../api/names.ts';
-import { quantityBytes } from '../../api/quantity.ts';
+import { quantityBytes } from '../../api/fields/quantity.ts';
 import {
   claimsOfOtherClass,
   desiredSize,

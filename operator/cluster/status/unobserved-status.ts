@@ -1,10 +1,10 @@
 import type { z } from 'zod';
-import { invalidSpecText } from '../../api/invalid-spec.ts';
-import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
-import { conditionOf, recordedQuorumLoss } from '../../api/condition.ts';
+import { invalidSpecText } from '../../api/fields/invalid-spec.ts';
+import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
+import { conditionOf, recordedQuorumLoss } from '../../api/conditions/condition.ts';
 import type { NewCondition } from '../../controller/status-writer.ts';
 import type { ConditionState } from './condition-state.ts';
-import { DEADLINE_MINUTES, STALL_RULES } from '../../api/stall-rules.ts';
+import { DEADLINE_MINUTES, STALL_RULES } from '../../api/conditions/stall-rules.ts';
 import type { Stall } from '../plan/action.ts';
 import { exceededDeadline } from './stall.ts';
 

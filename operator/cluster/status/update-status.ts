@@ -1,11 +1,9 @@
 import { messageOf } from '../../../common/model/error.ts';
-import {
-  ATOMIC_CLUSTER,
-  atomicClusterSpecSchema,
-  atomicClusterStatusSchema,
-} from '../../api/atomic-cluster.ts';
-import { invalidSpecText } from '../../api/invalid-spec.ts';
-import { limiterFor } from '../../api/limits.ts';
+import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../api/cluster/cluster-spec.ts';
+import { atomicClusterStatusSchema } from '../../api/cluster/cluster-status.ts';
+import { invalidSpecText } from '../../api/fields/invalid-spec.ts';
+import { limiterFor } from '../../api/fields/limits.ts';
 import { OPERATOR } from '../../api/names.ts';
 import { backupReport } from '../../backup/backup-report.ts';
 import { keyText } from '../../controller/kubernetes-object.ts';

@@ -1,5 +1,5 @@
 import type { Retention } from '../../../common/backup/retention.ts';
-import type { BackupLocation, RaiseSpec } from '../../api/backup-spec.ts';
+import type { BackupLocation, RaiseSpec } from '../../api/cluster/backup-spec.ts';
 import { destinationAccess } from '../../resources/backup-location.ts';
 import {
   jobAddress,

@@ -1,4 +1,4 @@
-import type { BackupLocation } from '../../api/backup-spec.ts';
+import type { BackupLocation } from '../../api/cluster/backup-spec.ts';
 import type { BackupTask } from './backup-job.ts';
 import { locationAccess } from '../../resources/backup-location.ts';
 import type { JobSource } from '../../resources/job-pod.ts';

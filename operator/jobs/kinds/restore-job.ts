@@ -1,5 +1,5 @@
 // The Jobs that check the backup destination of a new cluster and prepare its volumes.
-import type { BackupLocation, RaiseSpec } from '../../api/backup-spec.ts';
+import type { BackupLocation, RaiseSpec } from '../../api/cluster/backup-spec.ts';
 import {
   destinationAccess,
   hasSameAccess,

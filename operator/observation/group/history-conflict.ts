@@ -4,7 +4,7 @@
 // the operator records it in the status and keeps it until an administrator decides.
 import { createHash } from 'node:crypto';
 import { changeCommand } from '../../api/field-manager.ts';
-import type { HistoryConflict } from '../../api/atomic-cluster.ts';
+import type { HistoryConflict } from '../../api/cluster/cluster-status.ts';
 import { ANNOTATIONS, podName } from '../../api/names.ts';
 import { lineageOf } from './lineage.ts';
 import type { GroupView, MemberReport, Observed, PodView } from '../observed.ts';

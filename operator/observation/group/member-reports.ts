@@ -7,8 +7,8 @@ import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import { parsePosition } from '../../../common/model/commit-position.ts';
 import { LINEAGE_LENGTH_MAX } from '../../../common/model/lineage-path.ts';
 import { printableLine } from '../../../common/text/printable.ts';
-import { ruleKeySchema } from '../../api/sequences.ts';
-import { REPLICAS_MAX } from '../../api/voters.ts';
+import { ruleKeySchema } from '../../api/cluster/sequences.ts';
+import { REPLICAS_MAX } from '../../api/cluster/voters.ts';
 import { ordinalOfPeer, podName, type ClusterName } from '../../api/names.ts';
 
 /** Leaves room to add to a number, as the next fence and the term of a reset do. */

@@ -1,4 +1,4 @@
-import { REPLICAS_MAX, quorumOf } from '../../api/voters.ts';
+import { REPLICAS_MAX, quorumOf } from '../../api/cluster/voters.ts';
 import { ordinalOf } from '../../api/names.ts';
 import type {
   ClaimView,

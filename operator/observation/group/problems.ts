@@ -1,6 +1,6 @@
 import type { ReplicaStatus } from '../../../client/admin/index.ts';
 import { PROBLEM_KINDS, type ProblemKind } from '../../../common/model/problem.ts';
-import { quorumOf } from '../../api/voters.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import { ordinalOfPeer, podName, type ClusterName } from '../../api/names.ts';
 import { participating, podOf } from './membership.ts';
 import type { GroupView, Observed, PodView, ProblemView, VoterView } from '../observed.ts';

@@ -1,8 +1,8 @@
 // A pod is ready only while its server has a leader. The kubelet probes it without the operator's
 // network and secret, so readiness tells a lost quorum from members that the operator cannot reach.
 import { authSecretName, podName, PORTS } from '../../api/names.ts';
-import { hasNetworkPolicy, INGRESS_REMEDY } from '../../api/network-policy.ts';
-import { quorumOf } from '../../api/voters.ts';
+import { hasNetworkPolicy, INGRESS_REMEDY } from '../../api/cluster/network-policy.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import { supersedes } from '../../../common/model/lineage-path.ts';
 import type { Observed, PodView } from '../observed.ts';
 import { recordedVoters } from './membership.ts';

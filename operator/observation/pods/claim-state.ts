@@ -1,5 +1,5 @@
 // Compares the claims, and the StatefulSet's template for new ones, with `spec.storage`.
-import { bytesOf, quantityBytes, quantityText } from '../../api/quantity.ts';
+import { bytesOf, quantityBytes, quantityText } from '../../api/fields/quantity.ts';
 import type { ClaimView, Observed } from '../observed.ts';
 
 type Storage = Pick<Observed, 'claims' | 'spec' | 'status'>;

@@ -1,6 +1,6 @@
 // An autoscaler may need minutes to add a node, and may provide a kind of node only on demand. The
 // scheduler's message does not tell that from a pod that will never fit.
-import { durationMs } from '../../api/duration.ts';
+import { durationMs } from '../../api/fields/duration.ts';
 import type { Observed, PodView } from '../observed.ts';
 
 /** How long a pod may wait for a node before it is a stall. */

@@ -1,5 +1,5 @@
-import type { AtomicClusterSpec } from '../../api/atomic-cluster.ts';
-import type { ReasonOf } from '../../api/condition-reasons.ts';
+import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
+import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
 import { memberSecretName, TLS_VOLUME, type PodTls, type Transport } from '../../resources/tls.ts';
 import { serverContainerOf, type ClusterObjects, type PodSpec } from '../kubernetes-objects.ts';
 

@@ -1,7 +1,7 @@
 import { sequenceRulesSchema } from '../../../common/backup/sequence-rules.ts';
 import { uselessRuleProblem } from '../../../common/counters/sequences.ts';
-import type { AtomicClusterSpec } from '../../api/atomic-cluster.ts';
-import { lacksUser, ruleName } from '../../api/sequences.ts';
+import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
+import { lacksUser, ruleName } from '../../api/cluster/sequences.ts';
 import { SEQUENCES_FLAG } from '../../resources/stateful-set.ts';
 import { serverFlagOf, type ClusterObjects } from '../kubernetes-objects.ts';
 

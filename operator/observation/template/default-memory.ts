@@ -1,10 +1,11 @@
 // The default memory limit is only for clusters that start empty, because existing data may not fit.
 // recorded-choices.ts keeps the choice.
 import { derivedBudgetMib } from '../../../common/model/memory-budget.ts';
-import type { AtomicClusterSpec, AtomicClusterStatus } from '../../api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
+import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
 import { ANNOTATIONS, claimName } from '../../api/names.ts';
 import { memoryField, overriddenResources } from '../../api/pod-template/repeated-settings.ts';
-import { quantityBytes } from '../../api/quantity.ts';
+import { quantityBytes } from '../../api/fields/quantity.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import { CLAIMS } from '../../resources/resource-types.ts';
 import { DEFAULT_MEMORY, type PodTemplate } from '../../resources/stateful-set.ts';

@@ -1,6 +1,6 @@
 import { overrideRejection } from '../../api/pod-template/check.ts';
 import { ANNOTATIONS } from '../../api/names.ts';
-import { sequencesRejection } from '../../api/sequences.ts';
+import { sequencesRejection } from '../../api/cluster/sequences.ts';
 import {
   podTemplate,
   templateHash,

@@ -1,4 +1,4 @@
-import type { AtomicClusterSpec } from '../../api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
 import { ordinalOf, ZONE_LABEL } from '../../api/names.ts';
 import { requiresOwnNode } from '../../resources/spread.ts';
 import { podTemplate } from '../../resources/stateful-set.ts';

@@ -1,9 +1,9 @@
 // A limit that is too small for the data passes the first member's restart, and then gets all members
 // killed or refuses every new key. It is therefore checked before it enters the pod template.
 import { derivedBudgetMib, memoryNeededMib } from '../../../common/model/memory-budget.ts';
-import type { AtomicClusterSpec } from '../../api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
 import { memoryField } from '../../api/pod-template/repeated-settings.ts';
-import { bytesOf } from '../../api/quantity.ts';
+import { bytesOf } from '../../api/fields/quantity.ts';
 import {
   mayRunServer,
   serverContainerOf,

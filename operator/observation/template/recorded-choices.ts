@@ -1,6 +1,7 @@
 // What the operator has chosen for a cluster is in the running template, the status and the claims'
 // annotations. The claims outlast the others, so an adoption continues with the same choices.
-import type { AtomicClusterSpec, AtomicClusterStatus } from '../../api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
+import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
 import { ANNOTATIONS, REVISION_LABEL } from '../../api/names.ts';
 import { imageName, namesVersion, recordedReference } from '../../resources/image.ts';
 import { DEFAULT_MEMORY } from '../../resources/stateful-set.ts';

@@ -1,4 +1,4 @@
-import type { AtomicClusterSpec } from '../../api/atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
 import { PORTS } from '../../api/names.ts';
 import { serverContainerOf, type ClusterObjects } from '../kubernetes-objects.ts';
 

@@ -2,7 +2,7 @@
 // may not read their data.
 import { OLDEST_PEER_RELEASE } from '../../../common/model/oldest-release.ts';
 import { podName } from '../../api/names.ts';
-import { quorumOf } from '../../api/voters.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import { imageName, type ImageName } from '../../resources/image.ts';
 import type { Observed, PodView } from '../observed.ts';
 

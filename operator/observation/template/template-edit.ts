@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ADMIN_MANAGER } from '../../api/field-manager.ts';
 import { ANNOTATIONS, CONTAINERS, OPERATOR } from '../../api/names.ts';
-import { millicoresOf } from '../../api/quantity.ts';
+import { millicoresOf } from '../../api/fields/quantity.ts';
 import { isMap, valueAt } from '../../controller/merge-patch.ts';
 import type { PodTemplate } from '../../resources/stateful-set.ts';
 import {

@@ -1,4 +1,4 @@
-import { REPLICAS_MAX } from '../../api/voters.ts';
+import { REPLICAS_MAX } from '../../api/cluster/voters.ts';
 import { rulesText } from '../../resources/stateful-set.ts';
 import type { Observed, PodView } from '../observed.ts';
 

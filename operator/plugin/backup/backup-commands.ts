@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { atomicClusterSpecSchema } from '../../api/atomic-cluster.ts';
-import type { RestoreSource } from '../../api/backup-spec.ts';
+import { atomicClusterSpecSchema } from '../../api/cluster/cluster-spec.ts';
+import type { RestoreSource } from '../../api/cluster/backup-spec.ts';
 import type { OpenContext } from '../io/dependencies.ts';
 import { UsageError } from '../io/failure.ts';
 import { omitUndefined } from '../io/omit-undefined.ts';

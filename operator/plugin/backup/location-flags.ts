@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { backupLocationSchema, type BackupLocation } from '../../api/backup-spec.ts';
+import { backupLocationSchema, type BackupLocation } from '../../api/cluster/backup-spec.ts';
 import { locationRejection } from '../../resources/backup-location.ts';
 import { UsageError } from '../io/failure.ts';
 import { omitUndefined } from '../io/omit-undefined.ts';

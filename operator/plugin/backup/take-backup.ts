@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
-import type { BackupLocation } from '../../api/backup-spec.ts';
+import type { BackupLocation } from '../../api/cluster/backup-spec.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import type { ObjectMeta } from '../../controller/kubernetes-object.ts';
 import { withCustomMetadata, type CustomMetadata } from '../../resources/custom-metadata.ts';

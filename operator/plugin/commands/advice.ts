@@ -1,6 +1,6 @@
 import { changeCommand } from '../../api/field-manager.ts';
-import type { ReasonOf } from '../../api/condition-reasons.ts';
-import { conditionOf, isHibernating } from '../../api/condition.ts';
+import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
+import { conditionOf, isHibernating } from '../../api/conditions/condition.ts';
 import { claimName, podName, type ClusterName } from '../../api/names.ts';
 import { memberSummaries } from '../observe/member-summary.ts';
 import type { ClusterObservation, MemberPod } from '../observe/observe-cluster.ts';

@@ -1,4 +1,4 @@
-import { conditionOf, isHibernating } from '../../api/condition.ts';
+import { conditionOf, isHibernating } from '../../api/conditions/condition.ts';
 import type { CommandContext } from '../io/dependencies.ts';
 import { adviceFor } from './advice.ts';
 import {

@@ -1,4 +1,4 @@
-import { conditionOf } from '../../api/condition.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { findCluster, listClusters } from '../kube/clusters.ts';

@@ -1,5 +1,5 @@
-import type { BackupSummary } from '../../api/backup-spec.ts';
-import { ruleName } from '../../api/sequences.ts';
+import type { BackupSummary } from '../../api/cluster/backup-spec.ts';
+import { ruleName } from '../../api/cluster/sequences.ts';
 import { locationText } from '../../resources/backup-location.ts';
 import type { MemberSummary } from '../observe/member-summary.ts';
 import type { StatusSummary } from '../observe/status-summary.ts';

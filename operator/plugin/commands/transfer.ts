@@ -1,5 +1,5 @@
 import { messageOf } from '../../../common/model/error.ts';
-import { atomicClusterSpecSchema } from '../../api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../api/cluster/cluster-spec.ts';
 import { delay } from '../../controller/clock.ts';
 import { identityFrom, type ReplicaTls } from '../../../client/admin/index.ts';
 import { secretToSend, tlsPartsIn, type SecretObject } from '../../resources/secret-content.ts';

@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { REPLICAS_MAX } from '../../api/voters.ts';
-import { durationMs } from '../../api/duration.ts';
+import { REPLICAS_MAX } from '../../api/cluster/voters.ts';
+import { durationMs } from '../../api/fields/duration.ts';
 
 /** `timeout` is in milliseconds. */
 export type WaitFlags = { readonly wait: boolean; readonly timeout: number };

@@ -1,5 +1,5 @@
 // Combines the operator's record of each member with what the members report now.
-import type { MemberState } from '../../api/atomic-cluster.ts';
+import type { MemberState } from '../../api/cluster/cluster-status.ts';
 import { ordinalOf, peerId, podName } from '../../api/names.ts';
 import { problemViews } from '../../observation/group/problems.ts';
 import { omitUndefined } from '../io/omit-undefined.ts';

@@ -1,5 +1,5 @@
 // Members elect a leader without the operator, so a stale status can report an outage that is over.
-import { conditionOf } from '../../api/condition.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
 import { podName } from '../../api/names.ts';
 import { leaderOf } from './member-summary.ts';
 import type { ClusterObservation } from './observe-cluster.ts';

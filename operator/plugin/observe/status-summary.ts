@@ -1,5 +1,6 @@
-import { atomicClusterSpecSchema, type AtomicClusterStatus } from '../../api/atomic-cluster.ts';
-import { conditionOf } from '../../api/condition.ts';
+import { atomicClusterSpecSchema } from '../../api/cluster/cluster-spec.ts';
+import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
 import { claimName, podName } from '../../api/names.ts';
 import { omitUndefined } from '../io/omit-undefined.ts';
 import type { ClusterObservation } from './observe-cluster.ts';

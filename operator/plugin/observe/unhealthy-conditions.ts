@@ -1,7 +1,7 @@
 import { changeCommand } from '../../api/field-manager.ts';
-import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
-import type { ConditionType, ReasonOf } from '../../api/condition-reasons.ts';
-import { conditionOf } from '../../api/condition.ts';
+import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
+import type { ConditionType, ReasonOf } from '../../api/conditions/condition-reasons.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 
 type Condition = NonNullable<AtomicClusterStatus['conditions']>[number];

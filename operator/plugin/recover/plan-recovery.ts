@@ -1,5 +1,5 @@
 import { ATOMIC_CLUSTER_RECOVERY } from '../../api/atomic-cluster-recovery.ts';
-import { conditionOf } from '../../api/condition.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { newRecovery, nextName, type RecoveryObject } from '../../recovery/recovery-object.ts';

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { z } from 'zod';
 import { backupSelectorSchema } from '../../api/atomic-cluster-recovery.ts';
-import { raiseListSchema, type RaiseSpec } from '../../api/backup-spec.ts';
+import { raiseListSchema, type RaiseSpec } from '../../api/cluster/backup-spec.ts';
 import { approveRecovery, type ApproveFlags } from './approve-recovery.ts';
 import type { OpenContext } from '../io/dependencies.ts';
 import { planRecovery, type PlanRecoveryFlags } from './plan-recovery.ts';

@@ -1,5 +1,5 @@
 import type { RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
-import { conditionOf, isHibernating } from '../../api/condition.ts';
+import { conditionOf, isHibernating } from '../../api/conditions/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { findLosslessAlternatives } from '../../recovery/plan/lossless-alternatives.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';

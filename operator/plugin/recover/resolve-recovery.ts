@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import type { RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
-import type { RaiseSpec } from '../../api/backup-spec.ts';
+import type { RaiseSpec } from '../../api/cluster/backup-spec.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';

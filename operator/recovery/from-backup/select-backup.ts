@@ -1,6 +1,6 @@
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
 import { verifiedBackupSchema, type VerifiedBackup } from '../../api/atomic-cluster-recovery.ts';
-import type { BackupLocation } from '../../api/backup-spec.ts';
+import type { BackupLocation } from '../../api/cluster/backup-spec.ts';
 import { isRestored, originalBackupOf } from '../../backup/restored-object.ts';
 import { locationRejection, reportedLocation } from '../../resources/backup-location.ts';
 import type { RecoveryTask } from '../../jobs/kinds/recovery-job.ts';

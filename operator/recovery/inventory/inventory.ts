@@ -1,4 +1,4 @@
-import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
+import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
 
 /** One observation of the members of a cluster that has lost its majority. Plain data. */
 export type Inventory = {

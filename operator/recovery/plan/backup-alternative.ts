@@ -1,6 +1,6 @@
 import { descendsFrom } from '../../../common/model/lineage-path.ts';
 import type { RecoveryPlan, VerifiedBackup } from '../../api/atomic-cluster-recovery.ts';
-import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
+import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { locationText } from '../../resources/backup-location.ts';
 

@@ -1,4 +1,4 @@
-import { ruleName } from '../../api/sequences.ts';
+import { ruleName } from '../../api/cluster/sequences.ts';
 import type { Observed } from '../../observation/observed.ts';
 
 /** Names the rules of the spec whose ranges are known to be in the destination. */

@@ -1,4 +1,4 @@
-import { quorumOf } from '../../api/voters.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import type { Voters } from '../inventory/inventory.ts';
 
 /** Whether `members` are certain to form a quorum that can elect a leader and commit entries. */

@@ -6,7 +6,7 @@ import type { MembershipClient } from '../../../client/admin/membership-client.t
 import { ruleText } from '../../../common/counters/sequences.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { keyOf } from '../../ports/resp/commands/arguments.ts';
-import { limitYoungGeneration } from '../../tune-engine.ts';
+import { limitYoungGeneration } from '../../startup/tune-engine.ts';
 import { EXIT, ExitError } from '../exit-code.ts';
 import { pauseFor, type Terminal } from '../terminal.ts';
 import { AtomicraftStore } from './atomicraft-store.ts';

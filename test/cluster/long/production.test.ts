@@ -3,7 +3,7 @@ import { describe, expect } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parse } from 'yaml';
-import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../operator/api/cluster/cluster-spec.ts';
 import { requires } from '../../support/requires.ts';
 import { startRedis } from '../../support/resp/copy-sides.ts';
 import {

@@ -2,7 +2,7 @@
 import { ListObjectsV2Command } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll } from '@jest/globals';
 import { resolve } from 'node:path';
-import type { BackupLocation } from '../../../operator/api/backup-spec.ts';
+import type { BackupLocation } from '../../../operator/api/cluster/backup-spec.ts';
 import { TestAuthority } from '../../../scripts/certificate-authority.ts';
 import { CONTROL_PLANE_IP } from '../../../scripts/local-kubernetes/addresses.ts';
 import { requires } from '../../support/requires.ts';

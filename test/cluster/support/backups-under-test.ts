@@ -1,5 +1,5 @@
 import { ATOMIC_BACKUP, type BackupStatus } from '../../../operator/api/atomic-backup.ts';
-import type { BackupLocation } from '../../../operator/api/backup-spec.ts';
+import type { BackupLocation } from '../../../operator/api/cluster/backup-spec.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 import { read } from './api-reads.ts';
 import { apply } from './kubectl.ts';

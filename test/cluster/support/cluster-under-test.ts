@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { ATOMIC_CLUSTER, type AtomicClusterStatus } from '../../../operator/api/atomic-cluster.ts';
+import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
+import type { AtomicClusterStatus } from '../../../operator/api/cluster/cluster-status.ts';
 import { CORE_EVENTS, PODS, SECRETS } from '../../../operator/resources/resource-types.ts';
 import { textIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';

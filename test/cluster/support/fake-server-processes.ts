@@ -1,5 +1,5 @@
 import { MembershipError, type ReplicaStatus } from '../../../client/admin/index.ts';
-import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../operator/api/cluster/cluster-spec.ts';
 import type { PodObject } from '../../../operator/observation/kubernetes-objects.ts';
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import { ordinalOf, peerId, type ClusterName } from '../../../operator/api/names.ts';

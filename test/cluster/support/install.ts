@@ -1,4 +1,4 @@
-import { customResourceDefinitions } from '../../../operator/api/crd.ts';
+import { customResourceDefinitions } from '../../../operator/api/definitions/crd.ts';
 import { applyServerSide, kubectl } from './kubectl.ts';
 
 /** Installs the operator's CRDs; resolves when they are established. */

@@ -1,5 +1,5 @@
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
-import { conditionOf } from '../../../operator/api/condition.ts';
+import { conditionOf } from '../../../operator/api/conditions/condition.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';

@@ -4,7 +4,7 @@ import {
   type RecoveryStatus,
 } from '../../../operator/api/atomic-cluster-recovery.ts';
 import { isFinal } from '../../../operator/recovery/phases/step-of.ts';
-import { approvalsGuard } from '../../../operator/api/guard-policy.ts';
+import { approvalsGuard } from '../../../operator/api/definitions/guard-policy.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 import { list, read } from './api-reads.ts';
 import { applyServerSide, kubectl } from './kubectl.ts';

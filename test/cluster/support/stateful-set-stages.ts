@@ -1,4 +1,4 @@
-import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../operator/api/cluster/cluster-spec.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
 import { ordinalOf } from '../../../operator/api/names.ts';

@@ -1,7 +1,7 @@
 import { MembershipError } from '../../../client/admin/index.ts';
 import { resetsOf } from '../../../common/model/lineage-path.ts';
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
-import { approvalsGuard } from '../../../operator/api/guard-policy.ts';
+import { approvalsGuard } from '../../../operator/api/definitions/guard-policy.ts';
 import { authSecretName, ordinalOf, podName } from '../../../operator/api/names.ts';
 import type {
   AtomicClusterObject,

@@ -16,7 +16,7 @@ import {
   type MaintainedGroup,
 } from '../../../server/ports/grpc/counters/maintenance.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
-import { addServedGroups } from '../../../server/counter-services.ts';
+import { addServedGroups } from '../../../server/startup/counter-services.ts';
 import { systemClock } from '../../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../../server/ports/grpc/listener/grpc-port.ts';
 import { DEFAULT_SETTINGS } from '../../../server/atomic/service/desired-settings.ts';

@@ -5,7 +5,7 @@ import {
   type RecoveryStatus,
 } from '../../../operator/api/atomic-cluster-recovery.ts';
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
-import { approvalsGuard } from '../../../operator/api/guard-policy.ts';
+import { approvalsGuard } from '../../../operator/api/definitions/guard-policy.ts';
 import { CONTAINERS, ordinalOfPeer } from '../../../operator/api/names.ts';
 import type { RecoveryObject } from '../../../operator/recovery/recovery-object.ts';
 import {

@@ -1,5 +1,5 @@
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../../operator/api/atomic-backup.ts';
-import type { BackupLocation } from '../../../operator/api/backup-spec.ts';
+import type { BackupLocation } from '../../../operator/api/cluster/backup-spec.ts';
 import { completionOf } from '../../../operator/backup/backup-object.ts';
 import type { KubernetesApi } from '../../../operator/controller/api-client.ts';
 import type { AtomicClusterObject } from '../../../operator/observation/kubernetes-objects.ts';

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { jest } from '@jest/globals';
-import { tlsSchema } from '../../../operator/api/tls.ts';
+import { tlsSchema } from '../../../operator/api/cluster/tls.ts';
 import { CertificateIssuer } from '../../../operator/certificates/certificate-issuer.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import type { PodObject } from '../../../operator/observation/kubernetes-objects.ts';

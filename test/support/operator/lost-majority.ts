@@ -1,5 +1,5 @@
 import { ATOMIC_CLUSTER_RECOVERY } from '../../../operator/api/atomic-cluster-recovery.ts';
-import { approvalsGuard } from '../../../operator/api/guard-policy.ts';
+import { approvalsGuard } from '../../../operator/api/definitions/guard-policy.ts';
 import type { NodeObject } from '../../../operator/observation/kubernetes-objects.ts';
 import type { RecoveryObject } from '../../../operator/recovery/recovery-object.ts';
 import {

@@ -1,4 +1,4 @@
-import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../operator/api/cluster/cluster-spec.ts';
 import type {
   ClaimView,
   Fact,

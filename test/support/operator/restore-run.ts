@@ -1,4 +1,4 @@
-import type { RestoreSource } from '../../../operator/api/backup-spec.ts';
+import type { RestoreSource } from '../../../operator/api/cluster/backup-spec.ts';
 import type { KubernetesApi } from '../../../operator/controller/api-client.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import type { AtomicClusterObject } from '../../../operator/observation/kubernetes-objects.ts';

@@ -1,6 +1,10 @@
 import { z } from 'zod';
-import { customResourceDefinitions } from '../../../operator/api/crd.ts';
-import { isStableStatus, isWithin, STABLE_API } from '../../../operator/api/stable-api.ts';
+import { customResourceDefinitions } from '../../../operator/api/definitions/crd.ts';
+import {
+  isStableStatus,
+  isWithin,
+  STABLE_API,
+} from '../../../operator/api/definitions/stable-api.ts';
 
 const propertySchema = z.object({
   type: z.string().optional(),

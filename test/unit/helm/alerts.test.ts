@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
-import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
+import { CONDITIONS } from '../../../operator/api/conditions/condition-reasons.ts';
 import { PROBLEM_KINDS } from '../../../common/model/problem.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { parse, parseAllDocuments } from 'yaml';
 import { backupSpecSchema } from '../../../operator/api/atomic-backup.ts';
 import { recoverySpecSchema } from '../../../operator/api/atomic-cluster-recovery.ts';
-import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../operator/api/cluster/cluster-spec.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const read = (path: string): string => readFileSync(join(PROJECT, path), 'utf8');

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { globSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse, parseAllDocuments } from 'yaml';
-import { SCHEMA } from '../../../operator/api/schema-revision.ts';
+import { SCHEMA } from '../../../operator/api/definitions/schema-revision.ts';
 import { currentSchema, staleManifests } from '../../../scripts/generated-manifests.ts';
 import { codeBlock } from '../../support/documents/readme-commands.ts';
 

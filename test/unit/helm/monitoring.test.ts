@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
-import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
+import { CONDITIONS } from '../../../operator/api/conditions/condition-reasons.ts';
 import { operatorText, serverText } from '../../support/documents/sample-metrics.ts';
 
 const CHART = resolve(import.meta.dirname, '../../../helm/atomic-operator');

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ReplicaClient } from '../../../client/admin/index.ts';
 import { parseServerFlags } from '../../../server/config/server-options.ts';
-import { InspectServer } from '../../../server/inspect-server.ts';
+import { InspectServer } from '../../../server/startup/inspect-server.ts';
 import { RaftError, silentLogger } from '../../../server/raft/index.ts';
 import { leasePort } from '../../support/network/port-lease.ts';
 

@@ -13,7 +13,7 @@ import { CliServiceService } from '../../../proto/gen/raft/v1/cli.ts';
 import { RELAY_METADATA } from '../../../common/grpc/unary-call.ts';
 import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { toPeerId } from '../../../common/model/peer-id.ts';
-import { AdminRelay } from '../../../server/admin-relay.ts';
+import { AdminRelay } from '../../../server/ports/grpc/admin-relay.ts';
 import { ClockSkews } from '../../../server/atomic/clock-skews.ts';
 import { observePeer } from '../../../server/observability/peer-observer.ts';
 import { MaintenanceClient } from '../../../server/ports/grpc/counters/maintenance-client.ts';

@@ -1,7 +1,7 @@
 // Keeps a new cluster from counting from the start while its destination holds a later state.
 import { changeCommand } from '../../../api/field-manager.ts';
 import type { JobResult } from '../../../../common/backup/job-result.ts';
-import type { BackupLocation, DestinationCheck } from '../../../api/backup-spec.ts';
+import type { BackupLocation, DestinationCheck } from '../../../api/cluster/backup-spec.ts';
 import type { Observed } from '../../../observation/observed.ts';
 import {
   isWithin,

@@ -1,4 +1,4 @@
-import type { RestoreSource } from '../../../api/backup-spec.ts';
+import type { RestoreSource } from '../../../api/cluster/backup-spec.ts';
 import type { ClaimView } from '../../../observation/observed.ts';
 import { claimName } from '../../../api/names.ts';
 import type { Plan } from '../action.ts';

@@ -1,4 +1,4 @@
-import type { BackupLocation, RestoreSource } from '../../../api/backup-spec.ts';
+import type { BackupLocation, RestoreSource } from '../../../api/cluster/backup-spec.ts';
 import { podOf, podsOfClaims } from '../../../observation/group/membership.ts';
 import type { ClaimView, Observed } from '../../../observation/observed.ts';
 import { isRestorePending } from '../../../jobs/observe-restore.ts';

@@ -1,7 +1,7 @@
 // Selects the copied volume to restore. A committed entry is on a majority of the voters, so the most
 // up-to-date log among voters that intersect every majority has it (Raft §5.4.1).
 import { shortLineage, supersedes } from '../../../../common/model/lineage-path.ts';
-import { quorumOf } from '../../../api/voters.ts';
+import { quorumOf } from '../../../api/cluster/voters.ts';
 import type { CopiedDisk, CopyReading } from '../../../observation/jobs/restore-jobs.ts';
 import type { RestoreFailure } from '../action.ts';
 import { RECREATE } from './steps.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { JobResult } from '../../../../common/backup/job-result.ts';
-import type { BackupLocation } from '../../../api/backup-spec.ts';
+import type { BackupLocation } from '../../../api/cluster/backup-spec.ts';
 import type { ClaimView } from '../../../observation/observed.ts';
 import {
   hasSameAccess,

@@ -1,6 +1,6 @@
 // The plans that all kinds of restores share, and how they report their Jobs.
 import { createHash } from 'node:crypto';
-import { conditionOf } from '../../../api/condition.ts';
+import { conditionOf } from '../../../api/conditions/condition.ts';
 import type { Observed, RestoreView } from '../../../observation/observed.ts';
 import { claimName } from '../../../api/names.ts';
 import type { RestoreTask } from '../../../jobs/kinds/restore-job.ts';

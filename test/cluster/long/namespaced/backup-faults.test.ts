@@ -1,7 +1,7 @@
 // Bad input and faults during backups and restores.
 import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { describe, expect } from '@jest/globals';
-import type { BackupLocation } from '../../../../operator/api/backup-spec.ts';
+import type { BackupLocation } from '../../../../operator/api/cluster/backup-spec.ts';
 import {
   applyCredentials,
   createNamespace,

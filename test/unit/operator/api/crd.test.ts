@@ -1,14 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
-import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../../operator/api/cluster/cluster-spec.ts';
 import { recoverySpecSchema } from '../../../../operator/api/atomic-cluster-recovery.ts';
 import {
   atomicBackupDefinition,
   atomicClusterDefinition,
   atomicClusterRecoveryDefinition,
   specJsonSchema,
-} from '../../../../operator/api/crd.ts';
-import { durationMs } from '../../../../operator/api/duration.ts';
-import { quantityBytes } from '../../../../operator/api/quantity.ts';
+} from '../../../../operator/api/definitions/crd.ts';
+import { durationMs } from '../../../../operator/api/fields/duration.ts';
+import { quantityBytes } from '../../../../operator/api/fields/quantity.ts';
 
 type Schema = { readonly [key: string]: unknown };
 

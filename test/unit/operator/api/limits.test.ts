@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
-import { atomicClusterStatusSchema } from '../../../../operator/api/atomic-cluster.ts';
+import { atomicClusterStatusSchema } from '../../../../operator/api/cluster/cluster-status.ts';
 import { recoveryStatusSchema } from '../../../../operator/api/atomic-cluster-recovery.ts';
-import { limiterFor } from '../../../../operator/api/limits.ts';
+import { limiterFor } from '../../../../operator/api/fields/limits.ts';
 
 const LONG = `cause ${'\u{1F600}'.repeat(5_000)} remedy`;
 const condition = {

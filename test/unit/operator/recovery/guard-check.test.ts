@@ -1,5 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { approvalsGuard, type GuardObject } from '../../../../operator/api/guard-policy.ts';
+import {
+  approvalsGuard,
+  type GuardObject,
+} from '../../../../operator/api/definitions/guard-policy.ts';
 import { ApiError } from '../../../../operator/controller/api-error.ts';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
 import { GuardCheck } from '../../../../operator/recovery/guard-check.ts';

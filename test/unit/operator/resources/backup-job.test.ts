@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../../operator/api/cluster/cluster-spec.ts';
 import { backupJob, type BackupTask } from '../../../../operator/jobs/kinds/backup-job.ts';
 import { reportedLocation } from '../../../../operator/resources/backup-location.ts';
 import { selectorLabels } from '../../../../operator/api/names.ts';

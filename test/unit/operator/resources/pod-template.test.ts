@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../../operator/api/cluster/cluster-spec.ts';
 import type { PodSpec } from '../../../../operator/observation/kubernetes-objects.ts';
 import { ordinalOf, ordinalOfPeer, peerId } from '../../../../operator/api/names.ts';
 import { disruptionBudget } from '../../../../operator/resources/protection.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { atomicClusterSpecSchema } from '../../../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../../../operator/api/cluster/cluster-spec.ts';
 import { overrideRejection } from '../../../../../operator/api/pod-template/check.ts';
 import { TUNING_FLAGS } from '../../../../../operator/api/pod-template/limits.ts';
 import { kebabCase } from '../../../../../server/config/command-line.ts';

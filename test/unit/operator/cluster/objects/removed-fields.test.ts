@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { atomicClusterSpecSchema } from '../../../../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../../../../operator/api/cluster/cluster-spec.ts';
 import { ensureObject } from '../../../../../operator/cluster/objects/ownership.ts';
 import type {
   KubernetesObject,

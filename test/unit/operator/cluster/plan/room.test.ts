@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { MemberState } from '../../../../../operator/api/atomic-cluster.ts';
+import type { MemberState } from '../../../../../operator/api/cluster/cluster-status.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { notReadyFact } from '../../../../../operator/observation/evidence.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';

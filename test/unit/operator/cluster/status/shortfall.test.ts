@@ -1,6 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import type { Termination } from '../../../../../operator/api/atomic-cluster.ts';
-import { CONDITIONS, type ConditionType } from '../../../../../operator/api/condition-reasons.ts';
+import type { Termination } from '../../../../../operator/api/cluster/cluster-status.ts';
+import {
+  CONDITIONS,
+  type ConditionType,
+} from '../../../../../operator/api/conditions/condition-reasons.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { unobservedStatus } from '../../../../../operator/cluster/status/unobserved-status.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { conditionOf } from '../../../../../operator/api/condition.ts';
+import { conditionOf } from '../../../../../operator/api/conditions/condition.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import type {

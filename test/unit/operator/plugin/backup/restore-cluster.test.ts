@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 import { ATOMIC_BACKUP } from '../../../../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from '../../../../../operator/api/atomic-cluster.ts';
-import type { ConditionType } from '../../../../../operator/api/condition-reasons.ts';
+import type { ConditionType } from '../../../../../operator/api/conditions/condition-reasons.ts';
 import { FakeRestoreJobs } from '../../../../support/operator/fake-restore-jobs.ts';
 import { PluginRun } from '../../../../support/operator/plugin-run.ts';
 

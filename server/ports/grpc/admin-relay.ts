@@ -12,13 +12,13 @@ import {
   type UntypedServiceImplementation,
   type sendUnaryData,
 } from '@grpc/grpc-js';
-import { connects } from '../common/grpc/channel-pool.ts';
-import { isServiceError, RELAY_METADATA } from '../common/grpc/unary-call.ts';
-import { SECRET_METADATA } from '../common/security/secret-file.ts';
-import { membersOf } from './raft/core/configuration.ts';
-import { RaftError, peerAddress, type NodeApi } from './raft/index.ts';
-import { RAFT_ERROR_TRAILERS, grpcErrorOf } from './raft/transport/grpc-status.ts';
-import type { MemberChannels } from './raft/transport/member-channels.ts';
+import { connects } from '../../../common/grpc/channel-pool.ts';
+import { isServiceError, RELAY_METADATA } from '../../../common/grpc/unary-call.ts';
+import { SECRET_METADATA } from '../../../common/security/secret-file.ts';
+import { membersOf } from '../../raft/core/configuration.ts';
+import { RaftError, peerAddress, type NodeApi } from '../../raft/index.ts';
+import { RAFT_ERROR_TRAILERS, grpcErrorOf } from '../../raft/transport/grpc-status.ts';
+import type { MemberChannels } from '../../raft/transport/member-channels.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 /** A connection that waits at a slow member gets this much more time, so that a later call can use it. */

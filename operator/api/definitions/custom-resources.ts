@@ -1,7 +1,7 @@
-import type { ResourceType } from '../controller/kubernetes-object.ts';
-import { ATOMIC_BACKUP } from './atomic-backup.ts';
-import { ATOMIC_CLUSTER_RECOVERY } from './atomic-cluster-recovery.ts';
-import { ATOMIC_CLUSTER } from './atomic-cluster.ts';
+import type { ResourceType } from '../../controller/kubernetes-object.ts';
+import { ATOMIC_BACKUP } from '../atomic-backup.ts';
+import { ATOMIC_CLUSTER_RECOVERY } from '../atomic-cluster-recovery.ts';
+import { ATOMIC_CLUSTER } from '../atomic-cluster.ts';
 
 export const CUSTOM_RESOURCES: readonly ResourceType[] = [
   ATOMIC_CLUSTER,

@@ -9,14 +9,14 @@ import type {
   V1ValidatingAdmissionPolicySpec,
   V1Validation,
 } from '@kubernetes/client-node';
-import type { Json, Resource } from '../controller/kubernetes-object.ts';
-import { ANNOTATIONS, authSecretName, LABELS, OPERATOR, USERS_SECRET_TYPE } from './names.ts';
+import type { Json, Resource } from '../../controller/kubernetes-object.ts';
+import { ANNOTATIONS, authSecretName, LABELS, OPERATOR, USERS_SECRET_TYPE } from '../names.ts';
 import {
   APPROVE_VERB,
   ATOMIC_CLUSTER_RECOVERY,
   type RecoveryState,
-} from './atomic-cluster-recovery.ts';
-import { ATOMIC_CLUSTER } from './atomic-cluster.ts';
+} from '../atomic-cluster-recovery.ts';
+import { ATOMIC_CLUSTER } from '../atomic-cluster.ts';
 import { CUSTOM_RESOURCES, REVISION_TITLE } from './custom-resources.ts';
 
 /** Name of the approval policy and of its binding. All operator installations share them. */

@@ -1,10 +1,10 @@
 // When an AtomicCluster is Stalled. Helm 4 and Flux fail a release as soon as they see that
 // condition, so it must not be True for a problem that ends by itself in the normal time. The
 // operator and the API reference both use these tables.
-import type { AtomicClusterSpec } from './atomic-cluster.ts';
+import type { AtomicClusterSpec } from '../cluster/cluster-spec.ts';
 import type { ReasonOf } from './condition-reasons.ts';
-import { durationMs } from './duration.ts';
-import { INGRESS_REMEDY } from './network-policy.ts';
+import { durationMs } from '../fields/duration.ts';
+import { INGRESS_REMEDY } from '../cluster/network-policy.ts';
 
 /** The reasons of Stalled=True. */
 export type StallReason = Exclude<ReasonOf<'Stalled'>, 'Progressing' | 'Unknown'>;

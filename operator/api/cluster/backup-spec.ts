@@ -1,10 +1,10 @@
 // The parts of an AtomicCluster and an AtomicBackup that describe backups and restores.
 import { z } from 'zod';
-import { RAISE_PREFIX_LENGTH_MAX, RAISES_MAX } from '../../common/backup/raise.ts';
-import { DAILY_MAX, HOURLY_MAX } from '../../common/backup/retention.ts';
-import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../common/model/keyspace.ts';
-import { rule } from './validation-rule.ts';
-import { optionalTime, optionalText } from './common-fields.ts';
+import { RAISE_PREFIX_LENGTH_MAX, RAISES_MAX } from '../../../common/backup/raise.ts';
+import { DAILY_MAX, HOURLY_MAX } from '../../../common/backup/retention.ts';
+import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../../common/model/keyspace.ts';
+import { rule } from '../fields/validation-rule.ts';
+import { optionalTime, optionalText } from '../fields/common-fields.ts';
 
 const objectName = (description: string) =>
   z

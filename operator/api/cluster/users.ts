@@ -1,16 +1,16 @@
 import { z } from 'zod';
-import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../common/model/keyspace.ts';
+import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../../common/model/keyspace.ts';
 import {
   DEFAULT_USER,
   PASSWORD_HASHES_MAX,
   USER_CONNECTIONS_MAX,
   USERS_MAX,
   type User,
-} from '../../common/security/users-file.ts';
-import { customMetadata } from './pod-template/schema.ts';
-import { quantityBytes } from './quantity.ts';
-import { rule } from './validation-rule.ts';
-import { optionalText } from './common-fields.ts';
+} from '../../../common/security/users-file.ts';
+import { customMetadata } from '../pod-template/schema.ts';
+import { quantityBytes } from '../fields/quantity.ts';
+import { rule } from '../fields/validation-rule.ts';
+import { optionalText } from '../fields/common-fields.ts';
 
 const PASSWORD_KEY_LENGTH_MAX = 63;
 

@@ -1,6 +1,6 @@
 import type { V1JSONSchemaProps } from '@kubernetes/client-node';
 import { z } from 'zod';
-import type { Json } from '../controller/kubernetes-object.ts';
+import type { Json } from '../../controller/kubernetes-object.ts';
 
 export type JsonSchema = {
   readonly properties?: Readonly<Record<string, JsonSchema>> | undefined;

@@ -1,15 +1,15 @@
 // The parts of an AtomicCluster that describe sequences.
 import { z } from 'zod';
-import { sequenceRulesSchema } from '../../common/backup/sequence-rules.ts';
+import { sequenceRulesSchema } from '../../../common/backup/sequence-rules.ts';
 import {
   SEQUENCE_RULES_MAX,
   SEQUENCE_PREFIX_BYTES_MAX,
   SEQUENCE_STEP_MIN,
   SEQUENCE_STEP_MAX,
-} from '../../common/counters/sequences.ts';
-import { DEFAULT_KEYSPACE } from '../../common/model/keyspace.ts';
+} from '../../../common/counters/sequences.ts';
+import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
 import { keyspaceNameSchema, type BackupPolicy } from './backup-spec.ts';
-import { rule } from './validation-rule.ts';
+import { rule } from '../fields/validation-rule.ts';
 
 const NEEDS_S3 =
   'sequences record their ranges in a bucket: set backup.destination.s3, or remove sequences';

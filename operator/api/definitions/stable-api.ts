@@ -1,7 +1,11 @@
 // What later versions keep of the CRDs, besides the spec and the printed columns.
 // The references and the tests of docs/reference/compatibility.md are derived from this file.
-import type { BACKUP_CONDITIONS, CONDITIONS, RECOVERY_CONDITIONS } from './condition-reasons.ts';
-import { ANNOTATIONS } from './names.ts';
+import type {
+  BACKUP_CONDITIONS,
+  CONDITIONS,
+  RECOVERY_CONDITIONS,
+} from '../conditions/condition-reasons.ts';
+import { ANNOTATIONS } from '../names.ts';
 
 type StableParts<Conditions> = {
   /** Paths below `status`. A path includes the fields below it. */

@@ -1,24 +1,24 @@
-import { MaintenanceServiceService } from '../proto/gen/atomic/v1/atomic.ts';
-import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
-import type { AdminRelay } from './admin-relay.ts';
-import { createBraftService } from './ports/grpc/counters/braft.ts';
-import { ServedGroups } from './ports/grpc/counters/groups.ts';
-import { createMaintenanceService } from './ports/grpc/counters/maintenance.ts';
-import { createAtomicService } from './ports/grpc/counters/service.ts';
-import { ATOMIC_SERVICE } from './ports/grpc/counters/definition.ts';
+import { MaintenanceServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
+import { AtomicServiceService as BraftServiceService } from '../../proto/gen/example/atomic.ts';
+import type { AdminRelay } from '../ports/grpc/admin-relay.ts';
+import { createBraftService } from '../ports/grpc/counters/braft.ts';
+import { ServedGroups } from '../ports/grpc/counters/groups.ts';
+import { createMaintenanceService } from '../ports/grpc/counters/maintenance.ts';
+import { createAtomicService } from '../ports/grpc/counters/service.ts';
+import { ATOMIC_SERVICE } from '../ports/grpc/counters/definition.ts';
 import type { GroupServer } from './group-server.ts';
-import type { GrpcPort } from './ports/grpc/listener/grpc-port.ts';
-import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
-import { grpcErrorOf } from './raft/transport/grpc-status.ts';
-import { GROUP_METADATA, MEMBER_METADATA } from '../common/grpc/call-metadata.ts';
-import { SECRET_METADATA } from '../common/security/secret-file.ts';
-import { credentialsOfHeader } from './ports/access/credentials.ts';
-import type { Users } from './ports/access/users.ts';
-import { CallReport } from './ports/calls/call-report.ts';
-import type { ErrorKind } from './ports/calls/error-kind.ts';
-import { reportRefusedLogin } from './ports/calls/refused-login.ts';
-import { singleCallOf } from './ports/grpc/counters/call.ts';
-import type { ServedCall } from './ports/grpc/listener/served-call.ts';
+import type { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
+import { METHOD_RULES } from '../ports/grpc/listener/method-rules.ts';
+import { grpcErrorOf } from '../raft/transport/grpc-status.ts';
+import { GROUP_METADATA, MEMBER_METADATA } from '../../common/grpc/call-metadata.ts';
+import { SECRET_METADATA } from '../../common/security/secret-file.ts';
+import { credentialsOfHeader } from '../ports/access/credentials.ts';
+import type { Users } from '../ports/access/users.ts';
+import { CallReport } from '../ports/calls/call-report.ts';
+import type { ErrorKind } from '../ports/calls/error-kind.ts';
+import { reportRefusedLogin } from '../ports/calls/refused-login.ts';
+import { singleCallOf } from '../ports/grpc/counters/call.ts';
+import type { ServedCall } from '../ports/grpc/listener/served-call.ts';
 
 /** Registers atomic.v1.AtomicService, braft's example service and the maintenance service. */
 export function addCounterServices(

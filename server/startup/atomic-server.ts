@@ -1,50 +1,50 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
-import { SEND_QUEUE_BYTES } from '../common/model/memory-plan.ts';
-import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
-import { WatchServiceService } from '../proto/gen/atomic/v1/watch.ts';
-import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
-import { AdminRelay } from './admin-relay.ts';
-import { TICK_INTERVAL_MS } from './atomic/forwarding/availability.ts';
-import { grpcErrorOf } from '../common/grpc/failure.ts';
-import { exhausted, notProposed } from '../common/counters/failure.ts';
-import type { ServerOptions } from './config/server-options.ts';
-import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
+import { SEND_QUEUE_BYTES } from '../../common/model/memory-plan.ts';
+import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.ts';
+import { WatchServiceService } from '../../proto/gen/atomic/v1/watch.ts';
+import { CliServiceService } from '../../proto/gen/raft/v1/cli.ts';
+import { AdminRelay } from '../ports/grpc/admin-relay.ts';
+import { TICK_INTERVAL_MS } from '../atomic/forwarding/availability.ts';
+import { grpcErrorOf } from '../../common/grpc/failure.ts';
+import { exhausted, notProposed } from '../../common/counters/failure.ts';
+import type { ServerOptions } from '../config/server-options.ts';
+import { requestFreshStart, quarantineIfRequested } from '../data-dir/fresh-start.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
-import { addReflection } from './ports/grpc/reflection.ts';
+import { addReflection } from '../ports/grpc/reflection.ts';
 import { addCounterServices, groupOfCall, reportRejection } from './counter-services.ts';
-import { ProcessTimer } from './observability/diagnosis/process-timer.ts';
-import { WatchService } from './ports/grpc/watch/watch-service.ts';
-import { HealthPort } from './observability/health-port.ts';
-import { addHealthService, type Health } from './observability/health-service.ts';
-import { openHttpPort } from './ports/http/http-port.ts';
-import type { MonitoringHttpServer } from './ports/http/http-server.ts';
-import { monitoringRoutes } from './ports/http/routes.ts';
-import { createServerMetrics, type ServerMetrics } from './ports/http/metrics.ts';
+import { ProcessTimer } from '../observability/diagnosis/process-timer.ts';
+import { WatchService } from '../ports/grpc/watch/watch-service.ts';
+import { HealthPort } from '../observability/health-port.ts';
+import { addHealthService, type Health } from '../observability/health-service.ts';
+import { openHttpPort } from '../ports/http/http-port.ts';
+import type { MonitoringHttpServer } from '../ports/http/http-server.ts';
+import { monitoringRoutes } from '../ports/http/routes.ts';
+import { createServerMetrics, type ServerMetrics } from '../ports/http/metrics.ts';
 import {
   measurements,
   monitoringService,
   monitoringSource,
   notReady,
   failureOf,
-} from './observability/monitoring.ts';
-import { ResourceProblems } from './observability/resource-problems.ts';
-import type { LogOutput } from '../common/process/log-output.ts';
-import { RaftError, systemClock, type Incarnation, type Logger } from './raft/index.ts';
-import { cliService } from './raft/admin/cli-service.ts';
-import { GrpcPort } from './ports/grpc/listener/grpc-port.ts';
-import { NetworkTransport } from './raft/transport/peer/network-transport.ts';
-import { RAFT_SERVICE, raftService } from './raft/transport/raft-service.ts';
-import { openSecret } from './config/secrets.ts';
-import { ServerUsers } from './config/users.ts';
+} from '../observability/monitoring.ts';
+import { ResourceProblems } from '../observability/resource-problems.ts';
+import type { LogOutput } from '../../common/process/log-output.ts';
+import { RaftError, systemClock, type Incarnation, type Logger } from '../raft/index.ts';
+import { cliService } from '../raft/admin/cli-service.ts';
+import { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
+import { NetworkTransport } from '../raft/transport/peer/network-transport.ts';
+import { RAFT_SERVICE, raftService } from '../raft/transport/raft-service.ts';
+import { openSecret } from '../config/secrets.ts';
+import { ServerUsers } from '../config/users.ts';
 import { openRespPort } from './resp-server.ts';
-import type { RespPort } from './ports/resp/resp-port.ts';
-import { newRespStats } from './ports/resp/stats.ts';
-import { CallerMemory } from './ports/resources/caller-memory.ts';
-import { InputClock } from './ports/resources/input-clock.ts';
-import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
-import { dialingTls } from './config/credentials.ts';
-import { serverTls, type OpenTls } from './config/tls.ts';
+import type { RespPort } from '../ports/resp/resp-port.ts';
+import { newRespStats } from '../ports/resp/stats.ts';
+import { CallerMemory } from '../ports/resources/caller-memory.ts';
+import { InputClock } from '../ports/resources/input-clock.ts';
+import { METHOD_RULES } from '../ports/grpc/listener/method-rules.ts';
+import { dialingTls } from '../config/credentials.ts';
+import { serverTls, type OpenTls } from '../config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
 const USERS_INTERVAL_MS = 250;

@@ -4,21 +4,19 @@ import type {
   V1CustomResourceSubresources,
   V1ValidationRule,
 } from '@kubernetes/client-node';
-import { ATOMIC_BACKUP, backupSpecSchema, backupStatusSchema } from './atomic-backup.ts';
-import {
-  ATOMIC_CLUSTER,
-  atomicClusterSpecSchema,
-  atomicClusterStatusSchema,
-} from './atomic-cluster.ts';
+import { ATOMIC_BACKUP, backupSpecSchema, backupStatusSchema } from '../atomic-backup.ts';
+import { ATOMIC_CLUSTER } from '../atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../cluster/cluster-spec.ts';
+import { atomicClusterStatusSchema } from '../cluster/cluster-status.ts';
 import {
   ATOMIC_CLUSTER_RECOVERY,
   FINAL_RAISES_RULE,
   recoverySpecSchema,
   recoveryStatusSchema,
-} from './atomic-cluster-recovery.ts';
-import type { ResourceType, Json, Resource } from '../controller/kubernetes-object.ts';
+} from '../atomic-cluster-recovery.ts';
+import type { ResourceType, Json, Resource } from '../../controller/kubernetes-object.ts';
 import { REVISION_TITLE } from './custom-resources.ts';
-import { withKubernetesTypes } from './pod-template/kubernetes-types.ts';
+import { withKubernetesTypes } from '../pod-template/kubernetes-types.ts';
 import { SCHEMA } from './schema-revision.ts';
 import { strictSchema, structuralSchema, type StructuralSchema } from './structural-schema.ts';
 

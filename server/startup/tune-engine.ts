@@ -2,7 +2,7 @@ import { PerformanceObserver } from 'node:perf_hooks';
 import process from 'node:process';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { memoryPlan } from '../common/model/memory-plan.ts';
+import { memoryPlan } from '../../common/model/memory-plan.ts';
 
 const FLAGS = [
   // Number of calls after which V8 optimizes a function (the defaults are 400, 500 and 3000). With

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { durationSchema } from './duration.ts';
-import { rule } from './validation-rule.ts';
-import { optionalName } from './common-fields.ts';
+import { durationSchema } from '../fields/duration.ts';
+import { rule } from '../fields/validation-rule.ts';
+import { optionalName } from '../fields/common-fields.ts';
 
 /** The defaults of the lifetimes: 90 days and ten years. */
 export const CERTIFICATE_LIFETIME = '2160h';

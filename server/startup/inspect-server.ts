@@ -1,32 +1,32 @@
-import { MaintenanceServiceService } from '../proto/gen/atomic/v1/atomic.ts';
-import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
-import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
+import { MaintenanceServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
+import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.ts';
+import { AtomicServiceService as BraftServiceService } from '../../proto/gen/example/atomic.ts';
 import {
   CliServiceService,
   type GetReplicaRequest,
   type JoinFreshRequest,
-} from '../proto/gen/raft/v1/cli.ts';
-import { grpcErrorOf as counterErrorOf } from '../common/grpc/failure.ts';
-import { notProposed } from '../common/counters/failure.ts';
-import { ATOMIC_SERVICE } from './ports/grpc/counters/definition.ts';
-import type { ServerOptions } from './config/server-options.ts';
-import { requestFreshStart } from './data-dir/fresh-start.ts';
-import { HealthPort } from './observability/health-port.ts';
-import { addHealthService } from './observability/health-service.ts';
-import { openHttpPort } from './ports/http/http-port.ts';
-import { plain, type HttpRoutes, type MonitoringHttpServer } from './ports/http/http-server.ts';
-import { inspectDirectory, type InspectedDirectory } from './data-dir/inspect-disk.ts';
-import { Incarnation, RaftError, systemClock, type Logger } from './raft/index.ts';
-import { checkMayLeave, guardedBy } from './raft/admin/cli-service.ts';
-import { GrpcPort } from './ports/grpc/listener/grpc-port.ts';
-import { REPLACE_MEMBER } from './raft/storage/storage-error.ts';
-import { grpcErrorOf } from './raft/transport/grpc-status.ts';
-import { rejectingService } from './ports/grpc/listener/rejecting-service.ts';
-import { RAFT_SERVICE } from './raft/transport/raft-service.ts';
-import { openSecret } from './config/secrets.ts';
-import { CallerMemory } from './ports/resources/caller-memory.ts';
-import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
-import { serverTls, type OpenTls } from './config/tls.ts';
+} from '../../proto/gen/raft/v1/cli.ts';
+import { grpcErrorOf as counterErrorOf } from '../../common/grpc/failure.ts';
+import { notProposed } from '../../common/counters/failure.ts';
+import { ATOMIC_SERVICE } from '../ports/grpc/counters/definition.ts';
+import type { ServerOptions } from '../config/server-options.ts';
+import { requestFreshStart } from '../data-dir/fresh-start.ts';
+import { HealthPort } from '../observability/health-port.ts';
+import { addHealthService } from '../observability/health-service.ts';
+import { openHttpPort } from '../ports/http/http-port.ts';
+import { plain, type HttpRoutes, type MonitoringHttpServer } from '../ports/http/http-server.ts';
+import { inspectDirectory, type InspectedDirectory } from '../data-dir/inspect-disk.ts';
+import { Incarnation, RaftError, systemClock, type Logger } from '../raft/index.ts';
+import { checkMayLeave, guardedBy } from '../raft/admin/cli-service.ts';
+import { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
+import { REPLACE_MEMBER } from '../raft/storage/storage-error.ts';
+import { grpcErrorOf } from '../raft/transport/grpc-status.ts';
+import { rejectingService } from '../ports/grpc/listener/rejecting-service.ts';
+import { RAFT_SERVICE } from '../raft/transport/raft-service.ts';
+import { openSecret } from '../config/secrets.ts';
+import { CallerMemory } from '../ports/resources/caller-memory.ts';
+import { METHOD_RULES } from '../ports/grpc/listener/method-rules.ts';
+import { serverTls, type OpenTls } from '../config/tls.ts';
 
 /**
  * Runs in place of a server that cannot start from its disk. It is live but never ready, and serves

@@ -1,35 +1,35 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { NEWEST_FORMAT } from '../common/counters/format.ts';
-import { OLDEST_PEER_RELEASE } from '../common/model/oldest-release.ts';
-import { BackupStaging } from './data-dir/backup-staging.ts';
-import { ActivityLog } from './observability/activity-log.ts';
-import { APPLY_TURN_MS } from './atomic/apply-turns.ts';
-import { ClockSkews } from './atomic/clock-skews.ts';
-import { Availability } from './atomic/forwarding/availability.ts';
-import { LeadershipTransfer } from './atomic/forwarding/leadership-transfer.ts';
-import type { Ping } from './atomic/forwarding/leader-probe.ts';
-import { ForwardingRouter } from './atomic/forwarding/router.ts';
-import { connectToLeader } from './ports/grpc/counters/leader-connection.ts';
-import type { Proposal } from './atomic/proposal.ts';
-import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
-import type { KeyspaceLimits, MemberSettings } from './atomic/state/settings.ts';
-import { AtomicServiceCore } from './atomic/service/service-core.ts';
-import { SnapshotFormatError } from './atomic/snapshot/format.ts';
-import { AtomicStateMachine } from './atomic/state-machine.ts';
-import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
-import { CallProblems } from './observability/diagnosis/call-problems.ts';
-import { SURVEY_TIMEOUT_MS } from './observability/diagnosis/leader-survey.ts';
-import { timedFileSystem } from './observability/disk-timing.ts';
-import type { ServerGroup, ServerOptions } from './config/server-options.ts';
-import { MaintenanceClient } from './ports/grpc/counters/maintenance-client.ts';
-import { OriginMetadata } from './ports/grpc/counters/origin.ts';
-import { SelfCheck } from './atomic/self-check.ts';
-import type { Recorder } from './ports/http/recorded-metrics.ts';
-import { ScriptCaches } from './ports/resp/commands/script-cache.ts';
-import { StepEvaluator } from './ports/resp/procedures/evaluator.ts';
-import { LuaPreload } from './ports/resp/procedures/lua-preload.ts';
+import { NEWEST_FORMAT } from '../../common/counters/format.ts';
+import { OLDEST_PEER_RELEASE } from '../../common/model/oldest-release.ts';
+import { BackupStaging } from '../data-dir/backup-staging.ts';
+import { ActivityLog } from '../observability/activity-log.ts';
+import { APPLY_TURN_MS } from '../atomic/apply-turns.ts';
+import { ClockSkews } from '../atomic/clock-skews.ts';
+import { Availability } from '../atomic/forwarding/availability.ts';
+import { LeadershipTransfer } from '../atomic/forwarding/leadership-transfer.ts';
+import type { Ping } from '../atomic/forwarding/leader-probe.ts';
+import { ForwardingRouter } from '../atomic/forwarding/router.ts';
+import { connectToLeader } from '../ports/grpc/counters/leader-connection.ts';
+import type { Proposal } from '../atomic/proposal.ts';
+import { desiredSettings, memoryLimitBytes } from '../atomic/service/desired-settings.ts';
+import type { KeyspaceLimits, MemberSettings } from '../atomic/state/settings.ts';
+import { AtomicServiceCore } from '../atomic/service/service-core.ts';
+import { SnapshotFormatError } from '../atomic/snapshot/format.ts';
+import { AtomicStateMachine } from '../atomic/state-machine.ts';
+import { CliServiceService } from '../../proto/gen/raft/v1/cli.ts';
+import { CallProblems } from '../observability/diagnosis/call-problems.ts';
+import { SURVEY_TIMEOUT_MS } from '../observability/diagnosis/leader-survey.ts';
+import { timedFileSystem } from '../observability/disk-timing.ts';
+import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
+import { MaintenanceClient } from '../ports/grpc/counters/maintenance-client.ts';
+import { OriginMetadata } from '../ports/grpc/counters/origin.ts';
+import { SelfCheck } from '../atomic/self-check.ts';
+import type { Recorder } from '../ports/http/recorded-metrics.ts';
+import { ScriptCaches } from '../ports/resp/commands/script-cache.ts';
+import { StepEvaluator } from '../ports/resp/procedures/evaluator.ts';
+import { LuaPreload } from '../ports/resp/procedures/lua-preload.ts';
 import {
   Node,
   Problems,
@@ -37,20 +37,20 @@ import {
   type Clock,
   type Logger,
   type SnapshotReader,
-} from './raft/index.ts';
-import { lockDirectory } from './raft/storage/fs/directory-lock.ts';
-import { openStorage } from './raft/storage/open-storage.ts';
-import { corruptFile } from './raft/storage/storage-error.ts';
-import { CorruptionMarker } from './data-dir/corruption-marker.ts';
-import { restoreIfRequested } from './data-dir/restore.ts';
-import { fetchSnapshot } from './raft/transport/snapshot/copier.ts';
-import { throttled } from './raft/transport/snapshot/throttle.ts';
-import type { NetworkTransport } from './raft/transport/peer/network-transport.ts';
-import type { MemberChannels } from './raft/transport/member-channels.ts';
-import { PreparationFile } from './data-dir/preparation-file.ts';
+} from '../raft/index.ts';
+import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
+import { openStorage } from '../raft/storage/open-storage.ts';
+import { corruptFile } from '../raft/storage/storage-error.ts';
+import { CorruptionMarker } from '../data-dir/corruption-marker.ts';
+import { restoreIfRequested } from '../data-dir/restore.ts';
+import { fetchSnapshot } from '../raft/transport/snapshot/copier.ts';
+import { throttled } from '../raft/transport/snapshot/throttle.ts';
+import type { NetworkTransport } from '../raft/transport/peer/network-transport.ts';
+import type { MemberChannels } from '../raft/transport/member-channels.ts';
+import { PreparationFile } from '../data-dir/preparation-file.ts';
 import { collectGarbage } from './tune-engine.ts';
-import { Calls } from './ports/calls/calls.ts';
-import { asMember } from '../common/grpc/unary-call.ts';
+import { Calls } from '../ports/calls/calls.ts';
+import { asMember } from '../../common/grpc/unary-call.ts';
 
 const MILLISECONDS = 1_000;
 const MIB = 1_048_576;

@@ -1,15 +1,15 @@
-import type { ServerOptions } from './config/server-options.ts';
+import type { ServerOptions } from '../config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
-import type { Users } from './ports/access/users.ts';
-import { DescriptorBudget } from './ports/resources/descriptors.ts';
-import type { CallerMemory } from './ports/resources/caller-memory.ts';
-import { DEFAULT_GRPC_PORT_LIMITS } from './ports/grpc/listener/port-limits.ts';
-import type { ServerTls } from './ports/tls/tls-acceptor.ts';
-import { systemClock, type Logger } from './raft/index.ts';
-import type { ServerFacts } from './ports/resp/commands/command.ts';
-import { RespPort, type RespPortOptions } from './ports/resp/resp-port.ts';
-import type { RespStats } from './ports/resp/stats.ts';
-import { LogLimiter } from '../common/logging/log-limiter.ts';
+import type { Users } from '../ports/access/users.ts';
+import { DescriptorBudget } from '../ports/resources/descriptors.ts';
+import type { CallerMemory } from '../ports/resources/caller-memory.ts';
+import { DEFAULT_GRPC_PORT_LIMITS } from '../ports/grpc/listener/port-limits.ts';
+import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
+import { systemClock, type Logger } from '../raft/index.ts';
+import type { ServerFacts } from '../ports/resp/commands/command.ts';
+import { RespPort, type RespPortOptions } from '../ports/resp/resp-port.ts';
+import type { RespStats } from '../ports/resp/stats.ts';
+import { LogLimiter } from '../../common/logging/log-limiter.ts';
 
 /** Clients and tools try these commands and work without them. The alert ignores them too. */
 const PROBES: ReadonlySet<string> = new Set(

@@ -1,4 +1,4 @@
-import type { AtomicClusterStatus } from './atomic-cluster.ts';
+import type { AtomicClusterStatus } from '../cluster/cluster-status.ts';
 import type { ConditionType } from './condition-reasons.ts';
 
 type Condition = NonNullable<AtomicClusterStatus['conditions']>[number];

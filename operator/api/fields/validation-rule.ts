@@ -1,5 +1,5 @@
 import type { V1ValidationRule } from '@kubernetes/client-node';
-import type { Json } from '../controller/kubernetes-object.ts';
+import type { Json } from '../../controller/kubernetes-object.ts';
 
 /** Returns a CEL validation rule for the API server. */
 export function rule(
