@@ -38,9 +38,7 @@ const canI = async (verb: string, what: string, namespace: string): Promise<stri
 
 /** Runs the step of the guide's uninstallation that contains `text`. */
 function uninstallStep(text: string, namespace = NAMESPACE): Promise<string> {
-  return runCommands(
-    codeBlock('docs/start/kubernetes.md', text).replaceAll('NAMESPACE', namespace),
-  );
+  return runCommands(codeBlock(text).replaceAll('NAMESPACE', namespace));
 }
 
 /** Helm does not adopt objects that the release did not install. */
@@ -115,7 +113,7 @@ describe('Helm', () => {
         expect(await runNotes(RELEASE, SYSTEM)).toMatch(
           /Phase:\s+Succeeded[^]*\n1\n.*counters scaled$/,
         );
-        await uninstallStep('kubectl delete ac', 'default');
+        await uninstallStep('kubectl delete ac counters', 'default');
       } finally {
         await kubectl('delete', '-n', 'default', 'ac/counters', '--ignore-not-found');
         const claims = ['pvc', '--selector=atomicraft.dev/cluster=counters'];
@@ -252,7 +250,7 @@ describe('Helm', () => {
   it(
     "leaves nothing behind after the guide's other steps",
     async () => {
-      await uninstallStep('kubectl delete pvc');
+      await uninstallStep('kubectl delete pvc -n NAMESPACE');
       await uninstallStep('kubectl delete crd');
       await cluster.eventually("the guide's check finds nothing", async () => {
         return !(await uninstallStep('kubectl get all')).includes(NAMESPACE);

@@ -181,9 +181,7 @@ describe('a recovery', () => {
 
 it("the reference's command deletes the recoveries of only one cluster, even without labels", async () => {
   for (const clusterName of ['shop', 'shop', 'shop-b']) await withSpec({ clusterName });
-  const [command = ''] = codeBlock('docs/reference/backup-and-recovery.md', 'delete acr').split(
-    '\n',
-  );
+  const [command = ''] = codeBlock('delete acr').split('\n');
   const script = `kubectl() { command '${await findKubectl()}' "$@"; }\n${command.replace('NAME', 'shop')}`;
   await run('bash', ['-ec', script], { env: server.environment });
   const { items } = await api.list<Recovery>(ATOMIC_CLUSTER_RECOVERY, { namespace: NAMESPACE });

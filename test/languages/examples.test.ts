@@ -160,7 +160,7 @@ describe("the README's sample", () => {
 describe('the Python code in the guides', () => {
   requires('python3')("counts and holds a lock as in the package's README", async () => {
     const [interpreter] = (await pythonPrograms()).example;
-    const code = codeBlock('client/python/README.md', 'from atomicraft import');
+    const code = codeBlock('from atomicraft import', 'client/python/README.md');
     const output = await outputOf([
       interpreter,
       '-c',
@@ -170,7 +170,7 @@ describe('the Python code in the guides', () => {
   });
 
   requires('python3')('counts with redis-py', async () => {
-    const code = codeBlock('docs/guides/redis.md', 'from redis import Redis');
+    const code = codeBlock('from redis import Redis');
     // The examples count page views in database 0.
     const onTestPort = code.replace(':6379', `:${cluster.server(0).respPort}/1`);
     expect(await outputOf([await djangoInterpreter(), '-c', onTestPort])).toBe('1\n');

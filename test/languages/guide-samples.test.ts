@@ -7,14 +7,8 @@ import { requires } from '../support/requires.ts';
 import { Stage } from './clients/stage.ts';
 import { GO, outputOf, pythonClientInterpreter, type Command } from './programs.ts';
 
-/** Each guide, and the name of its function. */
-const SAMPLES = [
-  ['docs/guides/counters.md', 'charge'],
-  ['docs/guides/count-once.md', 'credit'],
-  ['docs/guides/rates.md', 'secondsToWait'],
-  ['docs/guides/reservations.md', 'relay'],
-  ['docs/guides/locks.md', 'runReport'],
-] as const;
+/** The functions that open the guides. */
+const SAMPLES = ['charge', 'credit', 'secondsToWait', 'relay', 'runReport'];
 
 const OUTPUT = `true 400
 false 400
@@ -27,7 +21,7 @@ holding true
 `;
 
 function samplesOf(declaration: (name: string) => string): string {
-  return SAMPLES.map(([page, name]) => codeBlock(page, `${declaration(name)}(`)).join('\n');
+  return SAMPLES.map((name) => codeBlock(`${declaration(name)}(`)).join('\n');
 }
 
 const JAVASCRIPT = `import { connect } from ${JSON.stringify(resolve('client/index.ts'))};

@@ -190,7 +190,7 @@ describe('one container', () => {
   afterEach(removeContainersAndVolumes);
 
   it.each(['README.md', GUIDE])('follows %s, and keeps its data for the next', async (page) => {
-    expect(await follow(codeBlock(page, 'docker run'))).toMatch(/\n1$/);
+    expect(await follow(codeBlock('docker run', page))).toMatch(/\n1$/);
     expect(await shell(`${ADD} --url atomicraft://127.0.0.1:8300`)).toBe('2');
     expect(await incrOverRedis(6379)).toBe(':3');
     expect(await httpStatus(8400, '/')).toBe('200');
@@ -309,7 +309,7 @@ describe(TESTING, () => {
     using project = temporaryFolder();
     const packages = ['testcontainers@12.2.2', 'ioredis@6.2.0'];
     await run('npm', ['install', `--prefix=${project.path}`, '--ignore-scripts', ...packages]);
-    const example = codeBlock(TESTING, 'GenericContainer').replace("'atomicraft'", `'${IMAGE}'`);
+    const example = codeBlock('GenericContainer').replace("'atomicraft'", `'${IMAGE}'`);
     writeFileSync(join(project.path, 'views.test.mjs'), example);
     // Ryuk, which removes forgotten containers, is an image from a registry.
     const output = await shell(`cd ${project.path}
@@ -319,7 +319,7 @@ describe(TESTING, () => {
 
   it('serves a job as a CI service, which has no command', async () => {
     type Service = { env: Record<string, string>; ports: string[]; options: string };
-    const job = parse(codeBlock(TESTING, 'services:')) as { services: { counters: Service } };
+    const job = parse(codeBlock('services:')) as { services: { counters: Service } };
     const { env, ports, options } = job.services.counters;
     const variables = Object.entries(env).map(([name, value]) => `-e ${name}=${value}`);
     const flags = [...variables, ...ports.map((port) => `-p ${port}`), options];
@@ -345,7 +345,7 @@ describe('deploy/compose.yaml', () => {
   }
 
   it('creates a group, with its ports on 127.0.0.1 only', async () => {
-    expect(await follow(codeBlock(GUIDE, 'compose up'))).toMatch(/^1\n[^]*Healthy/m);
+    expect(await follow(codeBlock('compose up'))).toMatch(/^1\n[^]*Healthy/m);
     await untilPrinted(container('bootstrap'), 'created the group');
     const ports = await shell(`docker compose ps -q | xargs -n 1 docker port`);
     expect(new Set(ports.match(/(?<=-> ).*(?=:)/g))).toEqual(new Set(['127.0.0.1']));
@@ -369,9 +369,9 @@ describe('deploy/compose.yaml', () => {
     await shell(`docker compose rm --force atomic-0; docker volume rm ${NAME}_data-0
       docker compose up -d atomic-0`);
     await untilPrinted(container('atomic-0'), '"serving"');
-    const status = await follow(`${codeBlock(GUIDE, 'atomic-2 atomic status').trim()} || true`);
+    const status = await follow(`${codeBlock('atomic-2 atomic status').trim()} || true`);
     expect(status.match(/^atomic-\d(?=.*remove_peer and then add_peer)/gm)).toEqual(['atomic-0']);
-    await follow(codeBlock(GUIDE, 'remove_peer'));
+    await follow(codeBlock('remove_peer --peer=atomic-0'));
     await untilAllHealthy();
     expect(await add('atomic-0')).toBe('6');
   });
@@ -382,7 +382,7 @@ describe('deploy/compose.yaml', () => {
     expect(await shell(`docker wait ${container('bootstrap')}`)).not.toBe('0');
     expect(await add('atomic-1')).toBe('7');
     expect(await readiness(0)).toBe('503');
-    await follow(codeBlock(GUIDE, 'remove_peer'));
+    await follow(codeBlock('remove_peer --peer=atomic-0'));
     await untilAllHealthy();
     expect(await add('atomic-0')).toBe('8');
   });
@@ -393,7 +393,7 @@ describe('deploy/compose.yaml', () => {
     await downAndUpWithout(0, 1);
     await untilPrinted(container('bootstrap'), 'the majority is lost');
     expect(await Promise.all(MEMBERS.map(readiness))).toEqual(['503', '503', '503']);
-    await follow(codeBlock(GUIDE, 'reset_peers'));
+    await follow(codeBlock('reset_peers --peer=atomic-2'));
     await untilAllHealthy();
     expect(await add('atomic-0')).toBe('9');
   });

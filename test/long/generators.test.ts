@@ -69,7 +69,7 @@ const PLACEMENT = { affinity: filled(affinity), tolerations: filled(tolerations)
 const MANIFESTS = [
   cluster({ replicas: 3 }),
   cluster({ pod: PLACEMENT, podTemplate: filled(podTemplate) }),
-  cluster((parse(codeBlock('docs/guides/pods.md', 'name: agent')) as Manifest).spec),
+  cluster((parse(codeBlock('name: agent')) as Manifest).spec),
   ...manifestsIn(fixturesOf(LATEST_RELEASE.version).objects),
   ...readdirSync('deploy/examples').flatMap((name) => manifestsIn(join('deploy/examples', name))),
 ].map(({ apiVersion, kind, spec }, at) => ({

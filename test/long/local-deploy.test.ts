@@ -70,10 +70,12 @@ it("counts and scales with the README's commands, despite the state that a reboo
   // If a reused process ID were taken for a daemon, this test would be killed.
   writeFileSync(join(RUN_FOLDER, 'pids/etcd'), String(process.pid));
 
-  const guide = codeBlock('docs/start/kubernetes.md', DEPLOY);
+  const guide = codeBlock(DEPLOY);
   const defineKubectl = /^kubectl\(\).*/m.exec(guide)?.[0] ?? 'false';
   await shell(DEPLOY, userEnv);
-  for (const { command, output } of ['$ kubectl wait', '$ kubectl scale'].flatMap(readmeSteps)) {
+  for (const { command, output } of ['exec counters-0 -- atomic add', '$ kubectl scale'].flatMap(
+    readmeSteps,
+  )) {
     expect(await shell(`${defineKubectl}\n${command}`, userEnv)).toMatch(output);
   }
   expect(await voters()).toBe(3);

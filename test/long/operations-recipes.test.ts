@@ -12,8 +12,6 @@ import { programFile } from '../support/processes/programs.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
 import { requires } from '../support/requires.ts';
 
-const BACKUP_GUIDE = 'docs/guides/server-backup.md';
-const RUNBOOK = 'docs/runbooks/replace-member.md';
 const CUSTOMER = 'ada@example.com';
 const KEYSPACES = ['shop', 'billing'];
 
@@ -48,7 +46,7 @@ it('gets one key back from an earlier backup, and keeps the later writes to othe
   await backUp();
 
   const step = (text: string): string =>
-    codeBlock(BACKUP_GUIDE, text)
+    codeBlock(text)
       .replace('s3://bucket/prod', 'backups')
       .replace('2026-03-14T10:00:00Z', beforeMistake)
       .replaceAll('8500', String(cluster.ports.at(10)))
@@ -61,9 +59,11 @@ it('gets one key back from an earlier backup, and keeps the later writes to othe
   const command = `cd ${cluster.folder}; ${serve.replace('atomic-server', server)}`;
   running.use(await openTerminal({ command, output: /leader/i }, {}));
 
-  expect(await withoutVariables(`${step('describe stock')} --keyspace=shop`)).toMatch(/\b42\b/);
+  expect(await withoutVariables(`${step('describe stock --conf')} --keyspace=shop`)).toMatch(
+    /\b42\b/,
+  );
   expect(await inShop('get stock')).toBe('0\n');
-  await shell(step('set stock').replace('# with the same --keyspace', '--keyspace=shop'));
+  await shell(step('set stock 42 --conf').replace('# with the same --keyspace', '--keyspace=shop'));
   expect([await inShop('get stock'), await inShop('get visits')]).toEqual(['42\n', '7\n']);
 });
 
@@ -106,9 +106,9 @@ requires('valkey')('erases a customer from every volume, and keeps the others', 
   const found = () => cluster.servers.map(({ dataPath }) => search(dataPath) !== '');
   expect(found()).toEqual([true, true, true]);
 
-  const deleteKeys = codeBlock(RUNBOOK, '--scan') + codeBlock(RUNBOOK, '<keys.txt');
+  const deleteKeys = codeBlock('--scan') + codeBlock('<keys.txt');
   for (const url of urls) await shell(`REDIS_URL=${url}\n${deleteKeys}`);
-  const [takeSnapshots = '', grep = ''] = codeBlock(RUNBOOK, 'for peer in').split(/^(?=grep)/m);
+  const [takeSnapshots = '', grep = ''] = codeBlock('for peer in').split(/^(?=grep)/m);
   const searchSnapshot = ({ dataPath }: ServerProcess): Promise<string> =>
     shell(
       `CUSTOMER=${CUSTOMER}; ${grep.trimEnd().replace('/var/lib/atomic', dataPath)} || [ $? = 1 ]`,
@@ -126,9 +126,9 @@ requires('valkey')('erases a customer from every volume, and keeps the others', 
 
   for (const server of cluster.servers) {
     const follow = (text: string) =>
-      shell(codeBlock(RUNBOOK, text).replace('10.0.0.3:8100', `127.0.0.1:${server.port}`));
-    await follow('get_leader');
-    await follow('remove_peer');
+      shell(codeBlock(text).replace('10.0.0.3:8100', `127.0.0.1:${server.port}`));
+    await shell('atomic admin get_leader --conf=$CONF');
+    await follow('remove_peer --conf=$CONF --peer=10.0.0.3');
     await cluster.kill(server, 'SIGTERM');
     rmSync(server.dataPath, { recursive: true });
     cluster.restart(server);
@@ -136,7 +136,7 @@ requires('valkey')('erases a customer from every volume, and keeps the others', 
       'it listens',
       async () => (await cluster.probe(server, '/healthz'))?.ok === true,
     );
-    await follow('add_peer');
+    await follow('add_peer --conf=$CONF --peer=10.0.0.3');
     await cluster.serving(server);
   }
   await shell('atomic admin backup --conf=$CONF --to=backup');

@@ -2,7 +2,7 @@
 // the commands of the published documents. No pods run here, and nothing is signed.
 import { expect, it } from '@jest/globals';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { parse } from 'yaml';
 import { packageVersion } from '../../common/process/version.ts';
 import { temporaryFolder } from '../../scripts/deploy/temporary-folder.ts';
@@ -49,10 +49,7 @@ it('installs the operator and a cluster from the registry to which the workflow 
 
   // Helm does not adopt the CRDs with which this API server starts.
   await shell('kubectl delete crd --all');
-  const commands = codeBlock(
-    relative('.', join(cwd, 'docs/start/kubernetes.md')),
-    `oci://${REGISTRY}`,
-  );
+  const commands = codeBlock(`oci://${REGISTRY}`, join(cwd, 'docs/start/kubernetes.md'));
   const [operator = '', cluster = ''] = commands
     .replaceAll(REGISTRY, env.REGISTRY)
     .replaceAll(' --wait', '')

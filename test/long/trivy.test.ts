@@ -19,7 +19,7 @@ type Result = { readonly Target: string; readonly Misconfigurations?: readonly F
 async function scan(): Promise<readonly Result[]> {
   const cache = mkdtempSync(join(tmpdir(), 'trivy-'));
   try {
-    const report = await shell(codeBlock(GUIDE, 'trivy config'), {
+    const report = await shell(codeBlock('trivy config'), {
       TRIVY_CACHE_DIR: cache,
       TRIVY_DISABLE_TELEMETRY: 'true',
       TRIVY_FORMAT: 'json',

@@ -2,12 +2,12 @@
 // and uses them as documented.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import assert from 'node:assert/strict';
-import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageVersion } from '../../common/process/version.ts';
 import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
-import { codeBlock } from '../support/documents/readme-commands.ts';
+import { codeBlock, PAGES } from '../support/documents/readme-commands.ts';
 import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
 import { reflect } from '../support/network/reflection.ts';
 import { chainOf } from '../support/network/certificate-chains.ts';
@@ -21,10 +21,9 @@ const CLIENT_BYTES_MAX = 20_000_000;
 const RAFT_BYTES_MAX = 25_000_000;
 const ports = leasePorts();
 const PROGRAMS = ['atomic-server', 'atomic', 'atomic-operator', 'kubectl-atomic'];
-const DOCUMENTS = ['README.md', 'client/README.md', ...globSync('docs/guides/*.md')];
 /** Other tests check the packages' declarations. */
 const ONLY_OWN_CODE = '--skipLibCheck';
-const SNIPPETS = DOCUMENTS.flatMap(snippetsOf);
+const SNIPPETS = PAGES.flatMap(snippetsOf);
 
 const root = new Project();
 const client = new Project();
@@ -363,12 +362,12 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       const client = connect({ servers: process.argv[2], timeoutMs: 60_000 });
 
       const tooManyRequests = () => 429;
-      async function call() { ${codeBlock('docs/concepts/choosing.md', 'const month')} return 200; }
+      async function call() { ${codeBlock('// such as 2027-01, in UTC')} return 200; }
       await client.exchange('quota:2027-01:acme', 9_999);
       console.log(await call(), await call());
 
       const writeReport = () => console.log('reported');
-      async function job() { ${codeBlock('docs/guides/locks.md', 'const doneKey')} }
+      async function job() { ${codeBlock('const doneKey')} }
       await Promise.all(Array.from({ length: 5 }, job));
       await client.close();`,
     );

@@ -17,7 +17,7 @@ export async function followRaftReadme(project: Project, node: string): Promise<
   using ports = leasePorts();
   await using members = new AsyncDisposableStack();
   const block = (text: string): string =>
-    codeBlock('server/library/README.md', text).replaceAll(
+    codeBlock(text, 'server/library/README.md').replaceAll(
       /:71(\d\d)\b/g,
       (_, offset) => `:${ports.at(Number(offset))}`,
     );

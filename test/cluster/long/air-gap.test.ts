@@ -86,7 +86,7 @@ step(
   async () => {
     const { repository, tag = '' } = imageName(PRODUCT_IMAGE);
     // Helm does not adopt the CRDs that other tests have applied.
-    const commands = codeBlock('docs/start/kubernetes.md', 'docker-registry').replace(
+    const commands = codeBlock('docker-registry').replace(
       'mirror.example.com/atomicraft',
       `${repository},image.tag=${tag},crds.enabled=false`,
     );

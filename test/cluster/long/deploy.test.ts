@@ -104,7 +104,7 @@ onTestCluster('installs, scales and recovers as the README shows', async () => {
   }\n`;
   const install = readmeBlock('helm install').replace(/registry\.example\.com/, REGISTRY_HOST);
   await asUser(docker + readmeBlock('docker build') + install + readmeBlock('kind: AtomicCluster'));
-  await followReadme('$ kubectl wait');
+  await followReadme('exec counters-0 -- atomic add');
   await followReadme('$ kubectl scale');
   await asUser(readmeBlock('kubectl delete'));
   await followReadme('$ kubectl atomic recover');
@@ -168,7 +168,7 @@ onTestCluster(
   "removes that operator with the guide's command, and keeps the clusters",
   async () => {
     await asUser('kubectl apply -f deploy/examples/minimal.yaml');
-    const command = codeBlock('docs/start/kubernetes.md', 'delete -f operator.yaml');
+    const command = codeBlock('delete -f operator.yaml');
     await asUser(command.replace('operator.yaml', join(folder, 'operator.yaml')));
     await expect(operatorImage()).rejects.toThrow('not found');
     expect(await kubectl('delete', 'ac/counters', '--cascade=foreground')).toContain('deleted');

@@ -17,7 +17,6 @@ import { runCommands } from '../support/helm.ts';
 import { kubectl, kubectlError } from '../support/kubectl.ts';
 import { stepsOf } from '../support/steps.ts';
 
-const GUIDE = 'docs/guides/pods.md';
 const NAMESPACE = 'drain';
 const NODES = ['n1', 'n2', 'n3'];
 const CAPACITY = 'karpenter.sh/capacity-type';
@@ -30,7 +29,7 @@ const optOut = specWith('karpenter.sh/do-not-disrupt');
 let drained = '';
 
 function specWith(text: string) {
-  return (parse(codeBlock(GUIDE, text)) as { readonly spec: { readonly pod: object } }).spec;
+  return (parse(codeBlock(text)) as { readonly spec: { readonly pod: object } }).spec;
 }
 
 async function pods(selector: string): Promise<V1PodList['items']> {
@@ -59,7 +58,7 @@ step('a backup whose node is drained completes in another pod', async () => {
     await cluster.eventually('the backup runs', () => Promise.resolve(hold.isReached()));
     const [pod] = await pods('batch.kubernetes.io/job-name');
     drained = pod?.spec?.nodeName ?? '';
-    await runCommands(codeBlock(GUIDE, 'kubectl drain').replace('NODE', drained));
+    await runCommands(codeBlock('kubectl drain').replace('NODE', drained));
   } finally {
     hold.release();
   }

@@ -36,25 +36,20 @@ afterAll(() => rmSync(bin, { recursive: true }));
 setUpBackupTests();
 
 /** Runs the block of a guide that contains `text`, after the shell commands in `prelude`. */
-function runBlock(
-  page: string,
-  text: string,
-  prelude = '',
-  adapt = (block: string) => block,
-): Promise<string> {
+function runBlock(text: string, prelude = '', adapt = (block: string) => block): Promise<string> {
   const path = `export PATH=${dirname(program('kubectl'))}:${bin}:$PATH`;
-  const block = adapt(codeBlock(page, text));
+  const block = adapt(codeBlock(text));
   return runInCluster(['bash', '-ec', [path, prelude, block].join('\n')]);
 }
 
 function replaceMember(member: string, prelude: string): Promise<string> {
-  return runBlock('docs/guides/pods.md', '$MEMBER', prelude, (block) =>
+  return runBlock('$MEMBER', prelude, (block) =>
     block.replace('MEMBER=counters-0', `MEMBER=${member}`),
   );
 }
 
-function specIn(page: string, text: string): object {
-  return (parse(codeBlock(page, text)) as { readonly spec: object }).spec;
+function specIn(text: string): object {
+  return (parse(codeBlock(text)) as { readonly spec: object }).spec;
 }
 
 describe('a move to another node pool', () => {
@@ -96,9 +91,9 @@ describe('a move to another node pool', () => {
   step("fails no call and loses no write with the guide's steps", async () => {
     await startLoadPod(cluster);
     await withoutDowntime(cluster, 'moving to another node pool', async () => {
-      await runBlock(GUIDE, 'name: trial', inNamespace);
-      await apply(specIn(GUIDE, 'values: [old, new]'));
-      await runBlock(GUIDE, 'cordon -l pool=old', inNamespace);
+      await runBlock('name: trial', inNamespace);
+      await apply(specIn('values: [old, new]'));
+      await runBlock('cordon -l pool=old', inNamespace);
       for (const member of ['counters-0', 'counters-1', 'counters-2']) {
         await replaceMember(member, inNamespace);
       }
@@ -151,11 +146,11 @@ describe('the recipes for single keys', () => {
     await inShop('set', 'visits', '7');
 
     const follow = (text: string) =>
-      runBlock('docs/guides/backup.md', text, prelude, (block) =>
+      runBlock(text, prelude, (block) =>
         block.replace('BACKUP', 'yesterday').replace(/# with .*/, '--keyspace=shop'),
       );
-    expect(await follow('describe stock')).toMatch(/value\W+42\b/i);
-    await follow('set stock');
+    expect(await follow('-- atomic describe stock')).toMatch(/value\W+42\b/i);
+    await follow('-- atomic set stock');
     expect([await inShop('get', 'stock'), await inShop('get', 'visits')]).toEqual(['42', '7']);
     expect(await cluster.kubectl('get', 'ac,pvc', '-o=name')).not.toContain('copy');
   });
@@ -164,11 +159,8 @@ describe('the recipes for single keys', () => {
     await inShop('set', `visits:${CUSTOMER}`, '5');
     // test/long/operations-recipes.test.ts runs the runbook's deletion in all databases.
     await inShop('delete', `visits:${CUSTOMER}`);
-    const output = await runBlock(
-      'docs/runbooks/replace-member.md',
-      'for pod in',
-      prelude,
-      (block) => block.replace('NAMESPACE', cluster.namespace).trimEnd().concat(ALLOW_NO_MATCH),
+    const output = await runBlock('for pod in', prelude, (block) =>
+      block.replace('NAMESPACE', cluster.namespace).trimEnd().concat(ALLOW_NO_MATCH),
     );
     expect(output).not.toContain('/data/atomic/snapshot');
     expect(await volumesWithCustomer()).toBe(3);
@@ -180,7 +172,6 @@ describe('the recipes for single keys', () => {
 });
 
 describe('a planned move to another namespace', () => {
-  const GUIDE = 'docs/guides/moving.md';
   const [old, moved] = [new ClusterUnderTest('old'), new ClusterUnderTest('new')];
   const callers = new TlsCallers(old, 'visits');
   const step = stepsOf(it);
@@ -241,16 +232,16 @@ describe('a planned move to another namespace', () => {
   });
 
   step('stops all writes, and takes the last backup', async () => {
-    await runBlock(GUIDE, 'base64 -d');
+    await runBlock('counters-user-shop -n old');
     callers.allowFailures();
-    await old.apply({ ...manifest('2Gi'), ...specIn(GUIDE, 'access: ReadOnly') });
-    expect(await runBlock(GUIDE, '.spec.allowAnonymous')).toBe('false ReadOnly');
-    const output = await runBlock(GUIDE, 'condition=UsersReady');
+    await old.apply({ ...manifest('2Gi'), ...specIn('name: shop, access: ReadOnly') });
+    expect(await runBlock('.spec.allowAnonymous')).toBe('false ReadOnly');
+    const output = await runBlock('-n old --for=condition=UsersReady');
     backup = /s3:\/\/[\w/-]+/.exec(output)?.[0] ?? output;
     expect(await redis(old, ['PING'], 'INCR', 'anonymous')).toContain('NOAUTH');
     expect(await redis(old, login, 'INCR', 'orders')).toContain('NOPERM');
     await callers[Symbol.asyncDispose]();
-    await runBlock(GUIDE, 'atomic hibernate');
+    await runBlock('atomic hibernate');
   });
 
   step('restores that backup on smaller volumes', async () => {
@@ -265,10 +256,10 @@ describe('a planned move to another namespace', () => {
     const [takeOverFrom] = /\S+@\w+/.exec(owner) ?? [];
     await moved.apply({
       ...manifest('1Gi'),
-      ...specIn(GUIDE, 'takeOverFrom'),
+      ...specIn('takeOverFrom'),
       backup: { destination, takeOverFrom },
     });
-    expect(await runBlock(GUIDE, 'Restored')).toContain(backup);
+    expect(await runBlock('Restored')).toContain(backup);
     expect((await moved.status()).volumeSize).toBe('1Gi');
   });
 
@@ -289,7 +280,7 @@ describe('a planned move to another namespace', () => {
   );
 
   step('deletes the old cluster and its data', async () => {
-    await runBlock(GUIDE, 'delete pvc');
+    await runBlock('delete pvc -n old');
     expect(await old.kubectl('get', 'pvc,ac', '-o=name')).toBe('');
   });
 });

@@ -1,23 +1,48 @@
-import { readFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { globSync, readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { run, type CommandOptions } from '../../../scripts/local-kubernetes/command.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 
-/** Returns the first code block of a Markdown file that contains `text`. */
-export function codeBlock(page: string, text: string): string {
-  const markdown = readFileSync(join(PROJECT, page), 'utf8');
-  const blocks = [...markdown.matchAll(/^( *)```\w+\n([^]*?)^\1```$/gm)].map(
-    ([, indent = '', body = '']) => body.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
+/** The pages of the manual, and the READMEs of the packages, charts and examples. */
+export const PAGES: readonly string[] = globSync(
+  ['README.md', 'docs/**/*.md', '{client,examples,helm,server}/**/README.md'],
+  { cwd: PROJECT, exclude: ['**/node_modules', '**/dist', '**/.venv', '**/generated'] },
+).sort();
+
+function blocksOf(page: string): string[] {
+  const markdown = readFileSync(resolve(PROJECT, page), 'utf8');
+  return [...markdown.matchAll(/^( *)```\w+\n([^]*?)^\1```$/gm)].map(([, indent = '', body = '']) =>
+    body.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
   );
-  const block = blocks.find((body) => body.includes(text));
-  if (block === undefined) throw new Error(`no code block of ${page} contains "${text}"`);
-  return block;
 }
 
-/** Returns the first code block of the README that contains `text`. */
+/**
+ * Returns the code block that contains `text`, on whichever page it stands.
+ *
+ * @param onlyPage - limits the search, for a test of that page itself.
+ * @throws if no block or several blocks contain the text.
+ */
+export function codeBlock(text: string, onlyPage?: string): string {
+  const matches = (onlyPage === undefined ? PAGES : [onlyPage]).flatMap((page) =>
+    blocksOf(page)
+      .filter((body) => body.includes(text))
+      .map((body) => ({ page, body })),
+  );
+  const [match, ...others] = matches;
+  if (match === undefined) {
+    throw new Error(`no code block of ${onlyPage ?? 'any page'} contains "${text}"`);
+  }
+  if (others.length > 0) {
+    const pages = matches.map(({ page }) => page).join(', ');
+    throw new Error(`several code blocks contain "${text}", in ${pages}; quote more of the block`);
+  }
+  return match.body;
+}
+
+/** Returns the code block of the README that contains `text`. */
 export function readmeBlock(text: string): string {
-  return codeBlock('README.md', text);
+  return codeBlock(text, 'README.md');
 }
 
 /**

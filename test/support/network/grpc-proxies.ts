@@ -33,14 +33,12 @@ function nginxConfig(folder: string, routes: readonly Route[]): string {
     }`;
 }
 
-const GUIDE = 'docs/guides/servers.md';
-
 /** The `defaults` section that the guide tells users to copy. */
-const [HAPROXY_DEFAULTS = ''] = codeBlock(GUIDE, 'option abortonclose').split('\n\n');
+const [HAPROXY_DEFAULTS = ''] = codeBlock('option abortonclose').split('\n\n');
 
 /** The guide's listener. Each server's HTTP port must be the default, 100 above its gRPC port. */
 function balancerConfig(port: number, backendPorts: readonly number[]): string {
-  const [listener = '', server = ''] = codeBlock(GUIDE, 'listen counters').split(/^ *server \w+/m);
+  const [listener = '', server = ''] = codeBlock('listen counters').split(/^ *server \w+/m);
   const servers = backendPorts.map((backend) => {
     const settings = server.replace(/:8150 port 8250/, `:${backend} port ${backend + 100}`);
     return `server member${backend}${settings}`;

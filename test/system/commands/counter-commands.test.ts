@@ -71,14 +71,14 @@ describe('the documents', () => {
     atomicShell(cluster.folder, { ATOMIC_CONF: cluster.conf })('sh', '-ec', script);
 
   it('have a monthly quota that blocks the second charge', async () => {
-    const charge = codeBlock('docs/guides/counters.md', '--ttl 62d');
+    const charge = codeBlock('600 --max 1000 --ttl 62d');
     expect(await shell(charge)).toBe('600\n');
     await expect(shell(charge)).rejects.toMatchObject({ code: 7 });
     expect(await client.delete('quota:2027-01:acme')).toMatchObject({ oldValue: 600n });
   });
 
   it('have a nightly job that is repeated after a failure, and then runs once', async () => {
-    const job = `date() { echo today; }\n${codeBlock('docs/guides/locks.md', 'DONE_KEY')}`;
+    const job = `date() { echo today; }\n${codeBlock('DONE_KEY')}`;
     const report = join(cluster.folder, 'report.sh');
     writeFileSync(report, 'exit 9', { mode: 0o755 });
     await expect(shell(job)).rejects.toMatchObject({ code: 9 });

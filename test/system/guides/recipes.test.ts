@@ -64,10 +64,10 @@ describe('the patterns of the guides', () => {
   it('warn a customer once for each limit, although the calls are concurrent', async () => {
     type Recipe = { chargeAndWarn: (key: string, cost: bigint, max: bigint) => Promise<boolean> };
     const warned: string[] = [];
-    const { chargeAndWarn } = await functionsOf<Recipe>(
-      codeBlock('docs/guides/counters.md', 'function chargeAndWarn'),
-      { client, sendWarning: (key: string) => warned.push(key) },
-    );
+    const { chargeAndWarn } = await functionsOf<Recipe>(codeBlock('function chargeAndWarn'), {
+      client,
+      sendWarning: (key: string) => warned.push(key),
+    });
     const calls = Array.from({ length: 50 }, () => chargeAndWarn('quota:eve', 30n, 1_000n));
     expect((await Promise.all(calls)).filter(Boolean)).toHaveLength(33);
     expect(warned).toEqual(['quota:eve']);
@@ -80,12 +80,12 @@ describe('the patterns of the guides', () => {
     for (const [key, value] of Object.entries(usage)) await client.add(key, value);
     await client.reserve([{ key: 'quota:2027-01:a', amount: 50, max: 99 }], { ttlMs: 3_600_000 });
     const { totalOf } = await functionsOf<{ totalOf: (month: string) => Promise<bigint> }>(
-      codeBlock('docs/guides/counters.md', 'function totalOf'),
+      codeBlock('function totalOf'),
       { client },
     );
     expect(await totalOf('2027-01')).toBe(19n);
     const shell = atomicShell(cluster.folder, { ATOMIC_URL: `atomicraft://${cluster.conf}` });
-    const listed = await shell('bash', '-c', codeBlock('docs/guides/counters.md', 'sort -k2'));
+    const listed = await shell('bash', '-c', codeBlock('sort -k2'));
     expect(listed.match(/^\S+/gm)).toEqual(['quota:2027-01:b', 'quota:2027-01:a']);
   });
 
@@ -127,7 +127,7 @@ describe('the correction of stock in the guide', () => {
     checkOut: (item: string, lineId: string, units: number) => Promise<boolean>;
     correctStock: (item: string) => Promise<void>;
   };
-  const block = codeBlock('docs/guides/reservations.md', 'function correctStock');
+  const block = codeBlock('function correctStock');
   const fillCart = (id: string, amount: number) =>
     client.reserve([{ key: 'sold:mug', amount, max: 100 }], { id, ttlMs: 3_600_000 });
 
@@ -172,10 +172,7 @@ describe('the correction of stock in the guide', () => {
 describe('the limit of tokens per minute in the guide', () => {
   type Recipe = { askModel: (customer: string, used: number, estimate: number) => Promise<object> };
   // With a longer period, no token returns within the test.
-  const block = codeBlock('docs/guides/rates.md', 'function askModel').replace(
-    'periodMs: 60_000',
-    'periodMs: 6e10',
-  );
+  const block = codeBlock('function askModel').replace('periodMs: 60_000', 'periodMs: 6e10');
   const scope = {
     client,
     callTheModel: (totalTokens: number) => ({ totalTokens }),
@@ -209,7 +206,7 @@ describe('failing open or closed as in the guides', () => {
       }
     }
     // With a longer period, the key of a command that is applied late does not expire.
-    const block = codeBlock('docs/guides/redis.md', 'function isAllowed').replace('60)', '60000)');
+    const block = codeBlock('function isAllowed', 'docs/guides/redis.md').replace('60)', '60000)');
     return functionsOf(block, { Redis: TestRedis, console: quiet });
   }
 
@@ -243,7 +240,7 @@ describe('failing open or closed as in the guides', () => {
   }
 
   it('decides while the servers are frozen, lack a majority or are stopped, and recovers', async () => {
-    const block = codeBlock('docs/guides/clients.md', 'function isAllowed');
+    const block = codeBlock('function isAllowed', 'docs/guides/clients.md');
     const recipes = [await functionsOf<Recipe>(block, { client, console: quiet })];
     recipes.push(await withIoredis());
     await untilServersDecide(recipes);

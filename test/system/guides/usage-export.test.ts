@@ -11,7 +11,7 @@ import { codeBlock } from '../../support/documents/readme-commands.ts';
 import { functionsOf } from '../../support/documents/recipes.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 
-const RECIPE = codeBlock('docs/guides/counters.md', 'function exportUsage');
+const RECIPE = codeBlock('function exportUsage');
 const KEY = 'usage:2027-01:acme';
 /** No call is denied, and no reservation expires, so the callers know exactly what they were charged. */
 const MAX = 10n ** 15n;

@@ -9,7 +9,7 @@ import { codeBlock } from '../../support/documents/readme-commands.ts';
 import { serverText } from '../../support/documents/sample-metrics.ts';
 import { requires } from '../../support/requires.ts';
 
-const RULES = codeBlock('docs/guides/monitoring.md', 'atomicraft-slo');
+const RULES = codeBlock('atomicraft-slo');
 const CLUSTER = 'namespace="prod",atomicraft_dev_cluster="counters"';
 const FAST = 'AtomicErrorBudgetBurnsFast';
 const SLOW = 'AtomicErrorBudgetBurnsSlowly';

@@ -289,7 +289,7 @@ it('the plain manifests contain the current CRDs', () => {
 });
 
 it('the command that removes the plain operator keeps exactly the CRDs and the namespace', () => {
-  const command = codeBlock('docs/start/kubernetes.md', 'delete -f operator.yaml').trim();
+  const command = codeBlock('delete -f operator.yaml').trim();
   expect(read('deploy/operator.yaml')).toContain(command);
   const [, label = '', value] = / -l (.+)=(.+)/.exec(command) ?? [];
   const kept = manifests('deploy/operator.yaml').filter(
