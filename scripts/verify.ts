@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { basename } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { styleText } from 'node:util';
 
 type Check = { readonly name: string; readonly command: readonly [string, ...string[]] };
@@ -19,9 +19,9 @@ const CHECKS: readonly Check[] = [
   { name: 'unused code', command: ['knip', '--no-progress'] },
   { name: 'format', command: ['oxfmt', '--check'] },
   { name: 'protocol files', command: ['buf', 'lint', 'proto'] },
-  ...globSync('test/fixtures/releases/*').map((release): Check => ({
-    name: `protocol of version ${basename(release)}`,
-    command: ['buf', 'breaking', 'proto', `--against=${release}/proto.binpb`],
+  ...globSync('test/fixtures/releases/*/proto.binpb').map((baseline): Check => ({
+    name: `protocol of version ${basename(dirname(baseline))}`,
+    command: ['buf', 'breaking', 'proto', `--against=${baseline}`],
   })),
   { name: 'generated code', command: ['node', 'scripts/generate.ts', '--check'] },
 ];

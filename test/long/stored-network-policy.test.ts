@@ -11,7 +11,7 @@ import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { BareApiServer } from '../cluster/support/bare-api-server.ts';
 import { CLUSTER_CHART } from '../cluster/support/helm.ts';
 import { extract } from '../../scripts/commit-sources.ts';
-import { LATEST_RELEASE } from '../support/releases/releases.ts';
+import { releaseOf } from '../support/releases/releases.ts';
 
 const MINUTES = 60_000;
 const CRDS = 'deploy/crd.yaml';
@@ -74,7 +74,7 @@ async function installCrds(file: string, enabled: string): Promise<void> {
 beforeAll(async () => {
   programs = await findPrograms(['helm', 'kubectl'], console.log);
   released = mkdtempSync(join(tmpdir(), 'stored-network-policy-'));
-  await extract(LATEST_RELEASE.commit, [CRDS, 'helm/atomic-cluster'], released);
+  await extract(releaseOf('0.6.0').commit, [CRDS, 'helm/atomic-cluster'], released);
   server = await BareApiServer.start({ controllers: false });
   await installCrds(join(released, CRDS), 'true');
   for (const [name, create] of CASES) await create(name, {});

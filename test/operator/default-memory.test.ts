@@ -12,7 +12,7 @@ import { CLAIMS, PODS, STATEFUL_SETS } from '../../operator/resources/resource-t
 import { RESTORED_CLUSTER as CLUSTER } from '../support/operator/fake-restore-jobs.ts';
 import { RestoreRun } from '../support/operator/restore-run.ts';
 import { releasedOperator } from '../support/releases/released-operator.ts';
-import { LATEST_RELEASE } from '../support/releases/releases.ts';
+import { releaseOf } from '../support/releases/releases.ts';
 
 type Spec = NonNullable<AtomicClusterObject['spec']>;
 
@@ -244,9 +244,9 @@ describe('a memory limit', () => {
   });
 });
 
-it('a cluster of the last release keeps its pods, and gets a warning', async () => {
+it('a cluster that 0.6.0 created without a limit keeps its pods, and gets a warning', async () => {
   await run[Symbol.asyncDispose]();
-  run = new RestoreRun(await releasedOperator(LATEST_RELEASE));
+  run = new RestoreRun(await releasedOperator(releaseOf('0.6.0')));
   await apply();
   const before = pods();
   run.killAfter = 0;

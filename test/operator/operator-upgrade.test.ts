@@ -19,7 +19,7 @@ import { RestoreRun } from '../support/operator/restore-run.ts';
 import type { RunningOperator } from '../support/operator/running-operator.ts';
 import { listed, ORDERS } from '../support/operator/sequence-rules.ts';
 import { releasedOperator } from '../support/releases/released-operator.ts';
-import { LATEST_RELEASE } from '../support/releases/releases.ts';
+import { LATEST_RELEASE, releaseOf } from '../support/releases/releases.ts';
 
 /** The upgrade follows each write of a Job, and each n-th of the other writes. */
 const STRIDE = budget({ short: 8, long: 1 });
@@ -215,9 +215,9 @@ it.each<[string, object]>([
 });
 
 it.each(REPEATED_SETTINGS)(
-  'an upgraded operator rejects a repeated %s, and restarts no member',
+  'an upgraded operator rejects a repeated %s that 0.6.0 stored, and restarts no member',
   async (inPod, _, spec) => {
-    await using run = new RestoreRun(released);
+    await using run = new RestoreRun(await releasedOperator(releaseOf('0.6.0')));
     const { kubernetes } = run;
     const members = () => ({
       statefulSet: kubernetes.api.peek<StatefulSetObject>(STATEFUL_SETS, RESTORED_CLUSTER)?.spec,

@@ -5,7 +5,7 @@ import { SimulationRandom } from '../../simulation/random.ts';
 import { budget } from '../../support/budget.ts';
 import { RunningOperator } from '../../support/operator/running-operator.ts';
 import { releasedOperator } from '../../support/releases/released-operator.ts';
-import { LATEST_RELEASE } from '../../support/releases/releases.ts';
+import { releaseOf } from '../../support/releases/releases.ts';
 import { ACCIDENTS, SIZES } from './accidents.ts';
 import { heal, Stuck } from './administrator.ts';
 import { Invariants, type Invariant } from './invariants.ts';
@@ -63,7 +63,7 @@ it.each(seeds)('the operator makes no accident worse with seed %i', async (seed)
 });
 
 it('the simulation finds that 0.6.0 stops serving, destroys last copies and plans needless recoveries', async () => {
-  const Operator = await releasedOperator(LATEST_RELEASE);
+  const Operator = await releasedOperator(releaseOf('0.6.0'));
   const missing = new Set<Invariant>(['serving', 'lastCopy', 'needlessRecovery']);
   for (const seed of seedsUpTo(RELEASE_SEEDS_MAX)) {
     const { violations } = await simulate(Operator, seed);

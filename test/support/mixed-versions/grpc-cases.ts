@@ -19,7 +19,6 @@ import { OTHER_USER, type Target } from './target.ts';
 
 /** The version that added each method which the oldest peer release lacks, unless it is an operation. */
 export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
-  '/atomic.v1.AtomicService/SessionBatch': '0.7.0',
   '/atomic.v1.AtomicService/SessionCalls': '0.8.0',
   '/atomic.v1.AtomicService/SessionFollowUps': '0.8.0',
 };
@@ -54,7 +53,7 @@ export async function runGrpcCases(target: Target): Promise<void> {
   await runDescribeCases(target);
   await watch(target);
   await batch(target);
-  if (target.memberHas('0.7.0')) await sessionBatch(target);
+  await sessionBatch(target);
   if (target.memberHas('0.8.0')) await sessionCalls(target);
 }
 

@@ -1,7 +1,6 @@
-// The calls that format 8 rejects. Both versions must execute them in the same way in each format.
+// The calls that format 8 rejects. Both versions must execute them in the same way.
 import { expect } from '@jest/globals';
 import type { Build } from '../releases/commit-build.ts';
-import type { RawClient } from '../resp/raw-client.ts';
 import { lastReply, logIn, TIMEOUT_MS, urlOf } from './member-caller.ts';
 import type { Target } from './target.ts';
 
@@ -9,33 +8,25 @@ import type { Target } from './target.ts';
 const HELD = { setup: 'ATOMIC.RESERVE k 1000000 KEEP k 2 10', error: /^-ERR .*open reservations/ };
 const RATE = { setup: 'CL.THROTTLE k 9 10 10000000', error: /^-ERR the key is a rate/ };
 
-/** A kind, a command, and its reply in format 7. */
 const CASES = [
-  [HELD, 'SET k 1', /^\+OK$/],
-  [HELD, 'GETDEL k', /^\$1 2$/],
-  [HELD, 'RENAME k k:moved', /^\+OK$/],
-  [RATE, 'SET k 1', /^\+OK$/],
-  [RATE, 'INCR k', /^:\d+$/],
-  [RATE, 'EXPIRE k 5000000', /^:1$/],
+  [HELD, 'SET k 1'],
+  [HELD, 'GETDEL k'],
+  [HELD, 'RENAME k k:moved'],
+  [RATE, 'SET k 1'],
+  [RATE, 'INCR k'],
+  [RATE, 'EXPIRE k 5000000'],
 ] as const;
 
 const onKey = (commands: string, key: string): string => commands.replaceAll(/\bk\b/g, key);
 
-/** Runs the cases on keys that begin with `prefix`. */
-export async function runKindCommands(redis: RawClient, format: 7 | 8, prefix: string) {
-  for (const [at, [{ setup, error }, command, earlier]] of CASES.entries()) {
-    const commands = onKey(`${setup}; ${command}`, `${prefix}:${at}`);
-    expect([commands, await lastReply(redis, commands)]).toEqual([
-      commands,
-      expect.stringMatching(format === 8 ? error : earlier),
-    ]);
-  }
-}
-
 export async function runKindCases(target: Target, released: Build['client']): Promise<void> {
   const { member, keyspace } = target;
   using redis = await logIn(member.server, keyspace);
-  await runKindCommands(redis, 8, 'kind');
+  for (const [at, [{ setup, error }, command]] of CASES.entries()) {
+    const commands = onKey(`${setup}; ${command}`, `kind:${at}`);
+    const reply = await lastReply(redis, commands);
+    expect([commands, reply]).toEqual([commands, expect.stringMatching(error)]);
+  }
 
   // A released client would take a status that it does not know for a result.
   await lastReply(redis, onKey(HELD.setup, 'kind:held'));

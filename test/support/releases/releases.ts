@@ -11,16 +11,24 @@ export type Release = {
   readonly format: number;
 };
 
-/** The releases whose servers and clients work with this build, oldest first. */
+/** The releases that have fixtures, oldest first. */
 export const RELEASES: readonly [Release, ...Release[]] = [
   { version: '0.6.0', commit: '98ff0b678c0bfb2fb72ddf9879047e54091e6464', format: 8 },
+  { version: '0.7.0', commit: 'e8a5b636a235555e0d5fbf993dc23c504d5ca4c1', format: 8 },
 ];
 
 export const LATEST_RELEASE = RELEASES.at(-1) ?? RELEASES[0];
 /** The oldest release that runs in one group with this build. */
-export const OLDEST_PEER =
-  RELEASES.find(({ version }) => version === OLDEST_PEER_RELEASE.version) ??
-  assert.fail('OLDEST_PEER_RELEASE is not a release');
+export const OLDEST_PEER = releaseOf(OLDEST_PEER_RELEASE.version);
+/** The releases whose servers and clients work with this build. */
+export const PEER_RELEASES = RELEASES.filter((release) => releaseHas(release, OLDEST_PEER.version));
+
+export function releaseOf(version: VersionNumber): Release {
+  return (
+    RELEASES.find((release) => release.version === version) ??
+    assert.fail(`${version} is not in RELEASES`)
+  );
+}
 
 /** Returns whether a release has what the version `since` has added. */
 export function releaseHas({ version }: Release, since: VersionNumber): boolean {

@@ -22,7 +22,7 @@ import { ClusterProcess, runProgram } from '../../support/processes/cluster-proc
 import { currentBuild } from '../../support/releases/builds.ts';
 import { buildCommit } from '../../support/releases/commit-build.ts';
 import { fixturesOf } from '../../support/releases/fixtures.ts';
-import { OLDEST_PEER, RELEASES } from '../../support/releases/releases.ts';
+import { OLDEST_PEER, PEER_RELEASES } from '../../support/releases/releases.ts';
 import { requires } from '../../support/requires.ts';
 
 const ports = leasePorts();
@@ -32,7 +32,7 @@ const TIMEOUT_MS = 120_000;
 const LOG_TAIL_BYTES = 2_048;
 
 const releases = await Promise.all(
-  RELEASES.map(async (release) => ({ ...release, build: await buildCommit(release.commit) })),
+  PEER_RELEASES.map(async (release) => ({ ...release, build: await buildCommit(release.commit) })),
 );
 const fixtures = fixturesOf(OLDEST_PEER.version);
 const future = new ClusterProcess({

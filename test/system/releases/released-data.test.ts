@@ -22,9 +22,8 @@ import {
   formatFixturesOf,
   linesOf,
   readableFixtures,
-  releasedVersions,
 } from '../../support/releases/fixtures.ts';
-import { OLDEST_PEER } from '../../support/releases/releases.ts';
+import { OLDEST_PEER, PEER_RELEASES } from '../../support/releases/releases.ts';
 
 const PLACES = KEYSPACES.flatMap((keyspace) => PARTS.map((part) => ({ keyspace, part })));
 
@@ -42,7 +41,7 @@ async function restore(cli: string, source: string, dataPath: string): Promise<v
   expect(await runProgram(cli, args)).toMatchObject({ code: 0 });
 }
 
-it.each(releasedVersions())('has all Redis commands of version %s', async (version) => {
+it.each(PEER_RELEASES)('has all Redis commands of version $version', async ({ version }) => {
   await using server = new FixtureServer();
   await server.start();
   const commands = await server.redisCommands();

@@ -1,13 +1,13 @@
 // Members of different versions exchange these bytes. If a test fails, fix the code and not the fixture.
 import { describe, expect, it } from '@jest/globals';
 import { StepReader } from '../../../../../server/ports/resp/procedures/step.ts';
-import { releasedVersions } from '../../../../support/releases/fixtures.ts';
 import {
   encodeOutcome,
   encodeSample,
   releasedProcedures,
   sampleOf,
 } from '../../../../support/releases/procedures.ts';
+import { PEER_RELEASES } from '../../../../support/releases/releases.ts';
 
 const joined = (samples: readonly { bytes: string }[]): Buffer =>
   Buffer.from(samples.map(({ bytes }) => bytes).join(''), 'latin1');
@@ -21,7 +21,7 @@ function decodeAll<Value>(bytes: Buffer, read: (reader: StepReader) => Value): V
 const decodeSteps = (bytes: Buffer) => decodeAll(bytes, (reader) => reader.step());
 const decodeOutcomes = (bytes: Buffer) => decodeAll(bytes, (reader) => reader.outcome());
 
-describe.each(releasedVersions())('with version %s, a member', (version) => {
+describe.each(PEER_RELEASES)('with version $version, a member', ({ version }) => {
   const { steps, outcomes } = releasedProcedures(version);
 
   it.each(steps)('exchanges a step with $name', (sample) => {
