@@ -7,7 +7,7 @@ import {
   validateCertificate,
   identityOf,
   tlsFromFolder,
-  trustFromFile,
+  trustFrom,
   type TlsIdentity,
   type TlsParts,
   type TlsSource,
@@ -32,6 +32,9 @@ export type ClientTls = {
   /** `prefer` also accepts plaintext servers, for a migration to TLS. Default: `require`. */
   readonly mode?: 'prefer' | 'require';
 };
+
+/** `caPem` has the CAs of a URL, over which `folder` and `caFile` take precedence. */
+export type TlsSettings = ClientTls & { readonly caPem?: string | undefined };
 
 /** TLS settings for a caller that has the certificates in memory. */
 export type ReplicaTls = Pick<ClientTls, 'mode'> & {
@@ -59,16 +62,16 @@ export function identityFrom(parts: TlsParts, names: string): TlsIdentity {
  * @param givenHosts - the hosts that the client was given, as opposed to those that members advertise.
  * @throws Error that names the invalid file and the cause.
  */
-export function dialingFrom(tls: ClientTls, givenHosts: readonly string[] = []): DialingTls {
-  const { folder, caFile, serverNames = '', mode = 'require' } = tls;
+export function dialingFrom(tls: TlsSettings, givenHosts: readonly string[] = []): DialingTls {
+  const { folder, caFile, caPem, serverNames = '', mode = 'require' } = tls;
   if (folder !== undefined && caFile !== undefined) {
     throw new Error('give either a folder, which has its own ca.crt, or a CA file');
   }
   const options = { now: () => performance.now() };
   const identity =
-    folder === undefined ? trustFromFile(caFile, options) : tlsFromFolder(folder, options);
+    folder === undefined ? trustFrom({ caFile, caPem }, options) : tlsFromFolder(folder, options);
   const hostNames = givenHosts.filter((host) => isIP(host) === 0);
-  const usesSystemCas = folder === undefined && caFile === undefined;
+  const usesSystemCas = (folder ?? caFile ?? caPem) === undefined;
   return { identity, mode, serverNames: new NameRule(serverNames), hostNames, usesSystemCas };
 }
 

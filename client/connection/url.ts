@@ -1,8 +1,12 @@
+import { X509Certificate } from 'node:crypto';
 import { checkKeyspaceName } from '../../common/model/keyspace.ts';
 import { parsePeers } from '../../common/model/peer-id.ts';
 
 /** The environment variable with the default URL of the client and the command line. */
 export const URL_VARIABLE = 'ATOMIC_URL';
+/** The environment variables with the defaults of the URL's parameters `ca` and `serverNames`. */
+export const CA_FILE_VARIABLE = 'ATOMIC_TLS_CA_FILE';
+export const SERVER_NAMES_VARIABLE = 'ATOMIC_TLS_SERVER_NAMES';
 
 /** The parts of a connection URL. */
 export type ConnectionUrl = {
@@ -14,14 +18,20 @@ export type ConnectionUrl = {
   readonly tls: UrlTls | undefined;
 };
 
-type UrlTls = { readonly caFile?: string; readonly serverNames?: string };
+type UrlTls = {
+  readonly caFile?: string;
+  /** The certificates of the parameter `ca-data`, as PEM. */
+  readonly caPem?: string;
+  readonly serverNames?: string;
+};
 
 const FORM = 'atomicraft://USER:PASSWORD@HOST:PORT[,HOST:PORT...], or atomicrafts:// for TLS';
 const ENCODING = 'percent-encode the password, for example with encodeURIComponent';
-const URL_LENGTH_MAX = 8_192;
+const URL_LENGTH_MAX = 65_536;
 
 /**
- * Parses `atomicraft[s]://[[USER]:PASSWORD@]HOST:PORT[,HOST:PORT...][?ca=FILE&serverNames=NAMES]`.
+ * Parses `atomicraft[s]://[[USER]:PASSWORD@]HOST:PORT[,HOST:PORT...][?PARAMETER&...]`, with the
+ * parameters `ca=FILE`, `serverNames=NAMES` and `ca-data=DER[.DER...]` (unpadded base64url).
  * Addresses alone mean `atomicraft://`. The standard parser accepts only one host, and its errors
  * contain their input.
  *
@@ -39,8 +49,9 @@ export function parseUrl(text: string): ConnectionUrl {
   const authorization = at < 0 ? undefined : authorizationOf(rest.slice(0, at));
   const [location = '', ...query] = rest.slice(at + 1).split('?');
   const servers = serversOf(location.replace(/\/$/, ''));
+  if (query.length > 1) throw new Error('it has a second "?"; join its parameters with "&"');
   if (scheme.toLowerCase() === 'atomicrafts') {
-    return { servers, authorization, tls: tlsOf(query.join('?')) };
+    return { servers, authorization, tls: tlsOf(query[0] ?? '') };
   }
   if (query.length > 0) throw new Error('only atomicrafts:// takes parameters; remove them');
   return { servers, authorization, tls: undefined };
@@ -71,15 +82,28 @@ function serversOf(hosts: string): string {
 }
 
 function tlsOf(query: string): UrlTls {
-  const tls: { caFile?: string; serverNames?: string } = {};
+  const tls: { caFile?: string; caPem?: string; serverNames?: string } = {};
   for (const parameter of query.split('&').filter((one) => one !== '')) {
-    const [, name, value] = /^(ca|serverNames)=(.+)$/s.exec(parameter) ?? [];
+    const [, name, value] = /^(ca|ca-data|serverNames)=(.+)$/s.exec(parameter) ?? [];
     if (value === undefined) {
-      throw new Error('a parameter is unknown or empty; use ca=FILE or serverNames=NAMES');
+      const known = 'ca=FILE, ca-data=CERTIFICATES or serverNames=NAMES';
+      throw new Error(`a parameter is unknown or empty; use ${known}`);
     }
-    tls[name === 'ca' ? 'caFile' : 'serverNames'] = decoded(value);
+    if (name === 'ca-data') tls.caPem = value.split('.').map(pemOf).join('');
+    else tls[name === 'ca' ? 'caFile' : 'serverNames'] = decoded(value);
   }
   return tls;
+}
+
+function pemOf(encoded: string): string {
+  try {
+    const certificate = new X509Certificate(Buffer.from(encoded, 'base64url'));
+    // Node skips other characters, and the bytes after a certificate.
+    if (certificate.raw.toString('base64url') === encoded) return certificate.toString();
+  } catch {
+    // OpenSSL's error message is not helpful here.
+  }
+  throw new Error('its parameter ca-data is cut off or damaged; copy the whole URL again');
 }
 
 function decoded(text: string): string {

@@ -80,7 +80,8 @@ func WithTimeout(timeout time.Duration) ClientOption {
 }
 
 // WithTLS connects with TLS and this configuration, as for a client certificate. The URL's
-// parameters replace its CAs and its check of the name.
+// parameters ca and serverNames replace its CAs and its check of the name. Its own RootCAs and
+// ServerName take precedence over ca-data and the environment.
 func WithTLS(config *tls.Config) ClientOption {
 	return func(o *clientOptions) { o.tls = config }
 }
@@ -90,6 +91,9 @@ func WithTLS(config *tls.Config) ClientOption {
 //
 //	atomicraft://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...]
 //	atomicrafts://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][?ca=FILE&serverNames=NAMES]
+//
+// The defaults of ca and serverNames are ATOMIC_TLS_CA_FILE and ATOMIC_TLS_SERVER_NAMES. Without a CA
+// file, the client trusts the certificates in the parameter ca-data, or else the system's CAs.
 //
 // Percent-encode the password. Give the addresses of all members, or that of a load balancer.
 // It fails only with [ErrInvalidArgument], and never quotes the URL.
@@ -108,7 +112,8 @@ func Connect(url string, options ...ClientOption) (*Client, error) {
 	if err != nil {
 		return nil, errorf(ErrInvalidArgument, "the URL is not valid: %v", err)
 	}
-	if a.tls = cmp.Or(o.tls, a.tls); a.tls != nil {
+	a.tls = cmp.Or(o.tls, a.tls)
+	if a.addEnvironment(url); a.tls != nil {
 		if _, err := a.tlsConfig(a.addresses[0]); err != nil {
 			return nil, errorf(ErrInvalidArgument, "%v", err)
 		}

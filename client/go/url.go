@@ -19,7 +19,7 @@ import (
 
 const (
 	urlForm      = "atomicraft://USER:PASSWORD@HOST:PORT[,HOST:PORT...], or atomicrafts:// for TLS"
-	urlLengthMax = 8192
+	urlLengthMax = 65536
 )
 
 // A peer ID may have an index and a role after its port.
@@ -31,6 +31,7 @@ type access struct {
 	authorization string
 	tls           *tls.Config // Nil for plaintext.
 	caFile        string
+	caData        *x509.CertPool
 	serverNames   string
 }
 
@@ -76,16 +77,54 @@ func parseURL(text string) (*access, error) {
 	} else if hasQuery {
 		return nil, errors.New("only atomicrafts:// takes parameters; remove them")
 	}
+	if strings.Contains(query, "?") {
+		return nil, errors.New(`it has a second "?"; join its parameters with "&"`)
+	}
 	parameters := map[string]*string{"ca": &a.caFile, "serverNames": &a.serverNames}
 	for parameter := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' }) {
 		name, encoded, _ := strings.Cut(parameter, "=")
+		if name == "ca-data" && encoded != "" {
+			if a.caData = certificatesOf(encoded); a.caData == nil {
+				return nil, errors.New("its parameter ca-data is cut off or damaged; copy the whole URL again")
+			}
+			continue
+		}
 		value, err := url.PathUnescape(encoded)
 		if err != nil || value == "" || parameters[name] == nil {
-			return nil, errors.New("a parameter is unknown or empty; use ca=FILE or serverNames=NAMES")
+			return nil, errors.New("a parameter is unknown or empty; use ca=FILE, ca-data=CERTIFICATES or serverNames=NAMES")
 		}
 		*parameters[name] = value
 	}
 	return a, nil
+}
+
+// certificatesOf decodes the parameter ca-data. It returns nil if that is not valid.
+func certificatesOf(data string) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for encoded := range strings.SplitSeq(data, ".") {
+		der, _ := base64.RawURLEncoding.DecodeString(encoded)
+		certificate, err := x509.ParseCertificate(der)
+		if err != nil || base64.RawURLEncoding.EncodeToString(der) != encoded {
+			return nil
+		}
+		pool.AddCert(certificate)
+	}
+	return pool
+}
+
+// addEnvironment sets the defaults of the parameters of the URL text. The CA file also selects TLS,
+// but not for other servers that the program has chosen.
+func (a *access) addEnvironment(text string) {
+	caFile := os.Getenv("ATOMIC_TLS_CA_FILE")
+	if a.tls == nil && caFile != "" && text == os.Getenv("ATOMIC_URL") {
+		a.tls = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	if a.tls != nil && a.tls.RootCAs == nil {
+		a.caFile = cmp.Or(a.caFile, caFile)
+	}
+	if a.tls != nil && a.tls.ServerName == "" {
+		a.serverNames = cmp.Or(a.serverNames, os.Getenv("ATOMIC_TLS_SERVER_NAMES"))
+	}
 }
 
 func isPort(text string) bool {
@@ -96,6 +135,7 @@ func isPort(text string) bool {
 // tlsConfig reads the CA file again for each connection, so that a new CA needs no restart.
 func (a *access) tlsConfig(address string) (*tls.Config, error) {
 	config := a.tls.Clone()
+	config.RootCAs = cmp.Or(config.RootCAs, a.caData)
 	if a.caFile != "" {
 		text, err := os.ReadFile(a.caFile)
 		// A byte-order mark would hide the certificate that follows it.
@@ -103,7 +143,7 @@ func (a *access) tlsConfig(address string) (*tls.Config, error) {
 		config.RootCAs = x509.NewCertPool()
 		if err != nil || !config.RootCAs.AppendCertsFromPEM(text) {
 			cause := cmp.Or(errors.Unwrap(err), errors.New("it has no certificate"))
-			return nil, fmt.Errorf("the URL's CA file is not usable: %w; give the path of a PEM file", cause)
+			return nil, fmt.Errorf("the CA file of the URL or of ATOMIC_TLS_CA_FILE is not usable: %w; give the path of a PEM file", cause)
 		}
 	}
 	named := slices.IndexFunc(a.addresses, hasHostName)

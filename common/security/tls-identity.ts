@@ -88,18 +88,18 @@ export function publicIdentityOf({ cert, key }: Omit<TlsParts, 'ca'>): TlsIdenti
 
 /**
  * Loads the CAs of a client that has no certificate, and reloads them when the file changes. Without
- * a file, the client trusts the CAs that Node trusts.
+ * a file, the client trusts `caPem`, or else the CAs that Node trusts.
  *
  * @throws RaftError EINVAL that names the invalid file and the cause.
  */
-export function trustFromFile(
-  caFile: string | undefined,
+export function trustFrom(
+  { caFile, caPem }: Readonly<Record<'caFile' | 'caPem', string | undefined>>,
   options: FileValueOptions,
 ): FileValue<Pick<TlsIdentity, 'dialing'>> {
   const paths = caFile === undefined ? [] : [caFile];
   const read = () => {
-    const trusted = caFile === undefined ? {} : { ca: certificatesFromFile(caFile) };
-    return { dialing: createSecureContext({ ...trusted, ...TLS_MINIMUMS }) };
+    const ca = caFile === undefined ? caPem : certificatesFromFile(caFile);
+    return { dialing: createSecureContext({ ca, ...TLS_MINIMUMS }) };
   };
   return new FileValue(paths, read, options);
 }

@@ -3,6 +3,15 @@ import unittest
 from atomicraft import AtomicError
 from atomicraft._url import parse_url
 
+CERTIFICATE = (
+    "MIIBbTCCAROgAwIBAgIUO1Rj-qeYOOo1TBnk-02tur2epdMwCgYIKoZIzj0EAwIwDDEKMAgGA1UEAwwBYTAeFw0yNz"
+    "AxMDgxMjUzMzVaFw0yNzAxMDkxMjUzMzVaMAwxCjAIBgNVBAMMAWEwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNCAATP"
+    "KvZMGfdq7tKqTOh34qmNftvqbej-uNfxFfDYou3LCuEAiQ0z3aLh-OimISDpLGcBu4LpKIe-8q2E3MbwvHM3o1MwUT"
+    "AdBgNVHQ4EFgQU_wpu5jv0XDvK53khC3pM8QHTZ50wHwYDVR0jBBgwFoAU_wpu5jv0XDvK53khC3pM8QHTZ50wDwYD"
+    "VR0TAQH_BAUwAwEB_zAKBggqhkjOPQQDAgNIADBFAiAuTrkYpjCpQQRInYYDKr5vSK4_h2J3cIxlIjJViMw8CAIhAO"
+    "NylVS5zrCiusILVOGiDfSnmsYi4yMgFj1iSOvKmSjc"
+)
+
 
 class Addresses(unittest.TestCase):
     def test_need_no_scheme(self) -> None:
@@ -12,6 +21,19 @@ class Addresses(unittest.TestCase):
         with self.assertRaises(AtomicError) as raised:
             parse_url("shop:hunter2@a:1")
         self.assertNotIn("hunter2", str(raised.exception))
+
+
+class CaData(unittest.TestCase):
+    def test_holds_several_certificates(self) -> None:
+        url = parse_url(f"atomicrafts://a:1?ca-data={CERTIFICATE}.{CERTIFICATE}")
+        self.assertEqual((url.ca_pem or b"").count(b"BEGIN CERTIFICATE"), 2)
+
+    def test_is_rejected_wherever_it_is_cut_and_with_anything_added(self) -> None:
+        cut = [CERTIFICATE[:end] for end in range(1, len(CERTIFICATE))]
+        longer = [CERTIFICATE + rest for rest in (".", "AAAA", "é", CERTIFICATE)]
+        for data in (*cut, *longer, f"{CERTIFICATE[:64]}\n{CERTIFICATE[64:]}"):
+            with self.assertRaisesRegex(AtomicError, "cut off or damaged"):
+                parse_url(f"atomicrafts://a:1?ca-data={data}")
 
 
 class ServerNames(unittest.TestCase):

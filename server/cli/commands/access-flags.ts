@@ -2,7 +2,13 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { AccessOptions } from '../../../client/connection/access.ts';
 import type { ClientTls } from '../../../client/connection/tls.ts';
-import { URL_VARIABLE, parseUrl, type ConnectionUrl } from '../../../client/connection/url.ts';
+import {
+  CA_FILE_VARIABLE,
+  SERVER_NAMES_VARIABLE,
+  URL_VARIABLE,
+  parseUrl,
+  type ConnectionUrl,
+} from '../../../client/connection/url.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { checkKeyspaceName } from '../../../common/model/keyspace.ts';
 import { ExitError, EXIT } from '../exit-code.ts';
@@ -108,8 +114,8 @@ function withTlsFlags(command: Command): Command {
   );
   return command
     .addOption(path.env('ATOMIC_TLS_PATH').default('', 'none'))
-    .addOption(ca.env('ATOMIC_TLS_CA_FILE').default('', 'none'))
-    .addOption(names.env('ATOMIC_TLS_SERVER_NAMES').default('', 'the hosts that are dialed'))
+    .addOption(ca.env(CA_FILE_VARIABLE).default('', 'none'))
+    .addOption(names.env(SERVER_NAMES_VARIABLE).default('', 'the hosts that are dialed'))
     .addOption(mode.env('ATOMIC_TLS_MODE').choices(['prefer', 'require']).default('require'));
 }
 
@@ -121,8 +127,14 @@ function resolveServers(command: Command): void {
     command.setOptionValue('url', undefined);
     return;
   }
-  const { servers } = checkedUrl(url);
+  const { servers, tls } = checkedUrl(url);
   if (!isGiven('conf')) command.setOptionValue('conf', servers);
+  // As in the clients, the URL takes precedence over the other variables.
+  const parameters = { tlsCaFile: tls?.caFile, tlsServerNames: tls?.serverNames };
+  for (const [name, value] of Object.entries(parameters)) {
+    const isOfEnvironment = command.getOptionValueSource(name) === 'env';
+    if (isOfEnvironment && value !== undefined) command.setOptionValue(name, value);
+  }
 }
 
 function checkHasServers(command: Command): void {

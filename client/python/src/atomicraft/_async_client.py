@@ -25,7 +25,7 @@ from ._core import Handle
 from ._errors import AtomicError
 from ._generated import atomic_pb2 as pb
 from ._lease import extension, follow_up
-from ._link import read_ca_file
+from ._link import trusted_cas
 from ._lock import AsyncLock
 from ._once import marker_of
 from ._operations import Key
@@ -52,7 +52,9 @@ class AsyncClient:
 
     Args:
         url: atomicraft://USER:PASSWORD@HOST:PORT[,HOST:PORT...], or atomicrafts:// for TLS, with
-            the optional parameters ca=FILE and serverNames=NAMES. Default: $ATOMIC_URL.
+            the optional parameters ca=FILE and serverNames=NAMES. Default: $ATOMIC_URL. Their
+            defaults are $ATOMIC_TLS_CA_FILE and $ATOMIC_TLS_SERVER_NAMES. Without a CA file, the
+            client trusts the certificates in the parameter ca-data, or else gRPC's own CAs.
     """
 
     def __init__(self, url: str | None = None, *, timeout: timedelta = DEFAULT_TIMEOUT) -> None:
@@ -61,7 +63,7 @@ class AsyncClient:
             message = "no server is given; pass a URL such as atomicraft://HOST:PORT"
             raise AtomicError("invalidArgument", f"{message}, or set ATOMIC_URL")
         parsed = parse_url(url)
-        read_ca_file(parsed)
+        trusted_cas(parsed)
         self._handle = Handle(parsed, checked_time("timeout", timeout).total_seconds())
 
     async def add(

@@ -25,13 +25,17 @@ _OPTIONS = (
 )
 
 
-def read_ca_file(url: Url) -> bytes | None:
-    """Reads the CA file anew, because it may have been rotated."""
+def trusted_cas(url: Url) -> bytes | None:
+    """Returns PEM, or None for gRPC's own CAs. Reads the file anew, as it may have been rotated."""
+    if url.ca_file is None:
+        return url.ca_pem
     try:
         # A byte-order mark would hide the certificate that follows it.
-        return url.ca_file.read_bytes().replace(codecs.BOM_UTF8, b"") if url.ca_file else None
+        return url.ca_file.read_bytes().replace(codecs.BOM_UTF8, b"")
     except OSError as error:
-        message = f"the file in the URL's parameter ca cannot be read: {error.strerror}"
+        message = (
+            f"the CA file of the URL or of ATOMIC_TLS_CA_FILE cannot be read: {error.strerror}"
+        )
         raise AtomicError("invalidArgument", message) from None
 
 
@@ -65,7 +69,7 @@ class Link:
             options.append(("grpc.ssl_target_name_override", target.server_name))
         name = f"dns:///{target.address}"
         if url.uses_tls:
-            credentials = grpc.ssl_channel_credentials(read_ca_file(url))
+            credentials = grpc.ssl_channel_credentials(trusted_cas(url))
             self._new_channel = partial(grpc.secure_channel, name, credentials, options)
         else:
             self._new_channel = partial(grpc.insecure_channel, name, options)

@@ -2,7 +2,10 @@
 
 import base64
 import ipaddress
+import os
 import re
+import ssl
+from contextlib import suppress
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -11,7 +14,7 @@ from urllib.parse import unquote
 from ._errors import AtomicError
 
 _FORM = "atomicraft://USER:PASSWORD@HOST:PORT[,HOST:PORT...], or atomicrafts:// for TLS"
-_URL_LENGTH_MAX = 8_192
+_URL_LENGTH_MAX = 65_536
 _URL = re.compile(r"(atomicrafts?)://(?:([^/?#]*)@)?([^/?#@]+)/?(?:\?([^@]*))?", re.IGNORECASE)
 # A peer ID has an index and a role after the port.
 _ADDRESS = re.compile(r"(\[[\da-fA-F:.]+\]|[\w.-]+):(\d{1,5})(?::\d+){0,2}", re.ASCII)
@@ -29,10 +32,14 @@ class Url:
     targets: tuple[Target, ...]
     uses_tls: bool
     ca_file: Path | None
+    #: The certificates of the parameter ca-data, as PEM.
+    ca_pem: bytes | None = field(repr=False)
     authorization: str | None = field(repr=False)
 
 
 def parse_url(text: str) -> Url:
+    """Takes the defaults of the parameters ca and serverNames from the environment."""
+    is_of_environment = text == os.environ.get("ATOMIC_URL")
     # A password needs a scheme, which says whether it may be sent in plaintext.
     if "://" not in text and "@" not in text:
         text = f"atomicraft://{text.strip()}"
@@ -41,18 +48,45 @@ def parse_url(text: str) -> Url:
         raise _invalid(f"use {_FORM}, and percent-encode the password")
     scheme, login, hosts, query = match.groups()
     uses_tls = scheme.lower() == "atomicrafts"
-    parameters: dict[str, str] = {}
-    for parameter in filter(None, (query or "").split("&")):
-        name, _, value = parameter.partition("=")
-        if not uses_tls or name not in ("ca", "serverNames") or not value:
-            raise _invalid("the only parameters are ca=FILE and serverNames=NAMES, with TLS")
-        parameters[name] = _decoded(value)
+    parameters = _parameters(query or "", uses_tls)
+    # The CA file also selects TLS, but not for other servers that the program has chosen.
+    if uses_tls or (is_of_environment and os.environ.get("ATOMIC_TLS_CA_FILE")):
+        uses_tls = True
+        parameters.setdefault("ca", os.environ.get("ATOMIC_TLS_CA_FILE", ""))
+        parameters.setdefault("serverNames", os.environ.get("ATOMIC_TLS_SERVER_NAMES", ""))
     names = parameters.get("serverNames", "").lower().replace(",", " ").split()
     targets = tuple(target for host in hosts.split(",") for target in _targets(host, names))
     if uses_tls and not names:
         targets = _with_first_host_name(targets)
-    ca_file = Path(parameters["ca"]).absolute() if "ca" in parameters else None
-    return Url(targets, uses_tls, ca_file, None if login is None else _authorization(login))
+    ca_file = Path(parameters["ca"]).absolute() if parameters.get("ca") else None
+    ca_data = parameters.get("ca-data")
+    ca_pem = b"".join(map(_pem, ca_data.split("."))) if ca_data else None
+    return Url(targets, uses_tls, ca_file, ca_pem, None if login is None else _authorization(login))
+
+
+def _parameters(query: str, uses_tls: bool) -> dict[str, str]:
+    if "?" in query:
+        raise _invalid('it has a second "?"; join its parameters with "&"')
+    parameters: dict[str, str] = {}
+    for parameter in filter(None, query.split("&")):
+        name, _, value = parameter.partition("=")
+        if not uses_tls or name not in ("ca", "ca-data", "serverNames") or not value:
+            known = "ca=FILE, ca-data=CERTIFICATES and serverNames=NAMES"
+            raise _invalid(f"the only parameters are {known}, with TLS")
+        parameters[name] = value if name == "ca-data" else _decoded(value)
+    return parameters
+
+
+def _pem(encoded: str) -> bytes:
+    with suppress(ValueError, ssl.SSLError):
+        der = base64.urlsafe_b64decode(f"{encoded}==")
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=der)
+        # Python skips other characters, and OpenSSL the bytes after a certificate (X.690, 8.1.3.5).
+        start = 2 + (der[1] & 0x7F)
+        certificate = der[: start + int.from_bytes(der[2:start])]
+        if base64.urlsafe_b64encode(certificate).decode().rstrip("=") == encoded:
+            return ssl.DER_cert_to_PEM_cert(der).encode()
+    raise _invalid("its parameter ca-data is cut off or damaged; copy the whole URL again")
 
 
 def _targets(text: str, names: list[str]) -> list[Target]:

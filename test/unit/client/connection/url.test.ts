@@ -1,9 +1,11 @@
+import { X509Certificate } from 'node:crypto';
 import { inspect } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { parseUrl } from '../../../../client/connection/url.ts';
 import { MembershipClient } from '../../../../client/admin/index.ts';
 import { connect } from '../../../../client/index.ts';
+import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
 
 const basic = (pair: string): string => `Basic ${Buffer.from(pair).toString('base64')}`;
 
@@ -44,6 +46,29 @@ describe('parseUrl', () => {
   });
 });
 
+describe('the parameter ca-data', () => {
+  const authorityOf = async (name: string) =>
+    new X509Certificate((await TestAuthority.create(name)).cert);
+  const parse = (data: string) => parseUrl(`atomicrafts://a:1?ca-data=${data}`);
+
+  it('holds several certificates', async () => {
+    const both = await Promise.all(['old', 'new'].map(authorityOf));
+    const data = both.map(({ raw }) => raw.toString('base64url')).join('.');
+    expect(parse(data).tls).toEqual({ caPem: both.join('') });
+  });
+
+  it('is rejected wherever it is cut, and with anything added', async () => {
+    const data = (await authorityOf('authority')).raw.toString('base64url');
+    const cut = Array.from({ length: data.length - 1 }, (_, at) => data.slice(0, at + 1));
+    const wrapped = `${data.slice(0, 64)}\n${data.slice(64)}`;
+    for (const damaged of [...cut, wrapped, `${data}.`, `${data}AAAA`, data + data]) {
+      expect(() => parse(damaged)).toThrow(
+        /^its parameter ca-data is cut off or damaged; [ a-zURL]+$/,
+      );
+    }
+  });
+});
+
 function thrownBy(create: () => unknown): unknown {
   try {
     create();
@@ -70,7 +95,9 @@ describe('a password', () => {
     ['atomicraft://shop:hunter2%@a:1', 'percent-encode'],
     ['atomicraft://a:1?password=hunter2', 'only atomicrafts://'],
     ['atomicrafts://a:1?password=hunter2', 'a parameter is unknown'],
-    [`atomicraft://shop:${'hunter2'.repeat(2_000)}@a:1`, 'more than 8192'],
+    [`atomicraft://shop:${'hunter2'.repeat(10_000)}@a:1`, 'more than 65536'],
+    ['atomicrafts://shop:hunter2@a:1?serverNames=a?ca=/ca.crt', 'a second "?"'],
+    ['atomicrafts://a:1?ca-data=hunter2', 'cut off or damaged'],
   ].map(([url = '', cause = '']) => ({ url, cause }));
 
   it.each(MALFORMED)('is not in the error for malformed URL $#', ({ url, cause }) => {
