@@ -34,13 +34,14 @@ import type { ConnectionPool } from '../connection/connection-pool.ts';
 import type { Credentials } from '../connection/credentials.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import { MembershipError, SEVERAL_GROUPS } from '../errors/membership-error.ts';
-import { backoffMs } from '../../common/session/retry.ts';
+import { RESEND_BACKOFF } from '../../common/session/retry.ts';
 import { AddressBook } from '../routing/address-book.ts';
 import { leaderAmong, type LeaderReport, type LeaderReports } from './leader-reports.ts';
 import { MemberRoutes, type Route } from './member-routes.ts';
 import { listedRules, reopeningRequest, setResults, type Reopening } from './sequence-messages.ts';
 import { messageOf } from '../../common/model/error.ts';
 import { reservationOf } from '../../common/session/stream-pages.ts';
+import { backoffMs } from '../../common/scheduling/backoff.ts';
 
 /** @interface */
 export type MembershipClientOptions = AccessOptions & {
@@ -522,7 +523,7 @@ export class MembershipClient implements AsyncDisposable {
         return await attempt();
       } catch (error) {
         if (failures > this.#maxRetry || !isTransient(error)) throw error;
-        await sleep(10 * backoffMs(failures, Math.random()));
+        await sleep(10 * backoffMs(RESEND_BACKOFF, failures, Math.random()));
       }
     }
   }

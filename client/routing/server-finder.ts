@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import type { Failure } from '../../common/counters/failure.ts';
+import { backoffMs } from '../../common/scheduling/backoff.ts';
 import type { GroupAccess } from './server-query.ts';
 import { clientFailure, errorOf } from '../errors/failure.ts';
 import {
@@ -13,8 +14,7 @@ import { ServerQueries, type QueryResult, type Server } from './server-query.ts'
 /** Number of addresses queried in each round. */
 const QUERIES_PER_ROUND = 3;
 /** The pause between rounds is short, because an election may finish at any moment. See also `QueryPace`. */
-const ROUND_PAUSE_FIRST_MS = 15;
-const ROUND_PAUSE_MAX_MS = 60;
+const ROUND_BACKOFF = { firstMs: 15, lastMs: 60, jitter: 0.5 };
 /** After this long without a leader, the client polls less often. */
 const SLOW_POLLING_AFTER_MS = 10_000;
 const ROUND_PAUSE_SLOW_MS = 250;
@@ -245,8 +245,7 @@ function offer(search: Search, server: Server): void {
 
 function roundPauseMs(round: number, elapsedMs: number): number {
   if (elapsedMs > SLOW_POLLING_AFTER_MS) return ROUND_PAUSE_SLOW_MS * (0.5 + Math.random());
-  const pauseMs = Math.min(ROUND_PAUSE_MAX_MS, ROUND_PAUSE_FIRST_MS * 2 ** Math.min(round, 10));
-  return pauseMs * (0.5 + Math.random() / 2);
+  return backoffMs(ROUND_BACKOFF, round, Math.random());
 }
 
 /**

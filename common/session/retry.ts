@@ -1,5 +1,6 @@
 import type { Failure, FailureCode } from '../counters/failure.ts';
 import { isMemoryFull } from '../counters/status-table.ts';
+import type { Backoff } from '../scheduling/backoff.ts';
 
 /** What determines whether a failed attempt may be repeated. */
 export type FailedAttempt = {
@@ -22,8 +23,8 @@ export type Decision = 'retry' | 'renumber' | 'fail';
 
 const TRANSIENT: ReadonlySet<FailureCode> = new Set(['unavailable', 'unknown']);
 
-const BACKOFF_FIRST_MS = 2;
-const BACKOFF_MAX_MS = 100;
+/** The pause before a failed attempt is repeated. */
+export const RESEND_BACKOFF: Backoff = { firstMs: 2, lastMs: 100, jitter: 0.5 };
 
 /** Decides what follows a failed attempt. */
 export function decide(attempt: FailedAttempt, failure: Failure): Decision {
@@ -35,16 +36,6 @@ export function decide(attempt: FailedAttempt, failure: Failure): Decision {
   }
   if (failure.outcome === 'unknown' && !attempt.isRepeatable) return 'fail';
   return isTransient(attempt, failure) ? 'retry' : 'fail';
-}
-
-/**
- * Returns the capped exponential backoff in milliseconds. Half of it is jitter.
- *
- * @param random - uniform from 0 to 1.
- */
-export function backoffMs(failures: number, random: number): number {
-  const ceiling = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(failures, 20));
-  return ceiling / 2 + (ceiling / 2) * random;
 }
 
 /** Whether a later attempt, possibly at another server, can succeed without the caller's help. */

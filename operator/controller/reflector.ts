@@ -1,12 +1,14 @@
 import type { Logger } from '../../common/logging/logger.ts';
+import { backoffMs } from '../../common/scheduling/backoff.ts';
 import type { KubernetesApi, ListOptions, WatchEvent } from './api-client.ts';
 import { ApiError } from './api-error.ts';
 import { delay, type Clock, unlessAborted } from './clock.ts';
 import { keyText, type KubernetesObject, type ResourceType } from './kubernetes-object.ts';
 import type { Change, KeyedChange, ObjectStore } from './object-store.ts';
 
-const BACKOFF_MIN_MS = 800;
 const BACKOFF_MAX_MS = 30_000;
+/** The maximum applies after the jitter, so a long outage always gets the whole pause. */
+const BACKOFF = { firstMs: 1_600, lastMs: 2 * BACKOFF_MAX_MS, jitter: 0.5 };
 /** A watch that ends sooner than this without an event counts as a failure, whatever its status. */
 const SHORT_WATCH_MS = 1_000;
 /** The liveness probe fails after this long without contact. A short outage must not restart the operator. */
@@ -181,9 +183,9 @@ export class Reflector<T extends KubernetesObject> {
       return 0;
     }
     metrics?.failed();
-    const backoffMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** failures * (1 + random()));
+    const ownMs = Math.min(BACKOFF_MAX_MS, backoffMs(BACKOFF, failures, random()));
     const retryAfterMs = error instanceof ApiError ? (error.retryAfterMs ?? 0) : 0;
-    const pauseMs = Math.max(backoffMs, retryAfterMs);
+    const pauseMs = Math.max(ownMs, retryAfterMs);
     this.#failed(error, pauseMs);
     return pauseMs;
   }

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../common/scheduling/backoff.ts';
 import type { Clock } from './clock.ts';
 
 const BASE_DELAY_MS = 5;
@@ -90,7 +91,7 @@ export class WorkQueue {
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
     this.#metrics?.retried();
-    this.addAfter(key, Math.min(this.#maxDelayMs, BASE_DELAY_MS * 2 ** failures));
+    this.addAfter(key, backoffMs({ firstMs: BASE_DELAY_MS, lastMs: this.#maxDelayMs }, failures));
   }
 
   /** Resets the backoff of `key`. */

@@ -11,9 +11,10 @@ import { messageOf } from '../../common/model/error.ts';
 import type { PeerId } from '../../common/model/ids.ts';
 import type { MembershipClient } from '../../client/admin/membership-client.ts';
 import { MembershipError } from '../../client/errors/membership-error.ts';
-import { backoffMs } from '../../common/session/retry.ts';
+import { RESEND_BACKOFF } from '../../common/session/retry.ts';
 import { BackupError, checkNotInterrupted } from './backup-error.ts';
 import { shortPeerIds } from '../../common/model/peer-id.ts';
+import { backoffMs } from '../../common/scheduling/backoff.ts';
 
 export type DownloadOptions = {
   readonly group: string;
@@ -52,7 +53,7 @@ export async function startDownload(
       const isTransient = error instanceof MembershipError && TRANSIENT.includes(error.code);
       checkNotInterrupted(options.signal);
       if (!isTransient || failures > options.maxRetry) throw clusterFailure(error);
-      const delayMs = 10 * backoffMs(failures, Math.random());
+      const delayMs = 10 * backoffMs(RESEND_BACKOFF, failures, Math.random());
       await setTimeout(delayMs, undefined, { signal: options.signal }).catch(() => undefined);
       checkNotInterrupted(options.signal);
     }

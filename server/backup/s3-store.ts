@@ -3,7 +3,8 @@ import { Readable } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import type { ListObjectsV2Request } from '@aws-sdk/client-s3';
 import { MANIFEST_FILE } from '../../common/backup/manifest.ts';
-import { backoffMs } from '../../common/session/retry.ts';
+import { RESEND_BACKOFF } from '../../common/session/retry.ts';
+import { backoffMs } from '../../common/scheduling/backoff.ts';
 import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';
 import { connectToS3, s3Failure, type S3Connection, type S3Options } from './s3-connection.ts';
 import { s3ErrorCode } from './s3-response.ts';
@@ -211,7 +212,7 @@ class S3Writer implements BackupWriter {
         const code = s3ErrorCode(error instanceof BackupError ? error.cause : undefined);
         if (code === 'PreconditionFailed') return false;
         if (!RACE_ERRORS.includes(code) || attempts === RACE_ATTEMPTS_MAX) throw error;
-        await setTimeout(10 * backoffMs(attempts, Math.random()));
+        await setTimeout(10 * backoffMs(RESEND_BACKOFF, attempts, Math.random()));
       }
     }
   }

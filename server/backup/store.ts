@@ -1,10 +1,10 @@
 import { setTimeout } from 'node:timers/promises';
+import { backoffMs } from '../../common/scheduling/backoff.ts';
 import { checkNotInterrupted } from './backup-error.ts';
 
 const TEXT_BYTES_MAX = 1 << 20;
-const BACKOFF_UNIT_MS = 50;
-/** Several times what a change of a record takes on a distant store. */
-const BACKOFF_MAX_MS = 4_000;
+/** The last pause is several times what a change of a record takes on a distant store. */
+const BACKOFF = { firstMs: 50, lastMs: 4_000, jitter: 1 };
 
 /** The bytes of one file, in order. The consumer may keep each chunk. */
 export type ByteStream = AsyncIterable<Uint8Array>;
@@ -57,7 +57,7 @@ export type BackupFolder = BackupReader & {
 
 /** Implements `BackupFolder.backOff` with a random delay that grows. */
 export async function backOff(losses: number, signal: AbortSignal | undefined): Promise<void> {
-  const delayMs = Math.random() * Math.min(BACKOFF_MAX_MS, BACKOFF_UNIT_MS * 2 ** losses);
+  const delayMs = backoffMs(BACKOFF, losses, Math.random());
   await setTimeout(delayMs, undefined, { signal }).catch(() => undefined);
   checkNotInterrupted(signal);
 }

@@ -21,6 +21,7 @@ import { OVERLOAD_AFTER_MS } from '../../../common/scheduling/overload.ts';
 import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
 import type { Caller } from '../../../common/session/batch.ts';
 import { OPERATION_BYTES_MAX, type Pacer } from '../../../common/session/lane.ts';
+import { RESEND_BACKOFF } from '../../../common/session/retry.ts';
 import type { Route, RoutedBatch } from '../../../common/session/route.ts';
 import { Sender } from '../../../common/session/sender.ts';
 import { MEMBER_WINDOW } from '../../../common/session/window.ts';
@@ -121,7 +122,7 @@ const SILENCE_MAX_MS = 3_000;
  */
 const QUEUED_MS = { first: 12_000, last: 48_000 };
 /** Longer than the backoff, so that a batch that is still rejected renews it. */
-const BUSY_MS = 200;
+const BUSY_MS = 2 * RESEND_BACKOFF.lastMs;
 const MERGED_OPERATIONS_MAX = BATCH_PROCEDURES_MAX;
 /** Keeps the batches of one event loop turn within the size of a message. */
 const MERGED_BYTES_MAX = 4 * (1 << 20);

@@ -3,7 +3,7 @@ import { callMetadata, reportedOrigin } from '../../../common/grpc/call-metadata
 import { failureOfCall, failureOfDetail } from '../../../common/grpc/failure.ts';
 import { LineageGuard } from '../../../client/routing/lineage-guard.ts';
 import {
-  backoffMs,
+  RESEND_BACKOFF,
   type decide,
   type Decision,
   type FailedAttempt,
@@ -14,6 +14,7 @@ import { SeenPositions } from '../../../client/routing/seen-positions.ts';
 import { parsePosition } from '../../../common/model/commit-position.ts';
 import type { PeerId } from '../../../common/model/ids.ts';
 import type { CounterPage } from '../../../common/counters/service.ts';
+import { backoffMs } from '../../../common/scheduling/backoff.ts';
 import type { Seen } from './client-record.ts';
 import { ClientSession } from './client-session.ts';
 import {
@@ -254,7 +255,7 @@ export class SimulatedClient {
       const { ended, observer } = await this.#attempt(pending.request, attempt);
       const isOpen = ended.type === 'failed' && mayHaveHappened(pending.request, ended);
       const maybeDone = attempt.mayBeApplied || isOpen;
-      const afterMs = backoffMs(failures, this.#random.fraction());
+      const afterMs = backoffMs(RESEND_BACKOFF, failures, this.#random.fraction());
       const mayRetry =
         this.#mayRetry(pending.request, ended) && scheduler.now() + afterMs < deadline;
       if (!mayRetry || !maybeDone) this.#end(pending, seen(ended, maybeDone), observer);

@@ -1,5 +1,6 @@
 import { asRaftError, RaftError } from '../../../../common/model/error.ts';
 import type { LogIndex } from '../../../../common/model/ids.ts';
+import { backoffMs } from '../../../../common/scheduling/backoff.ts';
 import type { SnapshotReader } from '../../storage/snapshot/snapshot-storage.ts';
 import type { LogCorruption, Pace, StorageScrub } from '../../storage/storage-scrub.ts';
 import { verifySnapshot } from '../verify-disk.ts';
@@ -8,9 +9,8 @@ import type { NodeContext } from '../node-context.ts';
 /** The read rate of a periodic pass: about 8 MiB per second. */
 const BYTES_PER_MS = 8_192;
 const PAUSE_MIN_MS = 20;
-/** The delay of the pass that confirms or retries a repair. It doubles up to the maximum. */
-const RETRY_MIN_MS = 250;
-const RETRY_MAX_MS = 30_000;
+/** The delay of the pass that confirms or retries a repair. */
+const RETRY_BACKOFF = { firstMs: 250, lastMs: 30_000 };
 /** A follower whose download keeps failing gets a new offer after every election timeout. */
 const OFFER_CHECK_INTERVAL_MS = 5_000;
 
@@ -37,7 +37,7 @@ export class Scrubber {
   /** The latest finding, while the problem is active. */
   #finding: string | undefined;
   #isPassClean = true;
-  #retryMs = RETRY_MIN_MS;
+  #failedPasses = 0;
   #unpacedBytes = 0;
   #stopped = false;
   #cancelTimer: () => void = () => undefined;
@@ -100,7 +100,8 @@ export class Scrubber {
 
   #schedule(): void {
     const { clock, intervalMs } = this.#deps;
-    const delayMs = this.#finding === undefined ? intervalMs : this.#retryMs;
+    const delayMs =
+      this.#finding === undefined ? intervalMs : backoffMs(RETRY_BACKOFF, this.#failedPasses);
     this.#cancelTimer();
     if (this.#stopped || this.#pass !== undefined || delayMs === 0) return;
     this.#cancelTimer = clock.after(delayMs, () => {
@@ -121,7 +122,7 @@ export class Scrubber {
     await this.#attempt(() => this.#scrubLog(pace));
     if (this.#finding === undefined) return;
     if (!this.#mayResolve()) {
-      this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MAX_MS);
+      this.#failedPasses++;
       return;
     }
     problems.raise(
@@ -131,7 +132,7 @@ export class Scrubber {
     problems.resolve('StorageCorrupt');
     logger.info('repaired the corrupt files', { group });
     this.#finding = undefined;
-    this.#retryMs = RETRY_MIN_MS;
+    this.#failedPasses = 0;
   }
 
   #mayResolve(): boolean {

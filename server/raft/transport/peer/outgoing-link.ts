@@ -1,5 +1,6 @@
 import { MonotonicMs, type PeerId } from '../../../../common/model/ids.ts';
 import { peerAddress } from '../../../../common/model/peer-id.ts';
+import { backoffMs } from '../../../../common/scheduling/backoff.ts';
 import { PairMap, type Pair } from './pair-map.ts';
 import { OutgoingStream, type LossCause, type OutgoingEvents } from './outgoing-stream.ts';
 import { SendQueue } from './send-queue.ts';
@@ -129,12 +130,12 @@ export class OutgoingLink {
 
   #retryDelayMs(cause: LossCause): number {
     const { clock, limits } = this.#context;
-    const { reconnectDelayMinMs, reconnectDelayMaxMs } = limits;
+    const { reconnectDelayMinMs: firstMs, reconnectDelayMaxMs: lastMs } = limits;
     // No delay, unless streams are being cut as fast as they are opened.
     if (cause === 'cut') {
-      return Math.max(0, this.#attemptStartedAt + reconnectDelayMinMs - clock.now());
+      return Math.max(0, this.#attemptStartedAt + firstMs - clock.now());
     }
-    return Math.min(reconnectDelayMinMs * 2 ** Math.min(this.#failures++, 20), reconnectDelayMaxMs);
+    return backoffMs({ firstMs, lastMs }, this.#failures++);
   }
 
   #logLoss(reason: string, cause: LossCause): void {

@@ -1,5 +1,6 @@
 import type { SnapshotMeta } from '../../core/message.ts';
 import { RaftError, type RaftErrorCode } from '../../../../common/model/error.ts';
+import { backoffMs } from '../../../../common/scheduling/backoff.ts';
 import type { Clock } from '../../clock/clock.ts';
 import { checkFileName } from '../../storage/snapshot/file-name.ts';
 import type {
@@ -214,12 +215,8 @@ class Retries {
 
   #pause(): Promise<void> {
     const { signal, clock } = this.#options;
-    const { retryDelayMinMs, retryDelayMaxMs } = this.#limits;
-    const delayMs = Math.min(
-      retryDelayMinMs * 2 ** Math.min(this.#failures - 1, 20),
-      retryDelayMaxMs,
-    );
-    return pause(clock, delayMs, signal);
+    const { retryDelayMinMs: firstMs, retryDelayMaxMs: lastMs } = this.#limits;
+    return pause(clock, backoffMs({ firstMs, lastMs }, this.#failures - 1), signal);
   }
 }
 

@@ -1,11 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { exhausted, invalid, type Failure } from '../../../../common/counters/failure.ts';
 import {
-  backoffMs,
+  RESEND_BACKOFF,
   decide,
   type Decision,
   type FailedAttempt,
 } from '../../../../common/session/retry.ts';
+import { backoffMs } from '../../../../common/scheduling/backoff.ts';
 
 const NUMBERED: FailedAttempt = {
   isRepeatable: true,
@@ -55,11 +56,11 @@ describe('decide', () => {
   });
 });
 
-describe('backoffMs', () => {
+describe('RESEND_BACKOFF', () => {
   it('doubles up to 100 ms, and half of it is jitter', () => {
-    expect([1, 2, 3, 10, 10_000].map((failures) => backoffMs(failures, 1))).toEqual([
-      4, 8, 16, 100, 100,
-    ]);
-    expect(backoffMs(10, 0)).toBe(50);
+    expect([1, 2, 3, 10, 10_000].map((failures) => backoffMs(RESEND_BACKOFF, failures, 1))).toEqual(
+      [4, 8, 16, 100, 100],
+    );
+    expect(backoffMs(RESEND_BACKOFF, 10, 0)).toBe(50);
   });
 });
