@@ -311,6 +311,7 @@ module.exports = {
       allowed: [
         '^common/logging/(logger|log-limiter)\\.ts$',
         '^common/process/metrics-registry\\.ts$',
+        '^common/scheduling/(backoff|pause)\\.ts$',
       ],
       packages: ['@kubernetes/client-node', '@prometheus-io/client', 'undici'],
     }),

@@ -1,12 +1,13 @@
 import { z } from 'zod';
 import { messageOf } from '../common/model/error.ts';
 import type { Logger } from '../common/logging/logger.ts';
+import { pause } from '../common/scheduling/pause.ts';
 import { ATOMIC_CLUSTER } from './api/atomic-cluster.ts';
 import { CUSTOM_RESOURCES, revisionOfTitle } from './api/definitions/custom-resources.ts';
 import { SCHEMA } from './api/definitions/schema-revision.ts';
 import type { ApiClient } from './controller/api-client.ts';
 import { ApiError } from './controller/api-error.ts';
-import { delay, unlessAborted, type Clock } from './controller/clock.ts';
+import { unlessAborted, type Clock } from './controller/clock.ts';
 import type { HealthCheck } from './controller/health-server.ts';
 import { apiVersionOf } from './controller/kubernetes-object.ts';
 import type { Source } from './controller/manager.ts';
@@ -65,7 +66,7 @@ export class SchemaCheck implements Source, HealthCheck {
         break;
       }
       if (this.#problem !== before) logger.warn('waiting for the CRDs', { reason: this.#problem });
-      await delay(clock, RETRY_MS, signal);
+      await pause(clock, RETRY_MS, signal);
     }
     await unlessAborted(new Promise(() => undefined), signal);
   }

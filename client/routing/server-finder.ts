@@ -1,4 +1,5 @@
 import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Failure } from '../../common/counters/failure.ts';
 import { backoffMs } from '../../common/scheduling/backoff.ts';
 import type { GroupAccess } from './server-query.ts';
@@ -41,7 +42,8 @@ type Search = {
   /** The latest result of each address. */
   readonly results: Map<string, QueryResult>;
   best?: { readonly server: Server; readonly rank: number };
-  endRound?: () => void;
+  /** Ends the pause of the current round. */
+  round?: AbortController;
 };
 
 /** Finds a server of the group that knows a leader, by querying several addresses at a time. */
@@ -143,13 +145,12 @@ export class ServerFinder implements Disposable {
     const others = this.#addresses.given().filter((address) => address !== found);
     let rival: string | undefined;
     // A member that is down must not delay the first call of every client.
-    const wait = pause(this.#addresses.givesOnlyMembers() ? 0 : COMPARISON_WAIT_MS);
+    const waitMs = this.#addresses.givesOnlyMembers() ? 0 : COMPARISON_WAIT_MS;
     const queries = others.map(async (address) => {
       const result = await this.#queries.query(address);
       if (result.type === 'mismatch' && result.isRival) rival = address;
     });
-    void Promise.all(queries).then(wait.end);
-    await wait.ended;
+    await Promise.race([Promise.all(queries), sleep(waitMs, undefined, { ref: false })]);
     return rival;
   }
 
@@ -168,9 +169,11 @@ export class ServerFinder implements Disposable {
         const address = candidates[(first + round * QUERIES_PER_ROUND + query) % candidates.length];
         if (address !== undefined && !search.open.has(address)) void this.#query(search, address);
       }
-      const rest = pause(roundPauseMs(round, performance.now() - start), signal);
-      search.endRound = rest.end;
-      await rest.ended;
+      search.round = new AbortController();
+      // Only the calls that wait for a server keep the process alive.
+      const options = { ref: false, signal: AbortSignal.any([signal, search.round.signal]) };
+      const pauseMs = roundPauseMs(round, performance.now() - start);
+      await sleep(pauseMs, undefined, options).catch(() => undefined);
     }
     return undefined;
   }
@@ -240,29 +243,10 @@ function offer(search: Search, server: Server): void {
   if (rank <= (search.best?.rank ?? RANK.ignored)) return;
   search.best = { server, rank };
   const isLast = rank === RANK.acceptable && search.open.size === 0;
-  if (rank === RANK.preferred || isLast) search.endRound?.();
+  if (rank === RANK.preferred || isLast) search.round?.abort();
 }
 
 function roundPauseMs(round: number, elapsedMs: number): number {
   if (elapsedMs > SLOW_POLLING_AFTER_MS) return ROUND_PAUSE_SLOW_MS * (0.5 + Math.random());
   return backoffMs(ROUND_BACKOFF, round, Math.random());
-}
-
-/**
- * Starts a pause that ends early when the signal aborts or `end` is called. Only the calls that wait
- * for a server keep the process alive.
- */
-function pause(
-  forMs: number,
-  signal?: AbortSignal,
-): { ended: Promise<undefined>; end: () => void } {
-  const { promise, resolve } = Promise.withResolvers<undefined>();
-  const end = (): void => {
-    clearTimeout(timer);
-    signal?.removeEventListener('abort', end);
-    resolve(undefined);
-  };
-  const timer = setTimeout(end, forMs).unref();
-  signal?.addEventListener('abort', end, { once: true });
-  return { ended: promise, end };
 }

@@ -20,20 +20,6 @@ export const systemClock: Clock = {
   wallTime: () => new Date(),
 };
 
-/** Resolves after `delayMs`, or as soon as `signal` is aborted. */
-export function delay(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted || delayMs <= 0) return Promise.resolve();
-  return new Promise((resolve) => {
-    const finish = (): void => {
-      cancel();
-      signal.removeEventListener('abort', finish);
-      resolve();
-    };
-    const cancel = clock.after(delayMs, finish);
-    signal.addEventListener('abort', finish);
-  });
-}
-
 /** Resolves with the result of `promise`, or with undefined if `signal` is aborted first. */
 export async function unlessAborted<V>(
   promise: Promise<V>,

@@ -1,8 +1,9 @@
 import type { Logger } from '../../common/logging/logger.ts';
 import { backoffMs } from '../../common/scheduling/backoff.ts';
+import { pause } from '../../common/scheduling/pause.ts';
 import type { KubernetesApi, ListOptions, WatchEvent } from './api-client.ts';
 import { ApiError } from './api-error.ts';
-import { delay, type Clock, unlessAborted } from './clock.ts';
+import { type Clock, unlessAborted } from './clock.ts';
 import { keyText, type KubernetesObject, type ResourceType } from './kubernetes-object.ts';
 import type { Change, KeyedChange, ObjectStore } from './object-store.ts';
 
@@ -105,7 +106,7 @@ export class Reflector<T extends KubernetesObject> {
       if (this.#resourceVersion !== undefined) await this.#watch(this.#resourceVersion, signal);
     } catch (error) {
       if (signal.aborted) return;
-      await delay(this.#clock, this.#backoffAfter(error), signal);
+      await pause(this.#clock, this.#backoffAfter(error), signal);
     }
   }
 

@@ -1,6 +1,5 @@
 import { messageOf } from '../../../common/model/error.ts';
 import { atomicClusterSpecSchema } from '../../api/cluster/cluster-spec.ts';
-import { delay } from '../../controller/clock.ts';
 import { identityFrom, type ReplicaTls } from '../../../client/admin/index.ts';
 import { secretToSend, tlsPartsIn, type SecretObject } from '../../resources/secret-content.ts';
 import { authSecretName, ordinalOf, peerId, podName } from '../../api/names.ts';
@@ -13,6 +12,7 @@ import { observeCluster, type ClusterObservation } from '../observe/observe-clus
 import { leaderOf, memberSummaries } from '../observe/member-summary.ts';
 import { withPermission, required } from '../kube/permissions.ts';
 import { shortPeerIds } from '../../../common/model/peer-id.ts';
+import { pause } from '../../../common/scheduling/pause.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
 const POLL_INTERVAL_MS = 200;
@@ -113,7 +113,7 @@ async function waitForLeader(
       timeoutMs: CALL_TIMEOUT_MS,
     });
     if (leaderId === peer) return { term };
-    await delay(deps.clock, POLL_INTERVAL_MS, never);
+    await pause(deps.clock, POLL_INTERVAL_MS, never);
   }
   throw new PluginError(
     `the transfer started, but ${shortPeerIds(peer)} is not the leader after ${timeoutMs} ms; see ` +

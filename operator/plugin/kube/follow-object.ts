@@ -1,4 +1,4 @@
-import { delay } from '../../controller/clock.ts';
+import { pause } from '../../../common/scheduling/pause.ts';
 import type { KubernetesObject, ResourceType } from '../../controller/kubernetes-object.ts';
 import { timestamp } from '../../controller/kubernetes-time.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
@@ -60,7 +60,7 @@ export async function followObject<T extends Reconciled>(
     }
     const why = timeoutReason(poll, deps.clock.now() - startMs, followed);
     if (why !== undefined) throw new PluginError(`${name} ${why}`);
-    await delay(deps.clock, POLL_INTERVAL_MS, stop);
+    await pause(deps.clock, POLL_INTERVAL_MS, stop);
   }
   throw new PluginError(`${name} continues in the background; check it with ${statusCommand}`);
 }

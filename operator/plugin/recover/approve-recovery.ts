@@ -1,6 +1,6 @@
+import { pause } from '../../../common/scheduling/pause.ts';
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { ApiError } from '../../controller/api-error.ts';
-import { delay } from '../../controller/clock.ts';
 import { isReady, type PodObject } from '../../observation/kubernetes-objects.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PODS } from '../../resources/resource-types.ts';
@@ -97,7 +97,7 @@ async function untilReachable(
   const end = deps.clock.now() + READY_TIMEOUT_MS;
   while (!stop.aborted && deps.clock.now() < end) {
     if (await isAnyReady(survivors, deps)) return true;
-    await delay(deps.clock, POLL_INTERVAL_MS, stop);
+    await pause(deps.clock, POLL_INTERVAL_MS, stop);
   }
   return false;
 }

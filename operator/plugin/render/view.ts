@@ -1,4 +1,4 @@
-import { delay } from '../../controller/clock.ts';
+import { pause } from '../../../common/scheduling/pause.ts';
 import { timestamp } from '../../controller/kubernetes-time.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { describeFailure } from '../io/failure.ts';
@@ -53,7 +53,7 @@ async function watch(
   try {
     while (!stop.aborted) {
       show(view);
-      await delay(deps.clock, REFRESH_INTERVAL_MS, stop);
+      await pause(deps.clock, REFRESH_INTERVAL_MS, stop);
       view = await refresh(fetchView, lastGood);
       if (view.failure === undefined) lastGood = view;
     }

@@ -1,5 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import type { AtomicClient } from '../../../client/atomic-client.ts';
+import { TIMER_MS_MAX } from '../../../common/scheduling/timer-limit.ts';
+import { pauseFor } from '../terminal.ts';
 import {
   HistoryRecorder,
   type History,
@@ -91,6 +93,8 @@ class Load {
   readonly #seen: bigint[] = [];
   /** Written values are unique, so that each read identifies the write that it observed. */
   #nextValue = 0n;
+  readonly #end = new AbortController();
+  /** Reading `#end.signal.aborted` before each operation is too slow. */
   #ended = false;
   #operations = 0;
   #mismatches = 0;
@@ -109,10 +113,9 @@ class Load {
   async run(): Promise<LoadReport> {
     const { stop } = this.#options;
     const end = (): void => {
-      this.#ended = true;
+      this.#finish();
     };
     if (stop.aborted) end();
-    // Reading `stop.aborted` before each operation is too slow.
     stop.addEventListener('abort', end);
     try {
       return await this.#measure();
@@ -133,15 +136,21 @@ class Load {
     this.#startMeasuring();
     const cpuBefore = process.cpuUsage();
     const start = performance.now();
-    await pauseFor(durationMs, stop, () => this.#ended);
+    do await pauseFor(Math.min(durationMs, TIMER_MS_MAX), this.#end.signal);
+    while (durationMs === Infinity && !this.#ended);
     const elapsedMs = performance.now() - start;
     const cpu = process.cpuUsage(cpuBefore);
     this.#recordGap(performance.now());
     const report = this.#report(elapsedMs, cpu.user + cpu.system);
-    this.#ended = true;
+    this.#finish();
     await Promise.all(workers);
     if (this.#recorder !== undefined) await this.#readAll('last');
     return report;
+  }
+
+  #finish(): void {
+    this.#ended = true;
+    this.#end.abort();
   }
 
   #startMeasuring(): void {
@@ -174,7 +183,7 @@ class Load {
     const register = worker % keys;
     const id = firstId + BigInt(register);
     while (!this.#ended) {
-      if ((this.#recorder?.size ?? 0) >= RECORDED_MAX) this.#ended = true;
+      if ((this.#recorder?.size ?? 0) >= RECORDED_MAX) this.#finish();
       const start = performance.now();
       let result = this.#options.named && (await this.#tryNamed(worker, register));
       if (result === undefined) {
@@ -326,23 +335,4 @@ class Load {
 function resultOf(response: bigint | CompareExchangeResult): HistoryResult {
   if (typeof response === 'bigint') return { outcome: 'ok', oldValue: response, exchanged: true };
   return { outcome: 'ok', oldValue: response.oldValue, exchanged: response.exchanged };
-}
-
-/** Interval at which a pause checks whether to end early. */
-const POLL_INTERVAL_MS = 50;
-
-function pauseFor(
-  ms: number,
-  stop: AbortSignal,
-  isDone: () => boolean = () => false,
-): Promise<void> {
-  const end = performance.now() + ms;
-  return new Promise((resolve) => {
-    const poll = (): void => {
-      const leftMs = end - performance.now();
-      if (leftMs <= 0 || stop.aborted || isDone()) resolve();
-      else setTimeout(poll, Math.min(POLL_INTERVAL_MS, leftMs));
-    };
-    poll();
-  });
 }

@@ -1,6 +1,7 @@
 import type { SnapshotMeta } from '../../core/message.ts';
 import { RaftError, type RaftErrorCode } from '../../../../common/model/error.ts';
 import { backoffMs } from '../../../../common/scheduling/backoff.ts';
+import { pause } from '../../../../common/scheduling/pause.ts';
 import type { Clock } from '../../clock/clock.ts';
 import { checkFileName } from '../../storage/snapshot/file-name.ts';
 import type {
@@ -8,7 +9,6 @@ import type {
   SnapshotReceiver,
   SnapshotStorage,
 } from '../../storage/snapshot/snapshot-storage.ts';
-import { pause } from '../../clock/pause.ts';
 import type { SnapshotCopyClient } from '../transport.ts';
 
 /** The limits and retry settings of a snapshot download. */

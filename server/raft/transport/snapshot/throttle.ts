@@ -1,5 +1,5 @@
+import { pause } from '../../../../common/scheduling/pause.ts';
 import type { Clock } from '../../clock/clock.ts';
-import { pause } from '../../clock/pause.ts';
 import type { SnapshotCopyClient } from '../transport.ts';
 
 /** A node that needs another snapshot within this time is not catching up. */

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
+import { pause } from '../../../../common/scheduling/pause.ts';
 import { ApiError } from '../../../../operator/controller/api-error.ts';
-import { delay, type Clock } from '../../../../operator/controller/clock.ts';
+import type { Clock } from '../../../../operator/controller/clock.ts';
 import {
   LeaderElection,
   LeadershipLost,
@@ -303,7 +304,7 @@ describe('the leader', () => {
     let delayMs = 0;
     const api: LeaderElectionOptions['api'] = {
       get: async (type, key) => {
-        await delay(clock, delayMs, new AbortController().signal);
+        await pause(clock, delayMs, new AbortController().signal);
         return server.get(type, key);
       },
       create: (type, object) => server.create(type, object),

@@ -1,12 +1,9 @@
-import type { Clock } from './clock.ts';
+/** The timers of a clock, which tests and the simulator control. `after` returns a function that cancels. */
+type Timers = { after(delayMs: number, callback: () => void): () => void };
 
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */
-export async function pause(
-  clock: Pick<Clock, 'after'>,
-  delayMs: number,
-  signal: AbortSignal,
-): Promise<void> {
-  if (signal.aborted) return;
+export async function pause(clock: Timers, delayMs: number, signal: AbortSignal): Promise<void> {
+  if (signal.aborted || delayMs <= 0) return;
   const over = Promise.withResolvers<undefined>();
   const wake = (): void => {
     over.resolve(undefined);
