@@ -1,8 +1,8 @@
-// Builds the documentation's site. The generators are a separate package in site/, so that no other
-// command installs them.
+// Builds the documentation's site. The generators are a separate package in docs/site/, so that no
+// other command installs them.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import express from 'express';
@@ -10,22 +10,33 @@ import { messageOf } from '../common/model/error.ts';
 import { brokenLinks } from './docs/links.ts';
 import { PACKAGES, writePages } from './docs/pages.ts';
 
-const PROGRAMS = 'site/node_modules/.bin';
-const PAGES = 'site/pages';
+const SOURCES = 'scripts/docs/site';
+/** The build runs in a copy, as deep as the sources, so that no check of scripts/ finds its files. */
+const SITE = '.cache/docs/site';
+const PROGRAMS = `${SITE}/node_modules/.bin`;
+const PAGES = `${SITE}/pages`;
 const OUTPUT = 'dist/site';
 const BASE = join('/', process.env['DOCS_BASE'] ?? '', '/');
 
 async function build(): Promise<void> {
   checkLinks('.');
+  cpSync(SOURCES, SITE, { recursive: true });
   await installGenerators();
   rmSync(PAGES, { recursive: true, force: true });
   writePages(PAGES);
   for (const { name, entry, folder } of PACKAGES) {
-    const flags = ['--options', 'site/typedoc.json', '--name', name, '--out', join(PAGES, folder)];
+    const flags = [
+      '--options',
+      `${SITE}/typedoc.json`,
+      '--name',
+      name,
+      '--out',
+      join(PAGES, folder),
+    ];
     await run(`${PROGRAMS}/typedoc`, [entry, ...flags]);
   }
   checkLinks(PAGES);
-  await run(`${PROGRAMS}/vitepress`, ['build', 'site', '--base', BASE, '--outDir', OUTPUT]);
+  await run(`${PROGRAMS}/vitepress`, ['build', SITE, '--base', BASE, '--outDir', OUTPUT]);
 }
 
 function checkLinks(root: string): void {
@@ -35,11 +46,11 @@ function checkLinks(root: string): void {
 }
 
 async function installGenerators(): Promise<void> {
-  const wanted = 'site/package-lock.json';
-  const installed = 'site/node_modules/.installed-lock.json';
+  const wanted = `${SITE}/package-lock.json`;
+  const installed = `${SITE}/node_modules/.installed-lock.json`;
   if (existsSync(installed) && readFileSync(installed).equals(readFileSync(wanted))) return;
   console.log('Installing VitePress and TypeDoc ...');
-  await run('npm', ['ci', '--prefix=site', '--ignore-scripts', '--loglevel=error']);
+  await run('npm', ['ci', `--prefix=${SITE}`, '--ignore-scripts', '--loglevel=error']);
   copyFileSync(wanted, installed);
 }
 

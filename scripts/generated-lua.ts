@@ -1,5 +1,5 @@
 // Generates the WebAssembly module of Lua that the server runs: the build in wasmoon-lua5.1, with
-// the additions that server/ports/resp/lua/machine.ts needs. See docs/design/scripts.md.
+// the additions that server/ports/resp/lua/machine.ts needs. See docs/design/service.md#scripts.
 // The package stays at 1.18.10. Later builds use bulk memory instructions, which these additions can
 // neither count nor track.
 import binaryen from 'binaryen';

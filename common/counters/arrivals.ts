@@ -1,5 +1,5 @@
 // A request for a lock can reach the leader long after its caller has given up and unlocked its token.
-// Members therefore date each request by the log, which needs no clock. See docs/design/locks.md.
+// Members therefore date each request by the log, which needs no clock. See docs/design/service.md#locks.
 import { compareLogIds, type EntryId } from '../model/ids.ts';
 
 /**

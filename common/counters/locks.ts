@@ -1,5 +1,5 @@
 // The calls on locks, for every API. A grant is a reservation whose ID is the holder's token, so
-// `extend` renews it and `settle` releases it. See docs/design/locks.md.
+// `extend` renews it and `settle` releases it. See docs/design/service.md#locks.
 import { invalid, notProposed, type Failure } from './failure.ts';
 import { REJECTIONS } from './status-table.ts';
 import { TTL_MS_MAX, type RowOperation } from './operation.ts';

@@ -1,5 +1,5 @@
 // A procedure is a request whose writes depend on what it reads, such as a script. The leader
-// evaluates it and logs its writes; see docs/design/scripts.md. To the sender and the service, a
+// evaluates it and logs its writes; see docs/design/service.md#scripts. To the sender and the service, a
 // procedure and its output are opaque.
 import { Buffer } from 'node:buffer';
 import { copyBytes } from './copy.ts';

@@ -1,5 +1,5 @@
 // A sequence is a key under a rule. It issues only numbers of ranges that were first recorded in the
-// backup destination, so no loss makes it repeat one. See docs/design/sequences.md.
+// backup destination, so no loss makes it repeat one. See docs/design/service.md#sequences.
 import { FENCE_KEY } from '../model/keyspace.ts';
 import { INT64_MAX } from './operation.ts';
 

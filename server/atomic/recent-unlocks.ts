@@ -1,6 +1,16 @@
 // Lets the leader deny a delayed request for a lock whose caller has already unlocked the token. A
-// request's arrival is the newest log entry that its member knew of when the request came in. See
-// "Delayed requests" in docs/design/locks.md.
+// request's arrival is the newest log entry that its member knew of when the request came in. A
+// grant would block the lock for a whole TTL, and a Redis connection's barrier does not prevent it,
+// because the unlock may use another member.
+//
+// Every unlock therefore enters the log, even if its token holds nothing. For example, a follower
+// notes entry 40, and the network delays its request. The unlock becomes entry 41, so the leader
+// denies the request. If the caller asks again, the arrival is 41, and it can be granted. A member
+// that has not yet received entry 41 cannot show that, so one such request may be denied needlessly.
+//
+// A request that is older than the records is denied too, or times out if it waits. A batch that
+// reads, and both locks and unlocks one token, runs as a procedure, so that a connection's own
+// unlock does not cancel the request behind it.
 import { FIXED_BYTES } from '../../common/model/memory-plan.ts';
 import { laterEntry } from '../../common/counters/arrivals.ts';
 import { compareLogIds, type EntryId } from '../../common/model/ids.ts';

@@ -1,5 +1,24 @@
-// A value that several commands change at once, as numbered files of which the last one counts. The
-// store needs either an atomic create or consistent listings; docs/design/sequences.md explains why.
+// A value that several commands change at once, as numbered files of which the last one counts. No
+// probe can show that a store's create is atomic, so every writer takes all of these steps:
+//
+// 1. List the folder. Read the last record, and any later ones that the listing does not show yet.
+// 2. Write an intent: a file whose name has a number above all others, and a random part.
+// 3. List again. Start over if there is a new record, or another intent with at least that number.
+// 4. Create the record with `If-None-Match: *`, under every number after the last record up to the
+//    intent's. Start over if one exists.
+// 5. List again. The record counts unless a file has a higher number.
+//
+// Every later record derives from one that counts, if the store has either property:
+//
+// - Consistent listings. The intent is a ballot, as in Disk Paxos (Gafni and Lamport, 2003). Of two
+//   writers with one number, at least one sees the other in step 3. A writer with a higher number
+//   finds the record in step 3, or its intent is found in step 5. So a late write can replace only a
+//   record that never counted, and a crashed writer's intent is outbid.
+// - An atomic create. Step 4 skips no number, so each record is written once, by a writer that knew
+//   the one before.
+//
+// A slow writer that creates a pruned record again finds the later ones in step 5, provided that a
+// file which one listing has shown is in later listings too.
 import { randomBytes } from 'node:crypto';
 import { BackupError, isAccessFailure, reasonOf } from './backup-error.ts';
 import { readText, type BackupFolder } from './store.ts';

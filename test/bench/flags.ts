@@ -232,7 +232,7 @@ function defaultsOf(name: keyof typeof MODE_DEFAULTS): string {
 function commandLine(): Command {
   const command = new Command('npm run bench --')
     .description(
-      'Benchmark real servers on this machine, with every write synced to disk. By default, compares them with Valkey and etcd in under ten minutes; this requires Go. Fails for a failed call or a wrong total. Each flag from --footprint to --operator selects a different measurement. test/bench/README.md describes the method.',
+      'Benchmark real servers on this machine, with every write synced to disk. By default, compares them with Valkey and etcd in under ten minutes; this requires Go. Fails for a failed call or a wrong total. Each flag from --footprint to --operator selects a different measurement. docs/reference/performance.md describes the method.',
     )
     .option(
       '--only <list>',

@@ -1,4 +1,4 @@
-// Tests, on a real API server, the behaviors of client-node that ADR 16 works around.
+// Tests, on a real API server, the behaviors of client-node that `ApiClient` works around.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { KubeConfig } from '@kubernetes/client-node';
 import { once } from 'node:events';

@@ -39,7 +39,7 @@ describe('the tests of other implementations', () => {
   it('cover each braft test with a test of the same name or a documented reason', () => {
     const names = checklist('braft');
     const tested = namesInTitles();
-    const excused = bulletPoints('docs/reference/braft-parity.md');
+    const excused = bulletPoints('test/fixtures/checklists/braft-coverage.md');
     expect(names.length).toBeGreaterThan(100);
     expect(names.filter((name) => !tested.has(name) && !excused.has(name))).toEqual([]);
     expect(names.filter((name) => tested.has(name) && excused.has(name))).toEqual([]);
@@ -48,7 +48,7 @@ describe('the tests of other implementations', () => {
 
   it('list each raft-rs test with our counterpart or the reason for having none', () => {
     const names = checklist('raft-rs');
-    const known = bulletPoints('docs/reference/raft-checklist.md');
+    const known = bulletPoints('test/fixtures/checklists/raft-rs-coverage.md');
     expect(names.length).toBeGreaterThan(200);
     expect(names.filter((name) => !known.has(name))).toEqual([]);
     expect([...known.keys()].filter((name) => !names.includes(name))).toEqual([]);

@@ -52,7 +52,7 @@ function readFlags(): Flags {
         .default(3),
     )
     .option('--json', 'print the report as JSON', false)
-    .option('--record', 'add the report to docs/reference/proof.md', false)
+    .option('--record', 'replace the result in docs/reference/proof.md', false)
     .addOption(new Option('--inside <machine>').hideHelp())
     .addOption(new Option('--programs <json>').argParser(parsePrograms).hideHelp())
     .parse()

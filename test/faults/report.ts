@@ -52,9 +52,6 @@ const COLUMNS: readonly Column[] = [
   { title: 'Undecided', isNumber: true },
   { title: 'Violations', isNumber: true },
 ];
-/** Number of leading columns that identify the run. The other columns are summed. */
-const ID_COLUMNS = 3;
-const SUM = 'All';
 /** Minimum run length in which each common fault is expected many times. */
 const COVERAGE_MINUTES_MIN = 3;
 
@@ -108,7 +105,7 @@ export function missingCoverage(run: Omit<Report, 'violation'>): string {
     : `inconclusive: no ${missing.map(([name]) => name).join(', no ')}`;
 }
 
-/** Adds a run to the table in docs/reference/proof.md and updates the totals. */
+/** Replaces the run with as many servers in docs/reference/proof.md. */
 export function record(report: Report): void {
   const { seed, servers, minutes, operations, unknown, faults, porcupine, violation } = report;
   const longPauses = faults['pauses of 60 s'] ?? 0;
@@ -136,17 +133,7 @@ export function record(report: Report): void {
     violation === '' ? 0 : 1,
   ];
   const row = [commit().name, String(seed), String(servers), ...numbers.map(numberText)];
-  updateTable('faults', COLUMNS, (rows) => {
-    const runs = [...rows.filter(([name]) => name !== SUM), row];
-    return [...runs, sumOf(runs)];
-  });
-}
-
-function sumOf(runs: readonly (readonly string[])[]): readonly string[] {
-  const sums = COLUMNS.slice(ID_COLUMNS).map((_, at) =>
-    sum(runs.map((row) => Number(row[ID_COLUMNS + at]?.replaceAll(',', '')))),
-  );
-  return [SUM, '', '', ...sums.map(numberText)];
+  updateTable('faults', COLUMNS, (rows) => [...rows.filter((old) => old[2] !== row[2]), row]);
 }
 
 function numberText(value: number): string {

@@ -37,7 +37,7 @@ const flags = new Command('npm run fuzz --')
   )
   .option('--seed <n>', 'seed for generating the inputs', wholeNumber(0, 2 ** 31 - 1), 1)
   .option('--json', 'print the report as JSON', false)
-  .option('--record', 'add the report to docs/reference/proof.md', false)
+  .option('--record', 'replace the result in docs/reference/proof.md', false)
   .parse()
   .opts<Flags>();
 

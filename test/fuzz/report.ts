@@ -51,7 +51,7 @@ export function reportText(report: Report): string {
   ].join('\n');
 }
 
-/** Adds the run to docs/reference/proof.md. */
+/** Replaces the run in docs/reference/proof.md. */
 export function record(report: Report): void {
   const { seed, toPorts, held } = report;
   const { flipped, decoded, rejected } = countsOf(report);
@@ -64,7 +64,7 @@ export function record(report: Report): void {
     `${String(first?.descriptors)}, then ${String(last?.descriptors)}`,
     `${String(first?.heldMiB.toFixed(1))}, then ${String(last?.heldMiB.toFixed(1))}`,
   ];
-  updateTable('malformed input', COLUMNS, (rows) => [...rows, row]);
+  updateTable('malformed input', COLUMNS, () => [row]);
 }
 
 function countsOf({ flips, decoders, toPorts }: Report) {

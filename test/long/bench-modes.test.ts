@@ -15,7 +15,6 @@ afterAll(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-const CAPACITY_GUIDE = readFileSync('docs/guides/capacity.md', 'utf8');
 const EXACT = { failures: 0, discrepancy: 0 };
 
 /** Runs one short round, and returns the exit code, the errors, the report and the JSON output. */
@@ -75,13 +74,12 @@ it('times every feature through every client, and judges each target', async () 
   });
 });
 
-it('measures the CPU at the rates of the guide to capacity', async () => {
-  const [, flag = ''] = /`npm run bench -- (\S+)`/.exec(CAPACITY_GUIDE) ?? [];
+it('measures the CPU at fixed rates', async () => {
   const slots = [{ reached: atLeast(1), leader: atLeast(1), follower: atLeast(1) }];
   const rows = ['JavaScript', 'Redis', 'gRPC'].flatMap((client) =>
     [300, 2_000, 10_000].map((perSecond) => ({ client, perSecond, slots })),
   );
-  expect(await resultsOf(flag)).toMatchObject({ rows });
+  expect(await resultsOf('--cpu')).toMatchObject({ rows });
 });
 
 it('times every call of a fixed rate, while each member takes a snapshot', async () => {

@@ -14,6 +14,8 @@ import { TIMEOUT, WRITE, type Scenario } from './search.ts';
 /** A scenario, with the evidence that its search is worth running. */
 export type Case = Scenario & {
   readonly name: string;
+  /** The size of the search. A smaller one may mean that it has stopped exploring something. */
+  readonly states: number;
   /** Each must match an entry that some run commits, in the form `INDEX@TERM CONTENT in term N`. */
   readonly commits: readonly RegExp[];
   readonly bug: { readonly name: string; readonly step: typeof step };
@@ -61,7 +63,7 @@ const RESET: Input = {
   },
 };
 
-/** Every preparation first elects `a` in term 1. docs/reference/proof.md repeats the bounds. */
+/** Every preparation first elects `a` in term 1. */
 export const CASES: readonly Case[] = [
   {
     name: 'Add a fourth voter',
@@ -71,6 +73,7 @@ export const CASES: readonly Case[] = [
     crashing: peers('a'),
     requests: [ADD_D],
     bounds: { timeouts: 1, crashes: 1, writes: 0 },
+    states: 56_773,
     commits: [/@1 a,b,c,d\[.* in term 1/, /@1 a,b,c,d\[.* in term 2/, /4@2 a,b,c,d\[/],
     bug: {
       name: 'still takes two voters for a majority',
@@ -87,6 +90,7 @@ export const CASES: readonly Case[] = [
     crashing: peers('a'),
     requests: [remove('c'), remove('b')],
     bounds: { timeouts: 2, crashes: 1, writes: 0 },
+    states: 210_293,
     commits: [/@1 a\[.* in term 1/, /@1 a,b\[.* in term 2/, /@3 a\[/],
     bug: simulatorBug('starts a membership change while another is pending'),
   },
@@ -98,6 +102,7 @@ export const CASES: readonly Case[] = [
     crashing: [],
     requests: [],
     bounds: { timeouts: 1, crashes: 0, writes: 0 },
+    states: 131_671,
     commits: [/@1 b,c,d\[.* in term 1/, /@1 "x" in term 1/, /@1 "x" in term 2/, /@3 b,c,d\[/],
     bug: {
       name: 'counts itself while it is being removed',
@@ -116,6 +121,7 @@ export const CASES: readonly Case[] = [
     crashing: peers('a'),
     requests: [],
     bounds: { timeouts: 1, crashes: 1, writes: 0 },
+    states: 253_314,
     slowLeader: true,
     commits: [/@1 a,b,d\[.* in term 1/, /@1 a,b,d<-a,b,c.* in term 2/, /@2 a,b,d\[/],
     bug: simulatorBug('counts only the new majority in joint consensus'),
@@ -134,6 +140,7 @@ export const CASES: readonly Case[] = [
     crashing: peers('efg'),
     requests: [],
     bounds: { timeouts: 2, crashes: 1, writes: 1 },
+    states: 441_475,
     commits: [/5@1 "x" in term 1/, /@3 "x"/, /@4 e,f,g\[/],
     bug: {
       name: "ignores the plan's last entry",

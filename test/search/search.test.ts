@@ -1,19 +1,10 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { step } from '../../server/raft/core/index.ts';
 import { CASES } from './scenarios.ts';
 import { search } from './search.ts';
 
-const PROOF = readFileSync(new URL('../../docs/reference/proof.md', import.meta.url), 'utf8');
-
-/** Returns the cells of the row in proof.md that starts with `name`. */
-function documentedRow(name: string): string[] | undefined {
-  const rows = PROOF.split('\n').map((line) => line.split('|').map((cell) => cell.trim()));
-  return rows.find((cells) => cells[1] === name)?.slice(2, -1);
-}
-
 describe.each(CASES)('$name', (scenario) => {
-  it('is safe in every state, and proof.md has the bounds and the number of states', () => {
+  it('is safe in every state, and has the expected number of states', () => {
     const { states, histories } = search(scenario, step);
 
     const commits = [...histories].flatMap(({ committed }) =>
@@ -21,9 +12,7 @@ describe.each(CASES)('$name', (scenario) => {
     );
     const unreached = scenario.commits.filter((goal) => !commits.some((one) => goal.test(one)));
     expect(unreached).toEqual([]);
-    const { timeouts, crashes, writes } = scenario.bounds;
-    const numbers = [timeouts, crashes, writes, states].map((one) => one.toLocaleString('en-US'));
-    expect(documentedRow(scenario.name)).toEqual(numbers);
+    expect(states).toBe(scenario.states);
   });
 
   it(`finds a core that ${scenario.bug.name}`, () => {

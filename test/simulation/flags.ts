@@ -81,7 +81,7 @@ function commandLine(): Command {
     .option('--trace', 'print every message, fault and response', false)
     .option('--core-trace', 'print every step of every core, as a line of JSON', false)
     .option('--json', 'print the report as JSON', false)
-    .option('--record', 'add the report to docs/reference/proof.md', false);
+    .option('--record', 'replace the result in docs/reference/proof.md', false);
 }
 
 /** The inputs that determine a run. */

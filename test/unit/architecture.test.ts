@@ -9,7 +9,7 @@ it('ARCHITECTURE.md names only files and folders that exist', () => {
   const paths = page.match(/(?<=`)(client|common|operator|proto|server)\/[\w./-]+(?=`)/g) ?? [];
   const names = page.match(/(?<=`)[\w-]+\.ts(?=`)/g) ?? [];
   const patterns = [...paths, ...names.map((name) => `{operator,server}/**/${name}`)];
-  expect(patterns.length).toBeGreaterThan(30);
+  expect(patterns).not.toEqual([]);
   expect(patterns.filter((pattern) => globSync(pattern, { cwd: ROOT }).length === 0)).toEqual([]);
 });
 

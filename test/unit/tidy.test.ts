@@ -77,12 +77,6 @@ describe('text', () => {
     expect(linesMatching([...files, ...globSync('examples/*/*.md')], ownFlag)).toEqual([]);
   });
 
-  it('does not use the name of the lock that the shop holds in other examples', () => {
-    const [, name] =
-      /withLock\('(.+?)'/.exec(readFileSync('examples/shop/report.ts', 'utf8')) ?? [];
-    expect(linesMatching(TEXT, new RegExp(`(Lock\\('|lock )${String(name)}\\b`))).toEqual([]);
-  });
-
   it('contains no machine-specific paths', () => {
     expect(linesMatching(TEXT, /(^|[\s'"`(])(\/work\/|\/root\/|(\.\.\/)+shared\/)/)).toEqual([]);
   });

@@ -137,7 +137,7 @@ const (
 	OperationBatch_KIND_EVALUATE OperationBatch_Kind = 6
 	// Returns a page of reservations, as ListReservations does.
 	OperationBatch_KIND_LIST_RESERVATIONS OperationBatch_Kind = 7
-	// Waits for a lock for at most a second. Its columns have one result; see docs/design/locks.md.
+	// Waits for a lock for at most a second. Its columns have one result; see docs/design/service.md#locks.
 	OperationBatch_KIND_LOCK OperationBatch_Kind = 8
 	// Fails a pending KIND_LOCK of this stream, and always succeeds.
 	OperationBatch_KIND_CANCEL_LOCK OperationBatch_Kind = 9

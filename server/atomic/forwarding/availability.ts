@@ -45,7 +45,7 @@ type AvailabilityDependencies = {
 /**
  * Decides whether a member is ready, whether it rejects calls and dismisses its clients, and where it
  * reads. A member that rejects calls is never ready. One that is not ready and accepts calls holds or
- * forwards them. See docs/design/forwarding.md.
+ * forwards them. See docs/design/service.md#forwarding.
  */
 export class Availability {
   readonly #deps: AvailabilityDependencies;

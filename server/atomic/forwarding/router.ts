@@ -138,7 +138,7 @@ const LINEAGE_LOST: Failure = notProposed({
   message: 'the group has moved to another lineage since the call arrived',
 });
 
-/** Has one sender for each keyspace, and one connection to the leader. See docs/design/forwarding.md. */
+/** Has one sender for each keyspace, and one connection to the leader. See docs/design/service.md#forwarding. */
 export class ForwardingRouter {
   readonly #options: RouterOptions;
   readonly #limits: RouterLimits;

@@ -1,6 +1,6 @@
 // Serves reads and lists from the applied state, once Raft has confirmed that the state is current.
 // A key is "due" if its TTL has passed on the leader's clock, but no applied entry has that time
-// yet. The leader then first commits a stamp (expiry/group-clock.ts). See docs/design/reads.md.
+// yet. The leader then first commits a stamp (expiry/group-clock.ts). See docs/design/raft.md#reads.
 import type { ReadConsistency, Term } from '../../raft/index.ts';
 import type { FollowerEvidence } from '../../../common/model/follower-evidence.ts';
 import type { BatcherDependencies } from './batching.ts';

@@ -1,5 +1,5 @@
 // Writes that would change nothing, such as rejected ones, are served like reads and stay out of the
-// log. See docs/design/reads.md.
+// log. See docs/design/service.md#writes-that-change-nothing.
 import type { Failure } from '../../../common/counters/failure.ts';
 import { OPERATIONS } from '../../../common/counters/operations/table.ts';
 import type { ResultColumns } from '../../../common/counters/results.ts';

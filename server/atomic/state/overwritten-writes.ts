@@ -1,5 +1,10 @@
-// Shortens the writes of procedures before the leader logs them. docs/design/scripts.md explains why
-// the result has the same effect.
+// Shortens the writes of procedures before the leader logs them. A short script can write one key
+// thousands of times, so the log gets the results instead.
+//
+// Operations on reservations, locks and rates, and writes that leave holds or change a sequence, are
+// kept in their order. The other writes of a key form a run. Its smallest record replaces its first
+// write, and its final record its last, so every logged write finds at least as much free memory as
+// in the draft. Every run logs a write, even if it restores the key, so that WATCH notices it.
 import { TTL_MS_MAX, type RowOperation } from '../../../common/counters/operation.ts';
 import { RowReader } from '../../../common/counters/row-reader.ts';
 import { encodeRows, joinRows } from '../../../common/counters/row-writer.ts';

@@ -1,5 +1,12 @@
-// How keyspaces divide a group's memory; see docs/design/keyspaces.md. All members must admit and
-// evict the same data, so these rules and sizes are part of the data format.
+// How keyspaces divide a group's memory. All members must admit and evict the same data, so these
+// rules and sizes are part of the data format.
+//
+// A keyspace's limit covers its keys, reservations, request IDs and client sessions. Its callers can
+// always make room, so it may exceed the limit by three reserves: for sessions, which evict its
+// oldest; for the request IDs of batches that only delete and settle; and for settlements, which
+// displace its oldest. The keyspaces without a limit share the rest of the budget, and one reserve
+// for those request IDs. Lowering a limit removes no keys, so while one keyspace holds more than its
+// part, another can be full below its limit.
 import { FIXED_BYTES, RESERVE_BYTES_MIN, reserveOf } from '../../../common/model/memory-plan.ts';
 import type { Sessions } from './retries/sessions.ts';
 import type { Settings } from './settings.ts';

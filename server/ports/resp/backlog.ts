@@ -10,7 +10,7 @@ const SLACK_MS = 200;
 /**
  * Keeps a connection from falling behind its client while the group is slow. The next batch then
  * takes all commands that have waited, except those with too little time left, because their timeout
- * would fail the whole batch. See "Slow commits" in docs/design/resp.md.
+ * would fail the whole batch.
  *
  * Times are milliseconds on the connection's clock.
  */

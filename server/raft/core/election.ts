@@ -27,7 +27,7 @@ import { becomeFollower, reasonOf, setRole } from './step-down.ts';
 
 /**
  * Advances the time. The election timer stops while a node without a leader saves its term or vote,
- * because its requests or its vote leave only afterwards. See docs/design/node.md#slow-members.
+ * because its requests or its vote leave only afterwards. See docs/design/raft.md#slow-members.
  */
 export function advanceTime(state: RaftState, now: MonotonicMs): void {
   if (state.leader === undefined && isSavingHardState(state)) {

@@ -1,5 +1,5 @@
 // What the messages of a follower's read prove without a heartbeat. This extends ReadIndex
-// (dissertation §6.4); see docs/design/reads.md.
+// (dissertation §6.4); see docs/design/raft.md#reads.
 import type { FollowerEvidence } from '../../../common/model/follower-evidence.ts';
 import type { PeerId } from '../../../common/model/ids.ts';
 import type { ReadIndexResponse } from './message.ts';

@@ -1,4 +1,13 @@
-// Times every feature through every client. test/bench/README.md describes the method.
+// Times every feature through every client. Each client runs in a process of its own, and the
+// released Go and Python packages run the same drivers in the slot next to this tree's.
+//
+// The shapes `million` and `tls` get half the rounds, and there the command and the released
+// packages only add. A list reads all 64 keys, or the first 1,000 of the million. A slot lasts
+// until its last call has ended. The processor time is that of the client's whole process.
+//
+// The drivers check each response, and the counters must grow by exactly the calls' amounts. A
+// missed must fails the run, and a missed aim does not. A cell that is slower than the release does
+// not either, because of 40 equal cells one is named by chance: repeat it with more rounds.
 import { randomInt } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../../../common/model/error.ts';

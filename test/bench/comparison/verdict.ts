@@ -1,3 +1,7 @@
+// Judges a run against --baseline, with ratios within each round. The intervals are widened for the
+// number of rows, so that about one run in a hundred reports a regression between equal programs. A
+// row whose error could hide a factor of 1.5 is inconclusive, and does not fail the run. To see
+// smaller changes, select fewer workloads and raise --starts and --rounds.
 import { estimateOf, type Estimate } from '../report/estimate.ts';
 import {
   isFailover,

@@ -1,3 +1,7 @@
+// The workloads of the comparison. No window of a limiter ends during a slot, so that the total can
+// be checked; a tenth of the keys are deleted before it instead. Taking and releasing a lock count
+// as one operation. Each add of a Batch counts as one and has its own key, and etcd gets a
+// transaction of as many unconditional puts.
 import type { CountingOutcome } from '../systems/closed-loop.ts';
 
 /** The parts of the comparison. Each starts its own servers, and no ratio spans two parts. */

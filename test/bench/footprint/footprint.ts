@@ -1,3 +1,8 @@
+// Fills a group of each commit with 24-byte names that have a TTL. A save counts the largest growth
+// of a member's resident memory while 64 callers write. The keys of a pod are the budget of a
+// server in a cgroup of 1 GiB, divided by its charge for a key. Both groups run each load at once,
+// which steadies the ratios but raises the processor times. Those come from one start, so their
+// errors omit the difference between processes. No ratio fails the run.
 import { buildCommit } from '../../support/releases/commit-build.ts';
 import { SYSTEM_NAMES } from '../comparison/workloads.ts';
 import { orderIn } from '../modes/alternation.ts';

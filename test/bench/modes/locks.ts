@@ -1,3 +1,6 @@
+// Sixteen callers each hold one lock for 1 ms, and ask again at once. A hand-over is a grant to
+// another caller than the last holder. SET NX runs on our servers, and the idle system is not
+// stopped. Overlapping holders fail the run.
 import { estimateOf, ratioOf, withError } from '../report/estimate.ts';
 import { table } from '../report/table.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';

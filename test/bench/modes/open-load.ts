@@ -1,3 +1,8 @@
+// Limits the leader's main thread, or etcd's whole process, to a share of a core. The capacity is
+// the throughput of 64 callers under that quota. Calls then start at a multiple of it, whether or
+// not earlier ones have ended. Each writes a new key, which shows afterwards whether it was
+// counted; it was in time if it also succeeded. Each slot has new servers. The run reports medians,
+// and fails only if a successful write is missing.
 import { CpuQuota } from '../../support/processes/cpu-quota.ts';
 import { buildCommit } from '../../support/releases/commit-build.ts';
 import { CALLERS } from '../comparison/contender.ts';

@@ -1,4 +1,8 @@
-// Compares a bounded add with the same operation on a row of PostgreSQL.
+// Compares a bounded add with a prepared UPDATE of a row of PostgreSQL, in its own transaction. The
+// primary has two standbys, and a commit waits until it and either of them have synced. With pg and
+// ioredis each caller has its own connection, and the callers of our client share it. The idle
+// system is not stopped. The timed calls never reach the bound, so a check beforehand lets 64
+// callers compete for a small one.
 import { Redis } from 'ioredis';
 import type { Client } from 'pg';
 import type { AtomicClient } from '../../../client/index.ts';

@@ -7,7 +7,7 @@ import { CASES } from '../turns/cases.ts';
 import { ProbedGroup, readerOf, type Measurement } from '../turns/group.ts';
 import { NO_SNAPSHOTS, type ModeOptions, type Outcome } from './mode.ts';
 
-/** The bound of docs/design/turns.md. It depends on the processor, so a longer turn is only marked. */
+/** The bound of docs/design/service.md#bounded-turns. It depends on the processor, so a longer turn is only marked. */
 const TURN_MS_MAX = 250;
 const CASE_MS_MAX = 120_000;
 /** The final table has this many of the runs with the longest turns, besides all that are marked. */

@@ -1,3 +1,7 @@
+// Valkey has two replicas and no AOF rewrites. WAITAOF is either pipelined or sent after the reply,
+// and the faster form counts. On 9.1.0 it can stall for a second, which the client ends with
+// another write. The load with one connection gets no such help, so its median latency says more
+// than its throughput.
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';

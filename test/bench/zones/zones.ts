@@ -1,3 +1,7 @@
+// Members reach each other through proxies that delay each direction by 2 ms, accurate to about 1
+// ms, and strace adds 3 ms to each sync, or 12 ms at the slow follower. Callers connect directly,
+// with TLS, as if they were in their member's zone. Bytes are the TCP payload that the proxies
+// forward, including TLS records and heartbeats. The idle systems are not stopped.
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 import { buildCommit } from '../../support/releases/commit-build.ts';
 import { orderIn } from '../modes/alternation.ts';

@@ -1,4 +1,4 @@
-// See "Continuity" in docs/design/sequences.md.
+// See docs/design/service.md#continuity.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { fenceFloorAt, lockOperations, type LockResult } from '../../../common/counters/locks.ts';
 import { DONE, resultAt, type ResultColumns } from '../../../common/counters/results.ts';

@@ -181,7 +181,7 @@ function skippingNumbers(folder: BackupFolder): BackupFolder {
   };
 }
 
-/** Each skips one rule of docs/design/sequences.md, or is outside its limits. */
+/** Each skips one rule of docs/design/service.md#sequences, or is outside its limits. */
 const MUTANTS: Record<string, Scenario> = {
   'writes no intent': {
     kind: racy,

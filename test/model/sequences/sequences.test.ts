@@ -83,7 +83,7 @@ function changeFolders({ bucket }: World, change: (folder: BackupFolder) => Back
     path === 'sequences/default/' ? change(real(gate, path)) : real(gate, path);
 }
 
-/** Each skips one rule of docs/design/sequences.md. `all` changes the code, and `each` one world. */
+/** Each skips one rule of docs/design/service.md#sequences. `all` changes the code, and `each` one world. */
 const MUTANTS: Record<string, { all?: () => void; each?: (world: World) => void }> = {
   'issues beyond the ceiling': {
     all: () =>

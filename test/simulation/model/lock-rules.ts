@@ -1,4 +1,4 @@
-// The rules for the keys of locks, as docs/design/locks.md states them.
+// The rules for the keys of locks, as docs/design/service.md#locks states them.
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import { DONE, NOT_A_COUNTER, NOT_APPLIED } from '../../../common/counters/results.ts';
 import type { HeldCounter } from './held-counter.ts';

@@ -1,4 +1,4 @@
-// The division of the memory, as docs/design/keyspaces.md states it.
+// The division of the memory, as server/atomic/state/quota.ts states it.
 import type { Settings } from '../../../server/atomic/state/settings.ts';
 import type { KeyspaceModel } from './keyspace-model.ts';
 

@@ -32,7 +32,7 @@ export function commitIfKnown(): Commit | undefined {
   }
 }
 
-/** Appends the results of a range of seeds on a commit to docs/reference/proof.md. */
+/** Replaces the result in docs/reference/proof.md with that of a range of seeds on a commit. */
 export function record(
   report: Report,
   commitName: string,
@@ -48,5 +48,5 @@ export function record(
     String(violations.length),
     hash,
   ];
-  updateTable(kind, COLUMNS, (rows) => [...rows, row]);
+  updateTable(kind, COLUMNS, () => [row]);
 }

@@ -10,7 +10,7 @@ export const PAGES = {
   recoveries: RESULTS_PAGE,
   faults: RESULTS_PAGE,
   'malformed input': RESULTS_PAGE,
-  mutants: 'test/simulation/README.md',
+  mutants: 'test/fixtures/simulation/mutants.md',
 };
 
 type TableName = keyof typeof PAGES;

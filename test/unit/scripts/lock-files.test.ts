@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 
 type Entry = { integrity?: string; link?: true; optionalDependencies?: Record<string, string> };
 
-describe.each(['.', 'site', 'examples/shop'])('the lock file in %s', (folder) => {
+describe.each(['.', 'scripts/docs/site', 'examples/shop'])('the lock file in %s', (folder) => {
   const { packages } = JSON.parse(readFileSync(`${folder}/package-lock.json`, 'utf8')) as {
     packages: Record<string, Entry>;
   };

@@ -4,7 +4,7 @@ import type { AtomicStateMachine } from '../../state-machine.ts';
 /**
  * The clock by which keys expire. The leader writes its time into entries, as their stamp. Group
  * time is the highest stamp of earlier terms, plus the monotonic time that has passed in this term.
- * See docs/adr/0011-group-time.md.
+ * See docs/design/service.md#group-time.
  */
 export class GroupClock {
   readonly #clock: Clock;

@@ -1,6 +1,6 @@
 // Lost writes and deleted keyspaces take back the counter of fencing numbers. So before a keyspace's
 // first grant in a term, the leader raises the counter to a floor from its wall clock, with an
-// ordinary add. See docs/design/locks.md.
+// ordinary add. See docs/design/service.md#locks.
 import type { Failure } from '../../../../common/counters/failure.ts';
 import { fenceFloorAt } from '../../../../common/counters/locks.ts';
 import { NOT_FOR_RATE } from '../../../../common/counters/results.ts';

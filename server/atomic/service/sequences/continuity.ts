@@ -61,7 +61,7 @@ const NODE_IS_DOWN = {
 /**
  * Decides whether a new leader may keep the rules of sequences open. Any disk may be an older copy,
  * so only continuous members can confirm that no entry is lost: those that have caught up and kept
- * running since. See "Continuity" in docs/design/sequences.md.
+ * running since. See docs/design/service.md#continuity.
  */
 export class Continuity {
   readonly #deps: Dependencies;

@@ -62,7 +62,7 @@ const REFRESH_INTERVAL_MS = 1_000;
 
 /**
  * Closes the rules if the log may have lost numbers, and keeps them in line with the members' flags.
- * See docs/design/sequences.md.
+ * See docs/design/service.md#sequences.
  */
 export class SequenceSync {
   readonly continuity: Continuity;

@@ -121,7 +121,7 @@ type Dependencies = {
 
 /**
  * Defines the operations on reservations. Each takes the first row of the operation, advances it to
- * the last, writes the results from `at`, and returns the status. See docs/design/reservations.md.
+ * the last, writes the results from `at`, and returns the status. See docs/design/service.md#reservations-and-rates.
  */
 export class Reservations {
   readonly #table: RecordTable;

@@ -36,7 +36,7 @@ const TIMESTAMP_MIN = 10n ** 9n;
 /** `openings` counts the possible losses after which the rule was closed. */
 export type SequenceImage = SequenceStatus & { readonly openings: number };
 
-/** The replicated state of one rule, which decides what its keys may do. See docs/design/sequences.md. */
+/** The replicated state of one rule, which decides what its keys may do. See docs/design/service.md#sequences. */
 export class Sequence {
   /** Operations change it, unlike the rest of the image. */
   highest: bigint;

@@ -29,7 +29,7 @@ export type OnRaised = (result: RaiseResult) => void;
 const REMOVED_MAX = 256;
 const NO_RANGE = { floor: 0n, ceiling: 0n, highest: 0n, isRecorded: true, openings: 0 };
 
-/** The rules of a group's sequences (sequence.ts), and the entries that change them. See docs/design/sequences.md. */
+/** The rules of a group's sequences (sequence.ts), and the entries that change them. See docs/design/service.md#sequences. */
 export class Sequences {
   #all: readonly Sequence[] = [];
   /** The prefixes of removed rules that had a range, oldest first. */

@@ -36,7 +36,7 @@ export type OverloadDependencies = {
   readonly isLeaderOverloaded?: ((call: ServedCall) => boolean) | undefined;
 };
 
-/** Rejects the new calls of a keyspace whose accepted calls wait too long. See docs/design/turns.md. */
+/** Rejects the new calls of a keyspace whose accepted calls wait too long. See docs/design/service.md#bounded-turns. */
 export class OverloadGuard {
   rejectedCalls = 0;
   readonly #deps: OverloadDependencies;

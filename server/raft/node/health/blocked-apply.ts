@@ -10,7 +10,7 @@ const AVOIDANCE_MS = 300_000;
 
 /**
  * Decides when a member whose apply waits for a snapshot is impaired, and to whom it then transfers
- * leadership. See "A slow save" in docs/design/storage.md.
+ * leadership. See docs/design/raft.md#the-memory-of-snapshots.
  */
 export class BlockedApply {
   readonly #deps: NodeContext;

@@ -4,7 +4,7 @@ import { Node } from '../../server/raft/node/node.ts';
 
 const root = new URL('../../', import.meta.url);
 const textOf = (path: string): string => readFileSync(new URL(path, root), 'utf8');
-const parity = textOf('docs/reference/braft-parity.md');
+const parity = textOf('test/fixtures/checklists/braft-coverage.md');
 
 /**
  * Returns the citations of the form `file.test.ts`: "title", "title" in a document. File names
@@ -21,21 +21,22 @@ function citations(page: string, folder: string): [file: string, title: string][
   return found;
 }
 
-describe('docs/reference/braft-parity.md', () => {
+describe('test/fixtures/checklists/braft-coverage.md', () => {
   it.each(citations(parity, 'test/conformance'))('%s has the test "%s"', (file, title) => {
     expect(textOf(file)).toContain(title);
   });
 
-  it('has a row for every method of Node', () => {
+  it('has a row for every method of Node that is not a documented addition', () => {
+    const rows = parity + textOf('docs/reference/braft-parity.md');
     const own = Object.getOwnPropertyNames(Node.prototype);
     const methods = own.filter((name) => !['constructor', 'state', 'failure'].includes(name));
     expect(methods.length).toBeGreaterThan(20);
-    for (const method of methods) expect(parity).toContain(`\`${method}`);
+    for (const method of methods) expect(rows).toContain(`\`${method}`);
   });
 });
 
-describe('docs/reference/raft-checklist.md', () => {
-  const page = textOf('docs/reference/raft-checklist.md');
+describe('test/fixtures/checklists/raft-rs-coverage.md', () => {
+  const page = textOf('test/fixtures/checklists/raft-rs-coverage.md');
 
   it.each(citations(page, 'test/paper'))('%s has the test "%s"', (file, title) => {
     expect(textOf(file)).toContain(title);

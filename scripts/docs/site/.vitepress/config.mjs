@@ -1,7 +1,7 @@
 // scripts/docs.ts fills `pages` and then runs VitePress with this file.
 import { readFileSync } from 'node:fs';
-import { anchorOf } from '../../scripts/docs/links.ts';
-import { sidebar } from '../../scripts/docs/navigation.ts';
+import { anchorOf } from '../../../../scripts/docs/links.ts';
+import { sidebar } from '../../../../scripts/docs/navigation.ts';
 
 const { version, description } = JSON.parse(readFileSync('package.json', 'utf8'));
 
@@ -60,7 +60,7 @@ export default {
             // Runs in the browser. Ranks the pages for tasks above types, internals and history.
             boostDocument: (url) => {
               if (/\/(start|concepts|guides|runbooks)\//.test(url)) return 2;
-              return /\/(api|adr|design)\/|CHANGELOG/.test(url) ? 0.3 : 1;
+              return /\/(api|design)\/|CHANGELOG/.test(url) ? 0.3 : 1;
             },
           },
         },
