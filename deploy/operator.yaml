@@ -118,12 +118,12 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 29
+          title: Schema revision 30
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
-            - rule: "!self.metadata.name.matches('-(peer|leader|read|auth|[0-9]+)$')"
-              message: "a name that ends in -peer, -leader, -read, -auth or a number can collide with the objects of another cluster: choose another name"
+            - rule: "!self.metadata.name.matches('-(peer|leader|auth|[0-9]+)$')"
+              message: "a name that ends in -peer, -leader, -auth or a number can collide with the objects of another cluster: choose another name"
             - rule: "!(self.metadata.name in ['default', 'kubernetes'])"
               message: "default and kubernetes are names of built-in Kubernetes objects: choose another name"
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
@@ -5168,7 +5168,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 29
+          title: Schema revision 30
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5769,7 +5769,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 29
+          title: Schema revision 30
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -27,3 +27,9 @@ lint:
 breaking:
   use:
     - FILE
+    - FIELD_NO_DELETE_UNLESS_NAME_RESERVED
+    - FIELD_NO_DELETE_UNLESS_NUMBER_RESERVED
+  # 0.7.0 has the field BatchResult.exact_statuses, which no server set. It is reserved.
+  ignore_only:
+    FIELD_NO_DELETE:
+      - atomic/v1/atomic.proto

@@ -27,11 +27,9 @@ export async function memberCertificate(
   if (present !== undefined) {
     const certificate = new X509Certificate(present.cert);
     const renewal = { share: RENEWAL_SHARE, lifetimeMsMax: goal.lifetimeMs };
-    // Version 0.6.0 also named the Service NAME-read, which is no reason for a new certificate.
-    const accepted = [names.join(), namesOf(goal, [`${goal.name}-read`]).join()];
     const isCurrent =
       certificate.verify(signer.certificate.publicKey) &&
-      accepted.includes(namesIn(certificate.subjectAltName).join()) &&
+      namesIn(certificate.subjectAltName).join() === names.join() &&
       !needsRenewal(certificate, renewal, nowMs);
     if (isCurrent) return present;
   }
@@ -41,9 +39,9 @@ export async function memberCertificate(
 }
 
 /** Covers every possible member, so that scaling needs no new certificate. */
-function namesOf(goal: MemberGoal, formerServices: readonly string[] = []): readonly string[] {
+function namesOf(goal: MemberGoal): readonly string[] {
   const { namespace, name, additionalNames } = goal;
-  const services = [name, leaderServiceName(name), ...formerServices];
+  const services = [name, leaderServiceName(name)];
   const suffixes = ['', `.${namespace}`, `.${namespace}.svc`, `.${namespace}.svc.cluster.local`];
   const names = [
     memberCertificateName(goal),

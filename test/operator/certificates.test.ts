@@ -1,9 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
 import { identityFrom } from '../../client/admin/index.ts';
-import { CertificateIssuer } from '../../operator/certificates/certificate-issuer.ts';
-import { validityOf } from '../../operator/certificates/validity.ts';
-import { createLeaf } from '../../operator/certificates/x509.ts';
 import { ForeignObject } from '../../operator/cluster/objects/ownership.ts';
 import { SecretLost } from '../../operator/cluster/objects/secret-lost.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
@@ -84,27 +81,6 @@ describe('a new cluster', () => {
     expect(await rig.run(3, MINUTE_MS)).toHaveLength(1);
     expect(leaf().checkHost('counters.example.com')).toBeUndefined();
     expect(leaf().validToDate.getTime() - rig.nowMs).toBeLessThan(DAY_MS);
-  });
-
-  it('keeps a certificate of 0.6.0, which names the Service NAME-read, until its renewal', async () => {
-    await rig.step(0);
-    const suffixes = ['', '.demo', '.demo.svc', '.demo.svc.cluster.local'];
-    const names = [
-      MEMBERS,
-      ...['c', 'c-leader', 'c-read'].flatMap((name) => suffixes.map((suffix) => name + suffix)),
-      ...Array.from({ length: 9 }, (_, at) => `c-${at}.demo.svc`),
-    ];
-    const usages = ['serverAuth', 'clientAuth'] as const;
-    const { cert, key } = await createLeaf(
-      { subject: 'O=demo, CN=c', names, usages, ...validityOf(90 * DAY_MS, rig.nowMs) },
-      rig.parts(AUTHORITIES),
-    );
-    rig.put(ISSUED, { 'tls.crt': cert, 'tls.key': key });
-    rig.issuer = new CertificateIssuer();
-    await rig.run(44, DAY_MS);
-    expect(rig.parts().cert).toBe(cert);
-    await rig.run(2, DAY_MS);
-    expect(leaf().checkHost('c-read.demo.svc')).toBeUndefined();
   });
 
   it("leaves another owner's Secret of that name unchanged", async () => {

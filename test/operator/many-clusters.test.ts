@@ -138,20 +138,6 @@ describe('an operator with many clusters', () => {
     expect(kubernetes.api.peekAll(NETWORK_POLICIES)).toEqual([]);
   });
 
-  it('deletes the Service NAME-read of version 0.6.0, and restarts no member', async () => {
-    const pods = () => kubernetes.api.peekAll(PODS).map(({ metadata }) => metadata.uid);
-    const before = pods();
-    const leader = kubernetes.api.peek(SERVICES, { namespace: 'demo', name: 'c0-leader' });
-    const { ownerReferences = [] } = leader?.metadata ?? {};
-    const key = { namespace: 'demo', name: 'c0-read' };
-    kubernetes.api.put(SERVICES, {
-      metadata: { ...key, labels: commonLabels('c0'), ownerReferences },
-    });
-    await clock.advance(MINUTES);
-    expect(kubernetes.api.peek(SERVICES, key)).toBeUndefined();
-    expect(pods()).toEqual(before);
-  });
-
   it('points the client and leader Services at the right pods', async () => {
     const found = async (name: string): Promise<readonly string[]> => {
       const service = await kubernetes.api.get<ServiceObject>(SERVICES, {

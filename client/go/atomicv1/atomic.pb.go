@@ -4786,8 +4786,6 @@ type BatchResult struct {
 	// Int64 column: the remaining TTL in milliseconds at the same moment as `values`; -1 if the key
 	// has no TTL, and -2 if it does not exist.
 	Ttls []byte `protobuf:"bytes,5,opt,name=ttls,proto3" json:"ttls,omitempty"`
-	// Unused. Servers never set it.
-	ExactStatuses []byte `protobuf:"bytes,9,opt,name=exact_statuses,json=exactStatuses,proto3,oneof" json:"exact_statuses,omitempty"`
 	// The session that was registered.
 	SessionId uint64 `protobuf:"varint,6,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// The result of KIND_LIST.
@@ -4865,13 +4863,6 @@ func (x *BatchResult) GetFailure() *OutcomeDetail {
 func (x *BatchResult) GetTtls() []byte {
 	if x != nil {
 		return x.Ttls
-	}
-	return nil
-}
-
-func (x *BatchResult) GetExactStatuses() []byte {
-	if x != nil {
-		return x.ExactStatuses
 	}
 	return nil
 }
@@ -8090,28 +8081,27 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"overloaded\x18\x03 \x01(\bH\x01R\n" +
 	"overloaded\x88\x01\x01B\v\n" +
 	"\t_positionB\r\n" +
-	"\v_overloaded\"\xad\x04\n" +
+	"\v_overloaded\"\x84\x04\n" +
 	"\vBatchResult\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1a\n" +
 	"\bstatuses\x18\x02 \x01(\fR\bstatuses\x12\x16\n" +
 	"\x06values\x18\x03 \x01(\fR\x06values\x127\n" +
 	"\afailure\x18\x04 \x01(\v2\x18.atomic.v1.OutcomeDetailH\x00R\afailure\x88\x01\x01\x12\x12\n" +
-	"\x04ttls\x18\x05 \x01(\fR\x04ttls\x12*\n" +
-	"\x0eexact_statuses\x18\t \x01(\fH\x01R\rexactStatuses\x88\x01\x01\x12!\n" +
+	"\x04ttls\x18\x05 \x01(\fR\x04ttls\x12!\n" +
 	"\n" +
 	"session_id\x18\x06 \x01(\x04B\x020\x02R\tsessionId\x12+\n" +
 	"\x04page\x18\a \x01(\v2\x17.atomic.v1.ListResponseR\x04page\x12\x1d\n" +
-	"\aoutputs\x18\b \x01(\fH\x02R\aoutputs\x88\x01\x01\x12G\n" +
+	"\aoutputs\x18\b \x01(\fH\x01R\aoutputs\x88\x01\x01\x12G\n" +
 	"\freservations\x18\n" +
 	" \x01(\v2#.atomic.v1.ListReservationsResponseR\freservations\x12&\n" +
-	"\fpacked_texts\x18\v \x01(\fH\x03R\vpackedTexts\x88\x01\x01\x12=\n" +
+	"\fpacked_texts\x18\v \x01(\fH\x02R\vpackedTexts\x88\x01\x01\x12=\n" +
 	"\vdescription\x18\f \x01(\v2\x1b.atomic.v1.DescribeResponseR\vdescriptionB\n" +
 	"\n" +
-	"\b_failureB\x11\n" +
-	"\x0f_exact_statusesB\n" +
+	"\b_failureB\n" +
 	"\n" +
 	"\b_outputsB\x0f\n" +
-	"\r_packed_texts\"\x90\x02\n" +
+	"\r_packed_textsJ\x04\b\t\x10\n" +
+	"R\x0eexact_statuses\"\x90\x02\n" +
 	"\rOutcomeDetail\x12:\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2 .atomic.v1.OutcomeDetail.OutcomeR\aoutcome\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\rR\x06status\x12\x18\n" +

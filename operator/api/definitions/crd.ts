@@ -25,11 +25,8 @@ type Column = Json<V1CustomResourceColumnDefinition>;
 
 const NAME_LENGTH_MAX = 40;
 
-/**
- * Suffixes of generated names: cluster `a` has a Service `a-peer` and a member `a-0`. It keeps
- * the Service `a-read` of version 0.6.0 until a later operator has reconciled it.
- */
-const GENERATED_SUFFIXES = '-(peer|leader|read|auth|[0-9]+)$';
+/** Suffixes of generated names: cluster `a` has a Service `a-peer` and a member `a-0`. */
+const GENERATED_SUFFIXES = '-(peer|leader|auth|[0-9]+)$';
 
 /** Names of the built-in `default` ServiceAccount and `kubernetes` Service. */
 const RESERVED = ['default', 'kubernetes'];
@@ -44,7 +41,7 @@ const clusterRules: Json<V1ValidationRule[]> = [
   {
     rule: `!self.metadata.name.matches('${GENERATED_SUFFIXES}')`,
     message:
-      'a name that ends in -peer, -leader, -read, -auth or a number can collide with the ' +
+      'a name that ends in -peer, -leader, -auth or a number can collide with the ' +
       'objects of another cluster: choose another name',
   },
   {

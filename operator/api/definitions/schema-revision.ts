@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 29,
-  hash: '4188eabf0ef122eb504ac8689f7ec09b6284b8d5c3534256a4b188345168ffc4',
+  revision: 30,
+  hash: 'b414f7fbe72b54e817cf4c6cbe4a40a173193fa8e900808e02374f4414418ad8',
 };

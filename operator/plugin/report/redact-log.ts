@@ -63,8 +63,7 @@ export function operatorLines(cluster: string): LineFilter {
     const stack = String(entry['error'])
       .split(/\n|\\n/)
       .filter((one) => FAILURE_LINE.test(one));
-    // An operator of 0.6.0 writes `timestamp`.
-    return lineOf({ ...keepOnly(entry, oneOf('time timestamp level message part')), stack });
+    return lineOf({ ...keepOnly(entry, oneOf('time level message part')), stack });
   };
 }
 

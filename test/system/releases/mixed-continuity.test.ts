@@ -59,27 +59,17 @@ it.each([
   expect(await atLeader.call('INCR', 'views')).toBe(':5\r\n');
   await cluster.kill(cluster.server(missing));
   cluster.restart(cluster.server(follower));
-  // Each client merges its two calls into one batch, which a sender of 0.6.0 could split.
+  // Each client merges its two calls into one batch.
   const viewed = addAtAll('views');
   const drawn = Promise.allSettled(clients.map((client) => client.add('orders')));
   expect((await cluster.leader()).number).toBe(leader);
-  // A Redis command times out before a leader of 0.6.0 ends its check. None may get a number.
-  const untilRejected = (...command: string[]) =>
-    cluster.until('the rule is closed', async () => {
-      using redis = await RawClient.connect(cluster.server(follower).respPort).catch(
-        () => undefined,
-      );
-      const reply = (await redis?.call(...command).catch(() => undefined)) ?? '-';
-      expect(reply).toMatch(/^-/);
-      return EXHAUSTED.test(reply);
-    });
-  await Promise.all([
-    untilRejected('INCR', 'orders'),
-    untilRejected('EVAL', "return redis.call('INCR', 'orders')", '0'),
-  ]);
-
   expect(await drawn).toMatchObject(clients.map(() => ({ reason: { code: 'rangeExhausted' } })));
   await viewed;
+  await cluster.serving(cluster.server(follower));
+  using atFollower = await RawClient.connect(cluster.server(follower).respPort);
+  expect(await atFollower.call('INCR', 'orders')).toMatch(EXHAUSTED);
+  const script = "return redis.call('INCR', 'orders')";
+  expect(await atFollower.call('EVAL', script, '0')).toMatch(EXHAUSTED);
   expect(await atLeader.call('INCR', 'views')).toBe(':10\r\n');
   await grantRange();
   const numbers = (await addAtAll('orders')).map(({ value }) => value);

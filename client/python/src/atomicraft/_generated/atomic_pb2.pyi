@@ -814,13 +814,12 @@ class SessionResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[BatchResult, _Mapping]]] = ..., position: _Optional[str] = ..., overloaded: _Optional[bool] = ...) -> None: ...
 
 class BatchResult(_message.Message):
-    __slots__ = ("number", "statuses", "values", "failure", "ttls", "exact_statuses", "session_id", "page", "outputs", "reservations", "packed_texts", "description")
+    __slots__ = ("number", "statuses", "values", "failure", "ttls", "session_id", "page", "outputs", "reservations", "packed_texts", "description")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     STATUSES_FIELD_NUMBER: _ClassVar[int]
     VALUES_FIELD_NUMBER: _ClassVar[int]
     FAILURE_FIELD_NUMBER: _ClassVar[int]
     TTLS_FIELD_NUMBER: _ClassVar[int]
-    EXACT_STATUSES_FIELD_NUMBER: _ClassVar[int]
     SESSION_ID_FIELD_NUMBER: _ClassVar[int]
     PAGE_FIELD_NUMBER: _ClassVar[int]
     OUTPUTS_FIELD_NUMBER: _ClassVar[int]
@@ -832,14 +831,13 @@ class BatchResult(_message.Message):
     values: bytes
     failure: OutcomeDetail
     ttls: bytes
-    exact_statuses: bytes
     session_id: int
     page: ListResponse
     outputs: bytes
     reservations: ListReservationsResponse
     packed_texts: bytes
     description: DescribeResponse
-    def __init__(self, number: _Optional[int] = ..., statuses: _Optional[bytes] = ..., values: _Optional[bytes] = ..., failure: _Optional[_Union[OutcomeDetail, _Mapping]] = ..., ttls: _Optional[bytes] = ..., exact_statuses: _Optional[bytes] = ..., session_id: _Optional[int] = ..., page: _Optional[_Union[ListResponse, _Mapping]] = ..., outputs: _Optional[bytes] = ..., reservations: _Optional[_Union[ListReservationsResponse, _Mapping]] = ..., packed_texts: _Optional[bytes] = ..., description: _Optional[_Union[DescribeResponse, _Mapping]] = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., statuses: _Optional[bytes] = ..., values: _Optional[bytes] = ..., failure: _Optional[_Union[OutcomeDetail, _Mapping]] = ..., ttls: _Optional[bytes] = ..., session_id: _Optional[int] = ..., page: _Optional[_Union[ListResponse, _Mapping]] = ..., outputs: _Optional[bytes] = ..., reservations: _Optional[_Union[ListReservationsResponse, _Mapping]] = ..., packed_texts: _Optional[bytes] = ..., description: _Optional[_Union[DescribeResponse, _Mapping]] = ...) -> None: ...
 
 class OutcomeDetail(_message.Message):
     __slots__ = ("outcome", "status", "message", "reason", "leader")
