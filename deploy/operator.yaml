@@ -118,7 +118,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 30
+          title: Schema revision 31
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -4167,7 +4167,7 @@ spec:
                               type: string
                               maxLength: 253
                               pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                              description: PersistentVolumeClaim in this namespace.
+                              description: PersistentVolumeClaim in this namespace. To restore its files, a cluster needs the user or group ID of the pods that wrote them.
                             path:
                               description: "Relative path of a directory on the volume. Default: its root."
                               type: string
@@ -4186,19 +4186,19 @@ spec:
                       maxLength: 128
                       pattern: ^[A-Za-z0-9_./-]+@[0-9a-f]{8}$
                     schedule:
-                      description: "Schedule in the format of a CronJob. Default: only a first backup."
+                      description: Schedule in the format of a CronJob, without @every. One backup runs at a time, and one backup makes up for all missed times. The schedule waits while a recovery is read-only. With or without a schedule, the operator takes a first backup when the cluster is created, restored, reopened or upgraded, or gets another destination, and retries it every five minutes.
                       type: string
                       minLength: 1
                       maxLength: 128
                     timeZone:
                       default: UTC
-                      description: Time zone of the schedule, such as Europe/Berlin.
+                      description: Time zone of the schedule, such as Europe/Berlin. A time that daylight saving skips does not run, and a repeated time runs twice.
                       type: string
                       minLength: 1
                       maxLength: 64
                     suspend:
                       default: false
-                      description: Start only backups on demand.
+                      description: Start only backups on demand, and no first or scheduled backups.
                       type: boolean
                     retention:
                       description: Deletion of old backups, after a new one is complete.
@@ -4229,7 +4229,7 @@ spec:
                   type: object
                   properties:
                     policy:
-                      description: What a new cluster without restoreFrom does if spec.backup.destination holds backups. StallIfPresent, the default, waits for your decision. RestoreIfPresent restores the newest backup, and requires S3.
+                      description: What a new cluster without restoreFrom does if spec.backup.destination holds backups. StallIfPresent, the default, waits for your decision. RestoreIfPresent restores the newest backup, and requires S3. If you edit spec.bootstrap during a restore, the restore starts again. Later, it matters only if all volumes are empty.
                       type: string
                       enum:
                         - StallIfPresent
@@ -4259,7 +4259,7 @@ spec:
                           - keyspace
                           - prefix
                           - amount
-                      description: Amounts that a restore adds to counters, to skip numbers that lost writes may have issued. The counters can still repeat numbers; use spec.sequences for numbers that must be unique. The raised state is backed up before any server starts. Keys that the backup lacks are not raised.
+                      description: Amounts that a restore adds to counters, to skip numbers that lost writes may have issued. The counters can still repeat numbers; use spec.sequences for numbers that must be unique. The raised state is backed up before any server starts. Keys that the backup lacks are not raised. spec.backup must use the same endpoint, region and Secret as the source, or the same claim. After an edit during a restore, counters may be raised by both amounts; if the operator did not create the claim, an edit after the restore Job has finished stalls the cluster instead.
                       x-kubernetes-list-type: atomic
                     ignoreBackupsFor:
                       description: Set this to the metadata.uid of this AtomicCluster to ignore the backups in spec.backup.destination. The cluster then starts empty, or from restoreFrom, and can repeat an earlier cluster's numbers. A recreated AtomicCluster has another UID, so it checks for backups again.
@@ -4323,7 +4323,7 @@ spec:
                                   type: string
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                                  description: PersistentVolumeClaim in this namespace.
+                                  description: PersistentVolumeClaim in this namespace. To restore its files, a cluster needs the user or group ID of the pods that wrote them.
                                 path:
                                   description: "Relative path of a directory on the volume. Default: its root."
                                   type: string
@@ -4726,7 +4726,7 @@ spec:
                                   type: string
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                                  description: PersistentVolumeClaim in this namespace.
+                                  description: PersistentVolumeClaim in this namespace. To restore its files, a cluster needs the user or group ID of the pods that wrote them.
                                 path:
                                   description: "Relative path of a directory on the volume. Default: its root."
                                   type: string
@@ -5168,7 +5168,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 30
+          title: Schema revision 31
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5609,7 +5609,7 @@ spec:
                               type: string
                               maxLength: 253
                               pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                              description: PersistentVolumeClaim in this namespace.
+                              description: PersistentVolumeClaim in this namespace. To restore its files, a cluster needs the user or group ID of the pods that wrote them.
                             path:
                               description: "Relative path of a directory on the volume. Default: its root."
                               type: string
@@ -5769,7 +5769,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 30
+          title: Schema revision 31
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -5841,7 +5841,7 @@ spec:
                           type: string
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                          description: PersistentVolumeClaim in this namespace.
+                          description: PersistentVolumeClaim in this namespace. To restore its files, a cluster needs the user or group ID of the pods that wrote them.
                         path:
                           description: "Relative path of a directory on the volume. Default: its root."
                           type: string
@@ -5945,7 +5945,7 @@ spec:
                           type: string
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                          description: PersistentVolumeClaim in this namespace.
+                          description: PersistentVolumeClaim in this namespace. To restore its files, a cluster needs the user or group ID of the pods that wrote them.
                         path:
                           description: "Relative path of a directory on the volume. Default: its root."
                           type: string
@@ -6012,7 +6012,7 @@ spec:
                           type: string
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                          description: PersistentVolumeClaim in this namespace.
+                          description: PersistentVolumeClaim in this namespace. To restore its files, a cluster needs the user or group ID of the pods that wrote them.
                         path:
                           description: "Relative path of a directory on the volume. Default: its root."
                           type: string

@@ -11,7 +11,6 @@ import {
 } from '../operator/api/definitions/guard-policy.ts';
 import { SCHEMA } from '../operator/api/definitions/schema-revision.ts';
 import { chartReadme } from './chart-readme.ts';
-import { MEMORY_PAGE, memoryPage } from './memory-table.ts';
 import { generatedReferences } from './docs/references.ts';
 import { metricsReference } from './metrics-reference.ts';
 import { backupReference, clusterReference, recoveryReference } from './reference-text.ts';
@@ -35,7 +34,6 @@ export function generatedManifests(): ReadonlyMap<string, string> {
     ['docs/reference/atomic-cluster-recovery.md', recoveryReference()],
     ['docs/reference/atomic-backup.md', backupReference()],
     ['docs/reference/metrics.md', metricsReference()],
-    [MEMORY_PAGE, memoryPage()],
     ...generatedReferences(),
   ]);
 }

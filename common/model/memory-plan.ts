@@ -1,4 +1,4 @@
-// The bounds on a server's memory. `npm run generate` adds them up in docs/reference/operations.md.
+// The bounds on a server's memory. `npm run generate` adds them up in docs/reference/generated/memory.md.
 import { baseBudgetMib, derivedBudgetMib } from './memory-budget.ts';
 
 const MIB = 1 << 20;

@@ -1,4 +1,4 @@
-// The deadlines and retries of every kind of Job. docs/reference/kubernetes-objects.md shows the same table.
+// The deadlines and retries of every kind of Job.
 import type { JobKind } from '../api/names.ts';
 
 const SECOND = 1_000;

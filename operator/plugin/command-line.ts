@@ -11,6 +11,7 @@ import { outputOption, timeoutOption } from './io/options.ts';
 import { addBackupCommands } from './backup/backup-commands.ts';
 import { addRecoverCommands } from './recover/recover-commands.ts';
 import { addReportCommand } from './report/report.ts';
+import { PLUGIN_HELP, STATUS_HELP } from './help.ts';
 
 /** Dependencies of the whole program, supplied by `run` or by a test. */
 export type ProgramDependencies = {
@@ -19,8 +20,6 @@ export type ProgramDependencies = {
   readonly connect: (flags: ConnectionFlags) => PluginDependencies;
   readonly version: string;
 };
-
-const EXIT_CODES = `\nExit codes: 0 success, 1 failure, 2 invalid arguments.`;
 
 const PLAN_REMOVED =
   'the plan command was removed; follow a change with kubectl atomic status NAME -w, or plan a ' +
@@ -63,7 +62,7 @@ export function createProgram({ terminal, connect, version }: ProgramDependencie
     .option('--kubeconfig <file>', 'kubeconfig file (default: KUBECONFIG, or ~/.kube/config)')
     .option('-n, --namespace <name>', "namespace (default: the context's namespace)")
     .configureHelp({ showGlobalOptions: true })
-    .addHelpText('after', EXIT_CODES)
+    .addHelpText('after', PLUGIN_HELP)
     .exitOverride()
     .configureOutput({
       writeOut: (text) => {
@@ -99,6 +98,7 @@ function addClusterCommands(program: Command, context: OpenContext): void {
     .option('-w, --watch', 'keep watching; without a terminal, print only changes')
     .addOption(outputOption())
     .description('Show the leader, members, current operation and unhealthy conditions.')
+    .addHelpText('after', STATUS_HELP)
     .action((name: string | undefined, flags: StatusFlags) => {
       if (name !== undefined && flags.allNamespaces === true) {
         throw new UsageError('cannot use NAME together with -A');

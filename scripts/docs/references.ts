@@ -6,6 +6,8 @@ import { SERVER_PROGRAM } from '../../server/config/server-options.ts';
 import { commandReference } from './command-reference.ts';
 import { grpcReference } from './grpc-reference.ts';
 import { keyRulesReference } from './key-rules-reference.ts';
+import { memoryReference } from './memory-reference.ts';
+import { objectsReference } from './objects-reference.ts';
 
 const FOLDER = 'docs/reference/generated';
 
@@ -29,8 +31,10 @@ export function generatedReferences(): [string, string][] {
     ),
     'kubectl-atomic': commandReference(
       createProgram(UNUSED),
-      'See also [The kubectl plugin](../kubectl-atomic.md), for its installation and permissions.',
+      'See also [how to install the plugin](../../start/kubernetes.md#the-kubectl-plugin).',
     ),
+    'kubernetes-objects': objectsReference(),
+    memory: memoryReference(),
     'key-rules': keyRulesReference(),
     grpc: grpcReference('gRPC API', 'atomic/v1/'),
     'grpc-admin': grpcReference('gRPC API for administration', 'raft/v1/cli'),

@@ -1,7 +1,5 @@
 // Every kind of Job under every kind of failure, with the whole operator.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { readFileSync } from 'node:fs';
-import prettyMs from 'pretty-ms';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
 import { JOB_KINDS, type JobKind } from '../../operator/api/names.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
@@ -322,13 +320,4 @@ it('ends the pod of a Job whose recovery was deleted', async () => {
   exitBesideProxy(SUCCESS);
   await rig.poll();
   expect(rig.jobs.only).toHaveProperty('spec.suspend', true);
-});
-
-it.each(JOB_KINDS)('documents the policy of %s Jobs', (kind) => {
-  const { deadlinesMs, pods, retryMs } = JOB_POLICIES[kind];
-  const times = [...Object.values(deadlinesMs), retryMs].map((ms) =>
-    ms === undefined ? 'Never' : prettyMs(ms, { verbose: true }),
-  );
-  const page = readFileSync('docs/reference/kubernetes-objects.md', 'utf8').replaceAll(/ +/g, ' ');
-  expect(page).toContain([`\`${kind}\``, ...times, pods].join(' | '));
 });

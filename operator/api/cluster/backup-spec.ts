@@ -61,7 +61,10 @@ const s3Schema = z
 
 const volumeSchema = z
   .object({
-    claimName: objectName('PersistentVolumeClaim in this namespace.'),
+    claimName: objectName(
+      'PersistentVolumeClaim in this namespace. To restore its files, a cluster needs the user or ' +
+        'group ID of the pods that wrote them.',
+    ),
     path: z
       .string()
       .max(512)
@@ -97,16 +100,32 @@ export const backupPolicySchema = z
           'NAMESPACE/NAME@ID, from the condition with the reason DestinationOwned. The other ' +
           'cluster can then no longer write there.',
       }),
-    schedule: z.string().min(1).max(128).optional().meta({
-      description: 'Schedule in the format of a CronJob. Default: only a first backup.',
-    }),
+    schedule: z
+      .string()
+      .min(1)
+      .max(128)
+      .optional()
+      .meta({
+        description:
+          'Schedule in the format of a CronJob, without @every. One backup runs at a time, and one ' +
+          'backup makes up for all missed times. The schedule waits while a recovery is read-only. ' +
+          'With or without a schedule, the operator takes a first backup when the cluster is created, ' +
+          'restored, reopened or upgraded, or gets another destination, and retries it every five minutes.',
+      }),
     timeZone: z
       .string()
       .min(1)
       .max(64)
       .default('UTC')
-      .meta({ description: 'Time zone of the schedule, such as Europe/Berlin.' }),
-    suspend: z.boolean().default(false).meta({ description: 'Start only backups on demand.' }),
+      .meta({
+        description:
+          'Time zone of the schedule, such as Europe/Berlin. A time that daylight saving skips does not ' +
+          'run, and a repeated time runs twice.',
+      }),
+    suspend: z
+      .boolean()
+      .default(false)
+      .meta({ description: 'Start only backups on demand, and no first or scheduled backups.' }),
     retention: z
       .object({
         count: z.int().min(1).max(10_000).default(7).meta({
@@ -251,13 +270,17 @@ export const bootstrapSchema = z
         description:
           'What a new cluster without restoreFrom does if spec.backup.destination holds backups. ' +
           'StallIfPresent, the default, waits for your decision. RestoreIfPresent restores the ' +
-          'newest backup, and requires S3.',
+          'newest backup, and requires S3. If you edit spec.bootstrap during a restore, the restore ' +
+          'starts again. Later, it matters only if all volumes are empty.',
       }),
     raises: raiseListSchema(
       'Amounts that a restore adds to counters, to skip numbers that lost writes may have ' +
         'issued. The counters can still repeat numbers; use spec.sequences for numbers that ' +
         'must be unique. The raised state is backed up before any server starts. Keys that the ' +
-        'backup lacks are not raised.',
+        'backup lacks are not raised. spec.backup must use the same endpoint, region and Secret as ' +
+        'the source, or the same claim. After an edit during a restore, counters may be raised by both ' +
+        'amounts; if the operator did not create the claim, an edit after the restore Job has ' +
+        'finished stalls the cluster instead.',
     ).optional(),
     ignoreBackupsFor: optionalText(
       64,

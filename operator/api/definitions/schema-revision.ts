@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 30,
-  hash: 'b414f7fbe72b54e817cf4c6cbe4a40a173193fa8e900808e02374f4414418ad8',
+  revision: 31,
+  hash: 'f1ddda3390d97c29760cc2d9ab6a53f1ea9def7bb50775cb86274a8c78117868',
 };

@@ -27,7 +27,7 @@ const FIELD_MESSAGE_LENGTH_MAX = 300;
 
 const NOT_SUPPORTED =
   'this field is unknown or cannot be overridden: remove it; ' +
-  'docs/reference/kubernetes-objects.md lists the supported fields';
+  'docs/reference/generated/kubernetes-objects.md lists the supported fields';
 
 /** Returns the schema of an object with the fields of `shape` and, with any value, `unchecked`. */
 function only<Shape extends z.ZodRawShape>(

@@ -14,6 +14,7 @@ import {
 import { locationOf, type LocationFlags, withLocationOptions } from './location-flags.ts';
 import { restoreCluster, type RestoreRequest } from './restore-cluster.ts';
 import { takeBackup } from './take-backup.ts';
+import { RESTORE_HELP } from '../help.ts';
 
 type BackupFlags = LocationFlags &
   WaitFlags & { readonly to?: string; readonly output: 'text' | 'json' };
@@ -54,6 +55,7 @@ export function addBackupCommands(program: Command, context: OpenContext): void 
     .command('restore')
     .argument('<NAME>', 'name of the new cluster')
     .description('Create a cluster from a backup or copied volumes, and wait until it is ready.')
+    .addHelpText('after', RESTORE_HELP)
     .option('--backup <name>', 'restore this AtomicBackup')
     .option('--volumes <cluster>', 'restore from the copied claims data-CLUSTER-N')
     .option('--from <url>', 'restore this s3:// backup, or the newest one in this folder');

@@ -14,6 +14,7 @@ import {
 } from './resolve-recovery.ts';
 import { outputOption, timeoutOption } from '../io/options.ts';
 import type { ViewFlags } from '../render/view.ts';
+import { RECOVERY_PLAN_HELP } from '../help.ts';
 
 const TIMEOUT = '10m';
 /** The last part of a backup's location, which is unique in its destination. */
@@ -42,6 +43,7 @@ export function addRecoverCommands(program: Command, context: OpenContext): void
     .addOption(timeoutOption('how long to wait for the plan', TIMEOUT))
     .addOption(outputOption())
     .description('Show the lossless alternatives, the recovery plan and its possible data loss.')
+    .addHelpText('after', RECOVERY_PLAN_HELP)
     .action((name: string, flags: PlanRecoveryFlags) =>
       planRecovery(name, flags, context('change')),
     );

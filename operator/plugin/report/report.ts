@@ -9,6 +9,7 @@ import { findCluster } from '../kube/clusters.ts';
 import { Archive } from './archive.ts';
 import { Collector } from './collector.ts';
 import { redactObject } from './redact-object.ts';
+import { REPORT_HELP } from '../help.ts';
 
 type ReportFlags = {
   readonly file?: string;
@@ -32,7 +33,7 @@ export function addReportCommand(program: Command, context: OpenContext, version
     .addOption(outputOption())
     .addOption(new Option('--json', 'same as -o json').implies({ output: 'json' }))
     .description('Save resources, events, logs, metrics and versions for a bug report.')
-    .addHelpText('after', `\n${NOTICE}`)
+    .addHelpText('after', REPORT_HELP)
     .action((name: string, flags: ReportFlags) => report(name, flags, context('read'), version));
 }
 

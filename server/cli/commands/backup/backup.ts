@@ -33,6 +33,7 @@ import {
   type StorageFlags,
 } from './storage-flags.ts';
 import { terminationLogOption, withTerminationLog, type BackupOutcome } from './termination-log.ts';
+import { BACKUP_HELP } from './help.ts';
 
 type BackupFlags = GroupFlags &
   StorageFlags &
@@ -87,6 +88,7 @@ export function backupCommand(terminal: Terminal): Command {
     'Save and verify a backup that includes every write acknowledged before it began. ' +
       'With --data-path, save the snapshot and the whole log of one stopped member instead.',
   );
+  command.addHelpText('after', BACKUP_HELP);
   return command.action(async () => {
     const given = command.opts<BackupFlags>();
     // The local servers may belong to another group than a --peer that is given alone.

@@ -9,6 +9,7 @@ import {
   type BackupOutcome,
   type EmptyOutcome,
 } from './termination-log.ts';
+import { FIND_BACKUP_HELP } from './help.ts';
 
 type FindFlags = StorageFlags & {
   readonly from: string;
@@ -21,6 +22,7 @@ type FindFlags = StorageFlags & {
 export function findBackupCommand(terminal: Terminal): Command {
   const command = withStorageFlags(new Command('find_backup'))
     .description('Select one backup, verify all its files and print its location.')
+    .addHelpText('after', FIND_BACKUP_HELP)
     .requiredOption(
       '--from <location>',
       "a destination, one cluster's folder in it, or one backup: a directory or " +

@@ -45,6 +45,7 @@ import {
 import { parseJson } from '../../../../common/files/parse-json.ts';
 import { sourceRanges } from '../../../backup/ranges/source-ranges.ts';
 import { accessProblem } from '../../../data-dir/access.ts';
+import { RESTORE_HELP } from './help.ts';
 
 type RestoreFlags = StorageFlags &
   Writer & {
@@ -111,6 +112,7 @@ export function restoreCommand(terminal: Terminal): Command {
         'new group, before you start the servers. Repeating the command with the same restore ' +
         'ID is safe, also after a server has started.',
     )
+    .addHelpText('after', RESTORE_HELP)
     .option(
       '--from <location>',
       "the backup, as a directory or s3://BUCKET/PREFIX; a destination, or one cluster's " +

@@ -15,6 +15,14 @@ const TERMINATION_BYTES_MAX = 4_096;
 /** Leaves room for the rest of a report in a pod with sidecars, which share the space. */
 const CORRUPTION_LENGTH_MAX = 256;
 
+const VERDICTS_HELP = `
+The command works on a read-only mount. It prints a verdict for each group:
+  intact              the checksums of the log and the snapshot were verified
+  CORRUPT             the cause and the remedy follow
+  NOT FULLY VERIFIED  log/durable is missing or invalid, so entries may be
+                      missing from the end of the log
+Like get_replica, it exits with 74 for the last two.`;
+
 /** Creates `atomic admin inspect`, which summarizes a data directory offline. */
 export function inspectCommand(terminal: Terminal, inspect = inspectDataPath): Command {
   const command = new Command('inspect')
@@ -22,6 +30,7 @@ export function inspectCommand(terminal: Terminal, inspect = inspectDataPath): C
       'Verify the data directory of a stopped server and print a summary, without changing ' +
         'it. For a running server, use get_replica.',
     )
+    .addHelpText('after', VERDICTS_HELP)
     .argument('<data-path>', 'the --data-path of the server')
     .option('--json', 'print JSON: an array with the get_replica output of each group')
     .option(
