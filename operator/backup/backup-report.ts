@@ -23,7 +23,7 @@ const SHARED =
   'If you recreate this cluster from its backups, it may stall or restore the other ' +
   "cluster's data. Delete one of the two clusters, or give it a destination of its own. " +
   "Then move that cluster's backups out of this destination " +
-  '(docs/reference/backup-and-recovery.md#shared-destinations)';
+  '(docs/guides/backup.md#shared-destinations)';
 
 type LastComplete = BackupSummary['lastComplete'];
 type BackupHealth = Pick<BackupReport, 'reason' | 'message'>;
