@@ -1,4 +1,4 @@
-# Three servers for the disaster recovery drill in docs/runbooks/recovery-drill.md. The operator reports quorum
+# Three servers for the disaster recovery drill in docs/runbooks/recovery.md. The operator reports quorum
 # loss after seconds instead of minutes. Do not use these settings in production.
 apiVersion: atomicraft.dev/v1alpha1
 kind: AtomicCluster
