@@ -4,7 +4,7 @@
 #   docker compose -f deploy/compose.yaml up --wait
 #   docker compose -f deploy/compose.yaml exec atomic-0 atomic add page-views
 #
-# docs/start/containers.md has the commands to rejoin a member that has lost its volume.
+# docs/start/local.md has the commands to rejoin a member that has lost its volume.
 name: atomicraft
 
 x-container: &container # Set this variable to use an image that you have already built.

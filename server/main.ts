@@ -27,7 +27,7 @@ const PARENT_POLL_MS = 500;
 
 const LOOPBACK_WARNING =
   "published ports cannot reach this server, because it listens on the container's loopback " +
-  'address; for development run "server --dev", or see docs/start/containers.md';
+  'address; for development run "server --dev", or see docs/start/local.md';
 
 /** Exit codes, as --help lists them. */
 const EXIT = { failed: 1, usage: 64, port: 69, data: 74, foreignData: 78 } as const;

@@ -14,7 +14,7 @@ import { openEngine, type Engine } from '../support/docker/engine.ts';
 import { codeBlock, readmeBlock } from '../support/documents/readme-commands.ts';
 import { programFile } from '../support/processes/programs.ts';
 
-const GUIDE = 'docs/start/containers.md';
+const GUIDE = 'docs/start/local.md';
 const TESTING = 'docs/guides/testing.md';
 const BUILD_TIMEOUT_MS = 1_800_000;
 const NOT_SOURCES = new Set(['node_modules', 'dist', '.git', '.cache']);
