@@ -361,10 +361,8 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       mock.method(Date.prototype, 'toISOString', () => '2027-01-15T02:00:00.000Z');
       const client = connect({ servers: process.argv[2], timeoutMs: 60_000 });
 
-      const tooManyRequests = () => 429;
-      async function call() { ${codeBlock('// such as 2027-01, in UTC')} return 200; }
-      await client.exchange('quota:2027-01:acme', 9_999);
-      console.log(await call(), await call());
+      ${codeBlock('function charge(')}
+      console.log((await charge('acme', 600)).applied, (await charge('acme', 600)).applied);
 
       const writeReport = () => console.log('reported');
       async function job() { ${codeBlock('const doneKey')} }
@@ -373,7 +371,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
     );
     await withServers(node, async ({ conf }) => {
       const { stdout } = await client.run(node, 'parts.js', conf);
-      expect(stdout).toBe('200 429\nreported\n');
+      expect(stdout).toBe('true false\nreported\n');
     });
   });
 
