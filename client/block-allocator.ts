@@ -9,7 +9,8 @@ import { busyError, rejectionOf, Waiters } from './waiting/waiters.ts';
 export type BlockAllocatorOptions = {
   /**
    * How many numbers one write reserves. With 1, numbers also increase across clients.
-   * By default, blocks start at 100 and grow under load, and the next one is reserved in advance.
+   * By default, blocks start at 100 and grow under load up to 65,536, and the next one is reserved in
+   * advance. For a sequence, the size can be at most half of its rule's step.
    */
   readonly blockSize?: number | undefined;
 };
@@ -35,7 +36,7 @@ const BLOCK_SIZE_MAX = 65_536;
  * Reserves blocks of positive numbers from a counter, and returns the numbers from memory. The counter
  * holds the highest reserved number. The numbers of one allocator increase in the order of the calls.
  * They can have gaps: the rest of its blocks is lost when the process exits, and so is a block whose
- * reservation has an unknown outcome.
+ * reservation has an unknown outcome. To start at 1000, first call `create(key, 999n)`.
  *
  * **Numbers can repeat if the counter goes back**, for example after a restore. See `AtomicClient.blockAllocator`.
  */

@@ -108,6 +108,9 @@ export class Reservation implements AsyncDisposable {
    * the last successful `reserve` or `extend`. It also aborts if an extension finds the reservation
    * gone, if the client is closed, and if `applied` is false. It no longer aborts once `settle` or
    * `release` was called. Its reason is an `AtomicError` with the code `reservationLost`.
+   *
+   * It can abort late if the process is paused or blocked, or if another client ends or shortens the
+   * reservation. It aborts early if the wall clock steps forward.
    */
   get signal(): AbortSignal {
     // Synchronous work or a suspension may have kept the timer from firing.
@@ -157,7 +160,8 @@ export class Reservation implements AsyncDisposable {
    *
    * After the client's timeout it returns, and continues in the background until the group answers
    * or the client is closed. With the option `id`, it continues only after `spend`. Unsettled usage
-   * keeps the process alive for a minute at most.
+   * keeps the process alive for a minute at most. The client postpones up to `operationsWaitingMax`
+   * settlements, and drops further ones.
    */
   async release(): Promise<void> {
     if (!this.applied) return;

@@ -13,7 +13,34 @@ export type AllowanceOptions = {
   readonly ttlMs?: number | undefined;
 };
 
-/** The result of `AtomicClient.allowance`. Its timer does not keep the process alive. */
+/**
+ * The result of `AtomicClient.allowance`. Its timer does not keep the process alive.
+ *
+ * Slices grow with the load, until a slice lasts 0.2 to 1 second. A slice takes at most an eighth of
+ * the remaining quota, unless the waiting calls need more. The counter includes the slices, so `max`
+ * also holds against bounded adds and reservations on the same key. A client holds slices for 10,000
+ * keys, and returns those of its oldest key to make room.
+ *
+ * In a fixed window, a slice is used for 90 % of the key's remaining TTL, by both the monotonic clock
+ * and the wall clock. A paused virtual machine can stop both clocks, and then use a slice after its
+ * window. A window must be much longer than a round trip, or `take` fails with `timeout`.
+ *
+ * In these cases, an unused slice stays charged until the window ends, or until you subtract it:
+ *
+ * - The process exits without `close`.
+ * - The process cannot reach the group for a minute, or while it closes.
+ * - The request for the slice times out.
+ * - With `exactlyOnce: false`, a failover happens while the slice is requested or returned.
+ *
+ * Further limits:
+ *
+ * - A rejected call sets no TTL. If you add `ttlMs` later, keys that are already full stay full until
+ *   you `expire` or `delete` them.
+ * - Deleting a key, shortening its TTL or lowering `max` does not recall slices. Processes use them for
+ *   up to about 4 more seconds, or until an outage ends. Those calls do not count in the key's new value.
+ * - Each slice is a reservation, so its key cannot be overwritten, and cannot be a sequence. Hundreds
+ *   of busy keys also make the keyspace forget other settlements early.
+ */
 export class Allowance implements AsyncDisposable {
   readonly #allowances: Allowances;
   readonly #terms: Terms;

@@ -1,5 +1,5 @@
 // Counts an event once, with a marker key that the same transaction creates. All clients must derive
-// the same marker; see "Markers of events" in docs/reference/counters.md.
+// the same marker; see docs/guides/count-once.md#markers-of-events.
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { TRANSACTION_OPERATIONS_MAX, type Operation } from '../../common/counters/operation.ts';

@@ -1,5 +1,5 @@
 // The calls on reservations, for every API: their validation, their rows and their results. See
-// docs/reference/counters.md.
+// docs/guides/reservations.md.
 import type { Key, RowOperation } from './operation.ts';
 import type { Arguments } from './operations/define.ts';
 import { HOLDS_MAX, type hold } from './operations/reservation-rows.ts';

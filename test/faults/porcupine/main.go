@@ -1,7 +1,7 @@
 // Checks a history with Porcupine: porcupine TIME_LIMIT PICTURE_FILE < HISTORY.
 //
 // It prints a verdict as JSON, and draws the first illegal key in PICTURE_FILE. The time limit applies
-// to each key. The models follow docs/reference/counters.md and docs/guides/locks.md.
+// to each key. The models follow docs/guides/counters.md and docs/guides/locks.md.
 package main
 
 import (

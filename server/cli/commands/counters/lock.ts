@@ -26,6 +26,21 @@ const GRACE_MS_MAX = 10_000;
 
 const USAGE = 'expected one name, then -- and a command: atomic lock NAME -- COMMAND';
 
+const HELP = `
+The command runs without a shell, with ATOMIC_LOCK_FENCE and ATOMIC_LOCK_TOKEN.
+The signals INT, QUIT, TERM, HUP, USR1 and USR2 are passed on to it. At a Linux
+terminal, INT and QUIT reach it only from the keyboard. If signal N ends the
+command or the wait, the exit code is 128 + N.
+
+If the lock is lost or atomic is killed, the command and its descendants get
+SIGTERM. SIGKILL follows after 5 % of the TTL, or after 10 s if that is sooner.
+Outside Linux, only the command's process group is stopped. atomic cannot stop
+another user's processes or a daemon's containers, or anything while it is
+paused. If the command exits, its background processes run on without the lock.
+
+atomic lock needs /bin/sh. The command has /dev/tty only on Linux, and if the
+input of atomic is a terminal. Node undoes nohup, so use setsid instead.`;
+
 /**
  * Creates `atomic lock`. It needs the process's arguments, because commander drops `--`.
  *
@@ -46,7 +61,8 @@ export function lockCommand(terminal: Terminal, argv: readonly string[]): Comman
     .option('--wait <duration>', 'give up after this time; 0 tries once (default: never)', waitOf)
     .option('--permits <n>', 'allow this many holders (default: 1)', wholeNumber(1, PERMITS_MAX))
     .option('--shared', 'allow other shared holders, but no exclusive one')
-    .option('--owner <name>', 'your name in the list of holders (default: HOST:PID)');
+    .option('--owner <name>', 'your name in the list of holders (default: HOST:PID)')
+    .addHelpText('after', HELP);
   withCounterFlags(command, DEFAULT_TIMEOUT_MS);
   // The output is the command's.
   command.options.find(({ long }) => long === '--json')?.hideHelp();

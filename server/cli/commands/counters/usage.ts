@@ -15,6 +15,15 @@ const PROGRESS_MS = 2_000;
 /** A page token is a position among this many hashes. */
 const POSITIONS = 2 ** 32;
 
+const HELP = `
+A prefix ends at the first colon, or otherwise at the first of / | . _ -
+Numbers and long hexadecimal IDs appear as *, so tenant42:visits counts under
+tenant*:*. To see each tenant, pass --prefix tenant. Groups beyond the first
+20,000 count under "(all others)". The scan is not a snapshot.
+
+A keyspace without a limit can be full because other keyspaces use the memory.
+atomic admin list_keyspaces shows their usage.`;
+
 /** Creates `atomic usage`. */
 export function usageCommand(terminal: Terminal): Command {
   const command = new Command('usage')
@@ -25,7 +34,8 @@ export function usageCommand(terminal: Terminal): Command {
       '--prefix <text>',
       'only names that start with this text, grouped by the part that follows it',
     )
-    .option('--limit <n>', 'how many of the largest groups to show', wholeNumber(1, 10_000), 20);
+    .option('--limit <n>', 'how many of the largest groups to show', wholeNumber(1, 10_000), 20)
+    .addHelpText('after', HELP);
   return withAction(command, terminal, async (client) => {
     const { prefix = '', limit } = command.opts<UsageFlags>();
     const stop = terminal.stopSignal();
