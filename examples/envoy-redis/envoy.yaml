@@ -1,5 +1,5 @@
 # A sidecar on port 6379 that spreads short-lived rate-limit keys over two AtomicClusters.
-# See docs/guides/several-clusters.md.
+# See docs/guides/rates.md#spread-keys-over-several-clusters.
 static_resources:
   listeners:
     # The listener asks for no password, so only this pod may reach it.

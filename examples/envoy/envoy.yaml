@@ -1,5 +1,5 @@
 # An Envoy on port 10000 that limits the requests to an application on port 3000.
-# See docs/guides/envoy.md.
+# See docs/guides/rates.md.
 static_resources:
   listeners:
     - address:

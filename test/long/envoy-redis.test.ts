@@ -1,4 +1,4 @@
-// The recipe of docs/guides/several-clusters.md, with a real Envoy and two real groups.
+// The recipe of docs/guides/rates.md, with a real Envoy and two real groups.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { leasePort } from '../support/network/port-lease.ts';

@@ -1,4 +1,4 @@
-# The limits of envoyproxy/ratelimit. See docs/guides/envoy.md.
+# The limits of envoyproxy/ratelimit. See docs/guides/rates.md.
 domain: web
 descriptors:
   - key: remote_address
