@@ -18,10 +18,39 @@ const TIMEOUT_MS = 60_000;
 
 const HELP = `
 --from and --to take redis[s]://[USER:PASSWORD@]HOST[:PORT][/DATABASE].
-Without DATABASE, all databases are copied.
+One side must be Atomicraft. Without DATABASE, each database goes to the one
+with the same number. If --from names a database, --to can name another.
 ATOMIC_FROM_PASSWORD and ATOMIC_TO_PASSWORD supply a password that the URL lacks.
 To copy sequences, also connect to Atomicraft's gRPC port as the administrator:
-give --conf or --url, with --auth-secret-file and the --tls flags as needed.`;
+give --conf or --url, with --auth-secret-file and the --tls flags as needed.
+
+A Redis user needs these permissions on the selected keys:
+  always          +@read +info +select +time
+  at the target   +@write +eval
+  in a cluster    +cluster|info +cluster|nodes +cluster|slots,
+                  and from Valkey 9 +cluster|getslotmigrations
+
+The command scans the source three times: to find obstacles, to copy and to
+verify. It fails if no key is selected, and never deletes keys at the target.
+  Exit code 0     The target has each key with its value and expiry, and the
+                  source was the same in all scans, apart from expired keys.
+                  In a dry run: the first scan found no obstacle.
+  2 or 3          Nothing was written.
+  4 or 130        The target may have some keys. Remove the cause, and repeat.
+
+It rejects a replica, a Sentinel, a server that is loading, and a cluster with
+failed, uncovered or moving slots. It fails if Redis restarts or fails over, or
+if the source evicts a key, and can fail while the source rejects writes. It
+continues through a failover of Atomicraft if the URL still reaches a member.
+
+The servers' clocks need not agree. The remaining TTLs may differ by a second,
+plus the time to read them. A key that expires within a second is not copied.
+A small bitmap or HyperLogLog becomes a text, on which its commands do not work.
+
+The scans cannot notice an idle writer, or a change that is undone between two
+of them. A dry run checks neither that the writers have stopped nor that the
+target's user may write. The command rejects Envoy's Redis proxy, but cannot
+recognize every proxy that shards keys.`;
 
 /** Creates `atomic copy`. */
 export function copyCommand(terminal: Terminal): Command {
