@@ -16,7 +16,7 @@
 # service:
 #   trafficDistribution: PreferSameZone # PreferClose on Kubernetes 1.31 to 1.33
 #
-# Users; see docs/guides/kubernetes-users.md. Without this list, the cluster has the user `default`.
+# Users; see docs/guides/users.md. Without this list, the cluster has the user `default`.
 #
 # users:
 #   - name: shop

@@ -28,13 +28,14 @@ requires('valkey')('the guide to users shows what its commands print', async () 
   cleanup.defer(() => {
     rmSync(cwd, { recursive: true, force: true });
   });
-  const [createFiles = '', startServer = ''] = blocksOf('sh');
+  const blockWith = (text: string) =>
+    blocksOf('sh').find((block) => block.includes(text)) ?? 'false';
   const lines = blocksOf('console').join('').split('\n');
   const script = [
     `atomic() { ${commandOf('server/cli/main.ts')} "$@"; }`,
     `atomic-server() { exec ${commandOf('server/main.ts')} "$@" >server.log; }`,
-    createFiles,
-    `${startServer.trimEnd()} &`,
+    blockWith('cat >users.json'),
+    `${blockWith('--users-file').trimEnd()} &`,
     "trap 'kill $!; wait' EXIT",
     `until atomic admin get_leader --conf=127.0.0.1:${PORT} &>/dev/null; do kill -0 $!; done`,
     ...lines.filter((line) => line.startsWith('$ ')).map((line) => line.slice(2)),

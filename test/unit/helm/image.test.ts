@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import { programFiles } from '../../../scripts/bundle-programs.ts';
 import { IMAGE_FILES_FOLDER } from '../../../scripts/image-files.ts';
 import { SERVER_ASSIGNMENTS } from '../../../scripts/server-environment.ts';
+import { codeBlock } from '../../support/documents/readme-commands.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const lines = (path: string): readonly string[] =>
@@ -54,7 +55,7 @@ describe('the Dockerfile', () => {
     const assignments = SERVER_ASSIGNMENTS.join(' ');
     const settings = dockerfile.filter((line) => line.startsWith('ENV '));
     expect(settings).toEqual(['ENV NODE_ENV=production', `ENV ${assignments}`]);
-    expect(lines('docs/guides/servers.md')).toContain(`export ${assignments}`);
+    expect(codeBlock('export MALLOC_').split('\n')).toContain(`export ${assignments}`);
   });
 
   it('runs commands only in the build stage, so other platforms need no emulator', () => {
