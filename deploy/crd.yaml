@@ -3,6 +3,12 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: atomicclusters.atomicraft.dev
+  labels:
+    atomicraft.dev/guarded: "true"
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: atomicraft.dev
   scope: Namespaced
@@ -68,7 +74,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 31
+          title: Schema revision 32
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -5075,6 +5081,12 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: atomicclusterrecoveries.atomicraft.dev
+  labels:
+    atomicraft.dev/guarded: "true"
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: atomicraft.dev
   scope: Namespaced
@@ -5115,7 +5127,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 31
+          title: Schema revision 32
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5666,6 +5678,12 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: atomicbackups.atomicraft.dev
+  labels:
+    atomicraft.dev/guarded: "true"
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: atomicraft.dev
   scope: Namespaced
@@ -5713,7 +5731,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 31
+          title: Schema revision 32
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

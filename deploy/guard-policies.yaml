@@ -179,6 +179,101 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: atomicraft-sequence-destinations
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - atomicraft.dev
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+        resources:
+          - atomicclusters
+        scope: "*"
+  matchConditions:
+    - name: has-sequences
+      expression: size(oldObject.?spec.?sequences.orValue([])) > 0
+  variables:
+    - name: before
+      expression: "oldObject.?spec.?backup.?destination.?s3.optMap(s3, (s3.url.endsWith('/') ? s3.url.substring(0, size(s3.url) - 1) : s3.url) + (has(s3.endpoint) ? ' at ' + s3.endpoint : '')).orValue('')"
+    - name: after
+      expression: "object.?spec.?backup.?destination.?s3.optMap(s3, (s3.url.endsWith('/') ? s3.url.substring(0, size(s3.url) - 1) : s3.url) + (has(s3.endpoint) ? ' at ' + s3.endpoint : '')).orValue('')"
+  validations:
+    - expression: variables.before in [variables.after, object.metadata.?annotations[?'atomicraft.dev/leave-destination'].orValue('')]
+      messageExpression: "'the sequences record their ranges in ' + variables.before + ', and can repeat numbers if a cluster ever uses it again after this change: retire it first (docs/reference/sequences.md#retiring-a-destination), then confirm with kubectl annotate ac/' + request.name + ' -n ' + request.namespace + ' --field-manager=atomicraft-admin --overwrite \"atomicraft.dev/leave-destination=' + variables.before + '\"'"
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: atomicraft-sequence-destinations
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: atomicraft-sequence-destinations
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: atomicraft-removals
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector:
+      matchLabels:
+        atomicraft.dev/guarded: "true"
+    resourceRules:
+      - apiGroups:
+          - apiextensions.k8s.io
+        apiVersions:
+          - "*"
+        operations:
+          - DELETE
+        resources:
+          - customresourcedefinitions
+        scope: "*"
+      - apiGroups:
+          - ""
+        apiVersions:
+          - "*"
+        operations:
+          - DELETE
+        resources:
+          - namespaces
+        scope: "*"
+  validations:
+    - expression: oldObject.metadata.?annotations[?'atomicraft.dev/confirm-deletion'].orValue('') == 'true'
+      message: deleting it also deletes every AtomicCluster, backup object or recovery that it holds. Removing the operator does not need that. To remove everything, follow docs/start/kubernetes.md#uninstall, which confirms with the annotation atomicraft.dev/confirm-deletion=true
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: atomicraft-removals
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: atomicraft-removals
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: atomicraft-atomic-operator-replicas
   labels:
     app.kubernetes.io/part-of: atomicraft

@@ -3,12 +3,16 @@
 #   npm run deploy -- --registry HOST/NAME --manifests FILE
 apiVersion: v1
 kind: Namespace
-# Deleting all objects of this file deletes every AtomicCluster. To remove only the operator:
+# To remove the operator, and keep this Namespace, the CRDs and the policy that guards them:
 #   kubectl delete -f operator.yaml -l app.kubernetes.io/part-of=atomicraft
 metadata:
   name: atomicraft-system
   labels:
     pod-security.kubernetes.io/enforce: restricted
+    atomicraft.dev/guarded: "true"
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: v1
@@ -51,8 +55,12 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: atomicclusters.atomicraft.dev
+  labels:
+    atomicraft.dev/guarded: "true"
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: atomicraft.dev
   scope: Namespaced
@@ -118,7 +126,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 31
+          title: Schema revision 32
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -5126,8 +5134,12 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: atomicclusterrecoveries.atomicraft.dev
+  labels:
+    atomicraft.dev/guarded: "true"
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: atomicraft.dev
   scope: Namespaced
@@ -5168,7 +5180,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 31
+          title: Schema revision 32
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5720,8 +5732,12 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: atomicbackups.atomicraft.dev
+  labels:
+    atomicraft.dev/guarded: "true"
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: atomicraft.dev
   scope: Namespaced
@@ -5769,7 +5785,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 31
+          title: Schema revision 32
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -6661,6 +6677,87 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: atomicraft-sequence-destinations
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - atomicraft.dev
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+        resources:
+          - atomicclusters
+        scope: "*"
+  matchConditions:
+    - name: has-sequences
+      expression: size(oldObject.?spec.?sequences.orValue([])) > 0
+  variables:
+    - name: before
+      expression: "oldObject.?spec.?backup.?destination.?s3.optMap(s3, (s3.url.endsWith('/') ? s3.url.substring(0, size(s3.url) - 1) : s3.url) + (has(s3.endpoint) ? ' at ' + s3.endpoint : '')).orValue('')"
+    - name: after
+      expression: "object.?spec.?backup.?destination.?s3.optMap(s3, (s3.url.endsWith('/') ? s3.url.substring(0, size(s3.url) - 1) : s3.url) + (has(s3.endpoint) ? ' at ' + s3.endpoint : '')).orValue('')"
+  validations:
+    - expression: variables.before in [variables.after, object.metadata.?annotations[?'atomicraft.dev/leave-destination'].orValue('')]
+      messageExpression: "'the sequences record their ranges in ' + variables.before + ', and can repeat numbers if a cluster ever uses it again after this change: retire it first (docs/reference/sequences.md#retiring-a-destination), then confirm with kubectl annotate ac/' + request.name + ' -n ' + request.namespace + ' --field-manager=atomicraft-admin --overwrite \"atomicraft.dev/leave-destination=' + variables.before + '\"'"
+      reason: Forbidden
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: atomicraft-removals
+  labels:
+    atomicraft.dev/guarded: "true"
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  finalizers:
+    - atomicraft.dev/keep-until-uninstall
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector:
+      matchLabels:
+        atomicraft.dev/guarded: "true"
+    resourceRules:
+      - apiGroups:
+          - apiextensions.k8s.io
+        apiVersions:
+          - "*"
+        operations:
+          - DELETE
+        resources:
+          - customresourcedefinitions
+        scope: "*"
+      - apiGroups:
+          - ""
+        apiVersions:
+          - "*"
+        operations:
+          - DELETE
+        resources:
+          - namespaces
+        scope: "*"
+  validations:
+    - expression: oldObject.metadata.?annotations[?'atomicraft.dev/confirm-deletion'].orValue('') == 'true'
+      message: deleting it also deletes every AtomicCluster, backup object or recovery that it holds. Removing the operator does not need that. To remove everything, follow docs/start/kubernetes.md#uninstall, which confirms with the annotation atomicraft.dev/confirm-deletion=true
+      reason: Forbidden
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: "atomicraft-atomic-operator-replicas"
   labels:
     app.kubernetes.io/part-of: atomicraft
@@ -6795,6 +6892,36 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
 spec:
   policyName: atomicraft-crd-downgrades
+  validationActions:
+    - Deny
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: atomicraft-sequence-destinations
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: atomicraft-sequence-destinations
+  validationActions:
+    - Deny
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: atomicraft-removals
+  labels:
+    atomicraft.dev/guarded: "true"
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  finalizers:
+    - atomicraft.dev/keep-until-uninstall
+spec:
+  policyName: atomicraft-removals
   validationActions:
     - Deny
 ---

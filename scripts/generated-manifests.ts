@@ -6,6 +6,8 @@ import { customResourceDefinitions, specJsonSchema } from '../operator/api/defin
 import {
   approverRole,
   installationGuards,
+  removalGuard,
+  retained,
   sharedGuards,
   type Guard,
 } from '../operator/api/definitions/guard-policy.ts';
@@ -73,20 +75,10 @@ export const SCHEMA = {
 `;
 }
 
-/**
- * Renders the CRDs for the chart. Helm keeps them on uninstall, because deleting a CRD deletes all
- * its clusters.
- */
+/** Renders the CRDs for the chart. */
 function chartDefinitions(definitions: readonly object[], revision: number): string {
-  const kept = definitions.map((definition) => ({
-    ...definition,
-    metadata: {
-      ...(definition as { readonly metadata: object }).metadata,
-      annotations: { 'helm.sh/resource-policy': 'keep' },
-    },
-  }));
   const check = `{{- include "atomic-operator.rejectCrdDowngrade" ${revision} }}`;
-  return `{{- if .Values.crds.enabled }}\n${check}\n${NOTICE}${withCommonLabels(yaml(kept))}{{- end }}\n`;
+  return `{{- if .Values.crds.enabled }}\n${check}\n${NOTICE}${withCommonLabels(yaml(definitions))}{{- end }}\n`;
 }
 
 /** Adds the operator chart's common labels to each object of a YAML stream. */
@@ -105,13 +97,17 @@ function withCommonLabels(objects: string): string {
 function plainGuards(): string {
   const guards = [
     ...sharedGuards(),
+    removalGuard(),
     ...installationGuards({
       prefix: 'atomicraft-atomic-operator',
       serviceAccount: 'atomic-operator',
     }),
   ];
-  const objects = guards.flatMap(({ policy, binding }) => [policy, binding]);
-  return `${NOTICE}${GUARDS_NOTICE}${yaml([...objects, approverRole()])}`;
+  return `${NOTICE}${GUARDS_NOTICE}${yaml([...guards.flatMap(objectsOf), approverRole()])}`;
+}
+
+function objectsOf({ policy, binding }: Guard): readonly object[] {
+  return [policy, binding];
 }
 
 const GUARDS_NOTICE = `# deploy/operator.yaml includes these policies. Those for replicas and Secrets apply to that operator
@@ -126,11 +122,19 @@ function chartGuards(): string {
     serviceAccount: '{{ include `atomic-operator.serviceAccountName` . }}',
   });
   const texts = [
-    yaml([...sharedGuards().flatMap(({ policy, binding }) => [policy, binding]), approverRole()]),
+    yaml([...sharedGuards().flatMap(objectsOf), approverRole()]),
+    chartRemovalGuard(),
     ...limited.flatMap((guard) => [yaml([guard.policy]), limitedBinding(guard)]),
   ];
   const condition = `{{- if eq (include "atomic-operator.guarded" .) "true" }}`;
   return `${condition}\n${NOTICE}${withCommonLabels(texts.join('---\n'))}{{- end }}\n`;
+}
+
+/** Only the release that leaves the CRDs behind also leaves their guard. */
+function chartRemovalGuard(): string {
+  const withCrds = yaml(objectsOf(retained(removalGuard())));
+  const alone = yaml(objectsOf(removalGuard()));
+  return `{{- if .Values.crds.enabled }}\n${withCrds}{{- else }}\n${alone}{{- end }}\n`;
 }
 
 /** Renders a binding that applies only to the namespaces that the operator watches, if any are set. */

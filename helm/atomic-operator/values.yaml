@@ -45,7 +45,7 @@ shareImageName: true
 # operator read nodes and persistent volumes, and replace members whose node no longer exists.
 watchNamespaces: []
 
-# One namespace to watch, instead of watchNamespaces. It turns the guard policies off by default.
+# One namespace to watch, instead of watchNamespaces. It requires you to set guardPolicies.enabled.
 watchNamespace: ''
 
 # Number of operator pods. One is the leader; a standby takes over within seconds. With more than
@@ -63,8 +63,8 @@ maxConcurrentRolls: 1
 logLevel: info
 
 crds:
-  # Install and upgrade the CRDs with this release. Uninstalling the release keeps them, because
-  # deleting a CRD deletes all clusters.
+  # Install and upgrade the CRDs with this release. Uninstalling the release keeps them and the
+  # policy that guards them, because deleting a CRD deletes all clusters.
   enabled: true
 
 # Add the custom resources of this chart to the built-in view, edit and admin roles. If
@@ -75,8 +75,9 @@ aggregateRoles: true
 guardPolicies:
   # Install admission policies that require the verb approve on atomicclusterrecoveries to approve a
   # recovery, allow only the operator to scale a cluster's StatefulSet, keep the operator from
-  # updating or deleting other Secrets than its own, and reject older CRDs. Also installs the
-  # ClusterRole atomicraft-recovery-approver. true, false, or Auto (off only with watchNamespace).
+  # updating or deleting other Secrets than its own, reject older CRDs, and require a confirmation to
+  # delete a CRD or to change the destination of sequences. Also installs the ClusterRole
+  # atomicraft-recovery-approver. true, false, or Auto (true, but refused with watchNamespace).
   enabled: Auto
   # If the release does not install the policies, the operator may lack permission to read them, and
   # then runs no recovery. Set to true if approval permissions are enforced by other means.

@@ -43,6 +43,8 @@ export const LABELS = {
   reader: 'atomicraft.dev/reader',
   /** On backup, restore and range Jobs and their pods: the name of the Job. */
   job: 'atomicraft.dev/job',
+  /** "true" on the CRDs and the operator's Namespace, whose deletion needs a confirmation. */
+  guarded: 'atomicraft.dev/guarded',
 } as const;
 
 /** Standard Kubernetes label by which volumes and spread constraints identify a node. */
@@ -90,6 +92,10 @@ export const ANNOTATIONS = {
   adoptClusterId: 'atomicraft.dev/adopt-cluster-id',
   /** Set by an administrator to the ID of a history conflict, to keep the leader's history. */
   acceptHistory: 'atomicraft.dev/accept-history',
+  /** Set by an administrator to "true" on a CRD or the operator's Namespace, to allow its deletion. */
+  confirmDeletion: 'atomicraft.dev/confirm-deletion',
+  /** Set by an administrator to the present destination of the sequences, to allow a change of it. */
+  leaveDestination: 'atomicraft.dev/leave-destination',
   /** Set by an administrator on an AtomicCluster to a fresh value, to replace the issued CA. */
   renewCa: 'atomicraft.dev/renew-ca',
   /** Set by an administrator on an AtomicCluster to a fresh value, to replace the generated passwords. */

@@ -97,6 +97,8 @@ describe('a cluster that was never recovered', () => {
       cluster.kubectl(
         'get',
         'svc/counters',
+        'svc/counters-leader',
+        'svc/counters-1',
         'pdb/counters',
         'sts/counters',
         'networkpolicy/counters',
@@ -108,6 +110,12 @@ describe('a cluster that was never recovered', () => {
     const patch = (object: string, spec: object) =>
       cluster.kubectl('patch', object, '-p', JSON.stringify({ spec }));
     await patch('svc/counters', { selector: { team: 'a' }, ports: [{ name: 'other', port: 1 }] });
+    await patch('svc/counters-1', { type: 'NodePort' });
+    await patch('svc/counters-leader', {
+      type: 'LoadBalancer',
+      loadBalancerSourceRanges: ['10.0.0.0/8'],
+      externalTrafficPolicy: 'Local',
+    });
     await patch('pdb/counters', { minAvailable: null, maxUnavailable: 3 });
     await patch('networkpolicy/counters', { policyTypes: ['Ingress', 'Egress'] });
     await patch('sts/counters', { persistentVolumeClaimRetentionPolicy: { whenScaled: 'Delete' } });

@@ -28,6 +28,7 @@ const RENDERS: Readonly<Record<string, Render>> = {
       watchNamespace: 'counters',
       crds: { enabled: false },
       aggregateRoles: false,
+      guardPolicies: { enabled: false },
     },
   },
   'operator-of-one-guarded-namespace': {
@@ -366,12 +367,16 @@ describe('as a dependency', () => {
   );
 
   it.each([
-    ['are both set', { watchNamespace: 'a', watchNamespaces: ['b'] }],
+    [
+      'are both set',
+      { watchNamespace: 'a', watchNamespaces: ['b'], guardPolicies: { enabled: true } },
+    ],
     ['watchNamespaces', { watchNamespaces: ['a', 'a'] }],
     ['watchNamespaces', { watchNamespaces: ['a', ''] }],
     ['watchNamespaces', { watchNamespaces: ['Shop'] }],
     ['watchNamespaces', { watchNamespaces: Array.from({ length: 51 }, (_, at) => `n${at}`) }],
     ['watchNamespace', { watchNamespace: 'a,b' }],
+    ['set guardPolicies.enabled to true or false', { watchNamespace: 'a' }],
   ])('invalid namespaces fail with "%s" (%#)', async (message, values) => {
     await expect(renderOperator(values)).rejects.toThrow(message);
   });

@@ -1,5 +1,5 @@
 // Tests the admission policies on a real API server with RBAC. They restrict approving a recovery,
-// scaling the operator's StatefulSets, and the operator's changes of Secrets.
+// moving sequences, scaling the operator's StatefulSets, and the operator's changes of Secrets.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import {
   ATOMIC_CLUSTER_RECOVERY,
@@ -17,6 +17,7 @@ import {
   type ResourceType,
 } from '../../operator/controller/kubernetes-object.ts';
 import { GuardCheck } from '../../operator/recovery/guard-check.ts';
+import { destinationText } from '../../operator/resources/backup-location.ts';
 import {
   ADMISSION_POLICIES,
   ADMISSION_POLICY_BINDINGS,
@@ -150,6 +151,61 @@ describe('the annotation that accepts a history', () => {
   it("needs that verb in the cluster's own namespace", async () => {
     const request = createCluster(server.approver, OTHER_NAMESPACE, 'a');
     await expect(request).rejects.toThrow(APPROVAL_DENIED);
+  });
+});
+
+describe('the destination of a cluster', () => {
+  const DENIED = 'can repeat numbers';
+  const OLD = { url: 's3://old/prod', endpoint: 'https://s3.example' };
+  const sequences = [{ keyspace: 'shop', prefix: 'orders', step: 1_000_000 }];
+  const createCluster = (spec: object = { sequences }, s3: object = OLD) =>
+    server.editor.create<Scalable>(ATOMIC_CLUSTER, {
+      metadata: { namespace: NAMESPACE, name: `${newName()}a` },
+      spec: { ...spec, backup: { destination: { s3 } } },
+    });
+  const edit = (cluster: KubernetesObject, spec: object, left?: string) =>
+    server.editor.patch(ATOMIC_CLUSTER, keyOf(cluster), {
+      body: { metadata: { annotations: { [ANNOTATIONS.leaveDestination]: left } }, spec },
+    });
+  const withS3 = (s3: object) => ({ backup: { destination: { s3 } } });
+  const MOVED = withS3({ url: 's3://new/prod' });
+
+  beforeAll(() =>
+    eventually('destinations are guarded', async () =>
+      isRejected(edit(await createCluster(), MOVED)),
+    ),
+  );
+
+  it.each([
+    MOVED,
+    withS3({ url: 's3://old/prod2' }),
+    withS3({ endpoint: 'https://other.example' }),
+    withS3({ endpoint: null }),
+    { ...MOVED, sequences: null },
+    { backup: null, sequences: null },
+  ])('with sequences changes to %j only with the printed confirmation', async (spec) => {
+    const cluster = await createCluster();
+    const left = destinationText({ s3: OLD });
+    await expect(edit(cluster, spec)).rejects.toThrow(
+      `kubectl annotate ac/${cluster.metadata.name} -n ${NAMESPACE} --field-manager=atomicraft-admin ` +
+        `--overwrite "${ANNOTATIONS.leaveDestination}=${left}"`,
+    );
+    await expect(edit(cluster, spec, 'true')).rejects.toThrow(DENIED);
+    await expect(edit(cluster, spec, left)).resolves.toMatchObject({ metadata: { generation: 2 } });
+  });
+
+  it('does not return with the confirmation of the move', async () => {
+    const cluster = await createCluster({ sequences }, { url: 's3://old/prod/' });
+    await edit(cluster, {}, 's3://old/prod');
+    await edit(cluster, MOVED);
+    await expect(edit(cluster, withS3({ url: 's3://old/prod/' }))).rejects.toThrow(DENIED);
+  });
+
+  it('needs no confirmation without sequences, nor for other settings', async () => {
+    for (const spec of [{}, { sequences: [] }]) await edit(await createCluster(spec), MOVED);
+    const same = withS3({ url: `${OLD.url}/`, region: 'eu-west-1', secretName: 'other' });
+    const changed = await edit(await createCluster(), { ...same, replicas: 5 });
+    expect(changed).toMatchObject({ spec: same });
   });
 });
 

@@ -14,6 +14,7 @@ import {
   runNotes,
   trimDocuments,
 } from './support/helm.ts';
+import { deleteCrds } from './support/install.ts';
 import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
 import { parentChart } from './support/parent-chart.ts';
 import { RedisClient } from './support/redis-client.ts';
@@ -41,21 +42,15 @@ function uninstallStep(text: string, namespace = NAMESPACE): Promise<string> {
   return runCommands(codeBlock(text).replaceAll('NAMESPACE', namespace));
 }
 
-/** Helm does not adopt objects that the release did not install. */
-async function deleteCrds(): Promise<void> {
-  const crds = ['atomicclusters', 'atomicclusterrecoveries', 'atomicbackups'].map(
-    (name) => `${name}.atomicraft.dev`,
-  );
-  await kubectl('delete', 'crd', ...crds, '--ignore-not-found');
-}
-
 beforeAll(async () => {
   await apply(restrictedNamespace(SYSTEM), restrictedNamespace(NAMESPACE));
+  // Helm does not adopt objects that the release did not install.
   await deleteCrds();
 }, 2 * MINUTES);
 
 afterAll(async () => {
   await kubectl('delete', 'namespace', NAMESPACE, SYSTEM, '--ignore-not-found');
+  await deleteCrds();
 }, 5 * MINUTES);
 
 describe('the charts', () => {
@@ -97,7 +92,7 @@ describe('the charts', () => {
       'x',
       OPERATOR_CHART,
       ...operatorValues,
-      '--set=watchNamespace=one',
+      '--set=watchNamespace=one,guardPolicies.enabled=false',
     );
     expect(rendered).not.toContain('persistentvolumes]');
     expect(rendered).not.toContain('kind: ClusterRoleBinding');
@@ -234,7 +229,9 @@ describe('Helm', () => {
       await cluster.eventually('the operator has stopped', async () => {
         return (await kubectl('get', 'pods', '-n', SYSTEM, '-o=name')) === '';
       });
-      expect(await kubectl('get', 'crd', 'atomicclusters.atomicraft.dev', '-o=name')).not.toBe('');
+      await expect(kubectl('delete', 'crd', 'atomicclusters.atomicraft.dev')).rejects.toThrow(
+        'confirm-deletion=true',
+      );
       const value = await cluster.valueOf('9007199254740991');
       expect(value).toBe('2');
       await helm('uninstall', 'counters', '-n', NAMESPACE);

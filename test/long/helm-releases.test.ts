@@ -200,7 +200,7 @@ describe(`an upgrade from ${LATEST_RELEASE.version}`, () => {
       const before = await objectsOf('old');
       for (const mode of ['--reuse-values', '--reset-then-reuse-values']) {
         await helm('upgrade', 'old', chart, mode, '--set=commonLabels.team=storage');
-        expect((await objectsOf('old')).sort()).toEqual(before.toSorted());
+        expect(await objectsOf('old')).toEqual(expect.arrayContaining(before));
       }
     },
     2 * MINUTES,
@@ -299,7 +299,7 @@ describe('the CRDs', () => {
       'ownership metadata',
     );
     await expect(helm('install', 'second', OPERATOR_CHART, IMAGE)).rejects.toThrow('are newer');
-    const values = '--set=watchNamespace=default,aggregateRoles=false';
+    const values = '--set=watchNamespace=default,aggregateRoles=false,guardPolicies.enabled=false';
     await helm('install', 'second', OPERATOR_CHART, IMAGE, KEEP_CRDS, values);
     expect(await hasNewField()).toBe(true);
   });

@@ -96,6 +96,17 @@ describe('the operator undoes', () => {
   });
 });
 
+it.each(['c0', 'c0-leader', 'c0-1'])('takes the Service %s off a load balancer', async (name) => {
+  const key = { ...KEY, name };
+  const before = kubernetes.api.peek<PodObject>(SERVICES, key)?.spec;
+  for (const ranges of [undefined, ['10.0.0.0/8']]) {
+    const spec = { type: 'LoadBalancer', loadBalancerSourceRanges: ranges };
+    await kubernetes.api.patch(SERVICES, key, { body: { spec }, fieldManager: 'kubectl-patch' });
+    await run(5);
+    expect(kubernetes.api.peek<PodObject>(SERVICES, key)?.spec).toEqual(before);
+  }
+});
+
 it.each([
   ['atomicraft.dev/cluster', 'c0'],
   ['app.kubernetes.io/instance', 'c0'],

@@ -80,7 +80,10 @@ drops fields that a CRD does not define.
 {{/* Whether the release installs the guard policies, "true" or "false". */}}
 {{- define "atomic-operator.guarded" -}}
 {{- $enabled := toString .Values.guardPolicies.enabled -}}
-{{- if eq $enabled "Auto" }}{{ empty .Values.watchNamespace }}{{ else }}{{ $enabled }}{{ end -}}
+{{- if and (eq $enabled "Auto") .Values.watchNamespace }}
+  {{- fail "with watchNamespace, set guardPolicies.enabled to true or false. true installs the admission policies, which needs permission to create cluster-scoped objects. Set false only if you lack it, or if another release has installed them: without them, nothing refuses the deletion of the CRDs or a change of the sequences' destination, and the operator may change any Secret of the namespace" }}
+{{- end }}
+{{- ne $enabled "false" -}}
 {{- end }}
 
 {{/* Lets the operator check that approval permissions are enforced. */}}

@@ -17,6 +17,7 @@ import {
 import type { ResourceType, Json, Resource } from '../../controller/kubernetes-object.ts';
 import { REVISION_TITLE } from './custom-resources.ts';
 import { withKubernetesTypes } from '../pod-template/kubernetes-types.ts';
+import { RETAINED } from './retention.ts';
 import { SCHEMA } from './schema-revision.ts';
 import { strictSchema, structuralSchema, type StructuralSchema } from './structural-schema.ts';
 
@@ -153,7 +154,7 @@ function definitionOf(definition: {
   return {
     apiVersion: 'apiextensions.k8s.io/v1',
     kind: 'CustomResourceDefinition',
-    metadata: { name: `${plural}.${group}` },
+    metadata: { name: `${plural}.${group}`, ...RETAINED },
     spec: {
       group,
       scope: 'Namespaced',

@@ -10,6 +10,7 @@ import type {
   V1Validation,
 } from '@kubernetes/client-node';
 import type { Json, Resource } from '../../controller/kubernetes-object.ts';
+import { ADMIN_MANAGER } from '../field-manager.ts';
 import { ANNOTATIONS, authSecretName, LABELS, OPERATOR, USERS_SECRET_TYPE } from '../names.ts';
 import {
   APPROVE_VERB,
@@ -18,6 +19,7 @@ import {
 } from '../atomic-cluster-recovery.ts';
 import { ATOMIC_CLUSTER } from '../atomic-cluster.ts';
 import { CUSTOM_RESOURCES, REVISION_TITLE } from './custom-resources.ts';
+import { RETAINED } from './retention.ts';
 
 /** Name of the approval policy and of its binding. All operator installations share them. */
 export const APPROVALS_GUARD = 'atomicraft-recovery-approvals';
@@ -95,8 +97,7 @@ export function approvalsGuard(): Guard {
  */
 function historyGuard(): Guard {
   const { group, plural } = ATOMIC_CLUSTER;
-  const valueIn = (object: string): string =>
-    `${object}.metadata.?annotations[?'${ANNOTATIONS.acceptHistory}'].orValue('')`;
+  const valueIn = (object: string): string => annotationOf(object, ANNOTATIONS.acceptHistory);
   return guardOf('atomicraft-history-approvals', {
     failurePolicy: 'Fail',
     matchConstraints: {
@@ -200,9 +201,93 @@ function downgradesGuard(): Guard {
   });
 }
 
-/** Returns the policies that all installations of the operator share. */
+/**
+ * Returns the policy that requires a confirmation to change the destination of sequences. The old one
+ * never learns of later ranges, so a cluster that starts from it repeats numbers. The confirmation
+ * names the old destination, so that the one in an outdated manifest cannot allow a return.
+ */
+function destinationGuard(): Guard {
+  const { group, plural } = ATOMIC_CLUSTER;
+  const s3Of = (object: string): string => `${object}.?spec.?backup.?destination.?s3`;
+  // The text of `destinationText`, which the status shows.
+  const destinationOf = (object: string): string =>
+    `${s3Of(object)}.optMap(s3, (s3.url.endsWith('/') ? s3.url.substring(0, size(s3.url) - 1) : s3.url) + (has(s3.endpoint) ? ' at ' + s3.endpoint : '')).orValue('')`;
+  return guardOf('atomicraft-sequence-destinations', {
+    failurePolicy: 'Fail',
+    matchConstraints: { ...MATCH_DEFAULTS, resourceRules: [ruleOf(group, plural, ['UPDATE'])] },
+    matchConditions: [
+      {
+        name: 'has-sequences',
+        expression: 'size(oldObject.?spec.?sequences.orValue([])) > 0',
+      },
+    ],
+    variables: [
+      { name: 'before', expression: destinationOf('oldObject') },
+      { name: 'after', expression: destinationOf('object') },
+    ],
+    validations: [
+      {
+        expression: `variables.before in [variables.after, ${annotationOf('object', ANNOTATIONS.leaveDestination)}]`,
+        messageExpression:
+          `'the sequences record their ranges in ' + variables.before + ', and can repeat numbers if ` +
+          `a cluster ever uses it again after this change: retire it first ` +
+          `(docs/reference/sequences.md#retiring-a-destination), then confirm with kubectl annotate ac/' ` +
+          `+ request.name + ' -n ' + request.namespace + ' --field-manager=${ADMIN_MANAGER} --overwrite ` +
+          `"${ANNOTATIONS.leaveDestination}=' + variables.before + '"'`,
+        reason: 'Forbidden',
+      },
+    ],
+  });
+}
+
+/** Returns the policies that all installations of the operator share, except `removalGuard`. */
 export function sharedGuards(): readonly Guard[] {
-  return [approvalsGuard(), historyGuard(), deletionsGuard(), downgradesGuard()];
+  return [
+    approvalsGuard(),
+    historyGuard(),
+    deletionsGuard(),
+    downgradesGuard(),
+    destinationGuard(),
+  ];
+}
+
+/**
+ * Returns the policy that requires a confirmation to delete a CRD or the operator's Namespace, which
+ * deletes the clusters in it.
+ */
+export function removalGuard(): Guard {
+  const { confirmDeletion } = ANNOTATIONS;
+  return guardOf('atomicraft-removals', {
+    failurePolicy: 'Fail',
+    matchConstraints: {
+      ...MATCH_DEFAULTS,
+      objectSelector: { matchLabels: RETAINED.labels },
+      resourceRules: [
+        ruleOf('apiextensions.k8s.io', 'customresourcedefinitions', ['DELETE']),
+        ruleOf('', 'namespaces', ['DELETE']),
+      ],
+    },
+    validations: [
+      {
+        expression: `${annotationOf('oldObject', confirmDeletion)} == 'true'`,
+        message:
+          'deleting it also deletes every AtomicCluster, backup object or recovery that it holds. ' +
+          'Removing the operator does not need that. To remove everything, follow ' +
+          `docs/start/kubernetes.md#uninstall, which confirms with the annotation ${confirmDeletion}=true`,
+        reason: 'Forbidden',
+      },
+    ],
+  });
+}
+
+/**
+ * Returns a guard that outlasts the operator, as the CRDs do. No policy can protect a policy, so a
+ * finalizer keeps it in force after `kubectl delete -f`, which may well be repeated.
+ */
+export function retained({ policy, binding }: Guard): Guard {
+  const finalizers = ['atomicraft.dev/keep-until-uninstall'];
+  const metadata = { name: policy.metadata.name, ...RETAINED, finalizers };
+  return { policy: { ...policy, metadata }, binding: { ...binding, metadata } };
 }
 
 /** Identifies one installation of the operator. */
@@ -339,6 +424,11 @@ function ruleOf(
     resources: [resource],
     scope: '*',
   };
+}
+
+/** Returns a CEL expression for the value of an annotation, which is empty if it is missing. */
+function annotationOf(object: string, key: string): string {
+  return `${object}.metadata.?annotations[?'${key}'].orValue('')`;
 }
 
 /** Returns a CEL expression for the value of a field in the request. */

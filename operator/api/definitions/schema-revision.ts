@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 31,
-  hash: 'f1ddda3390d97c29760cc2d9ab6a53f1ea9def7bb50775cb86274a8c78117868',
+  revision: 32,
+  hash: 'ca85e360bd08c06e012c5e7fde0e87d22703e313f4a53e2691674d992a87bf8f',
 };

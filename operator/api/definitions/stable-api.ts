@@ -36,7 +36,11 @@ export const STABLE_API = {
       'version',
     ],
     conditions: ['Ready', 'Reconciling', 'Stalled', 'UsersReady', 'SequencesReady'],
-    annotations: [ANNOTATIONS.adoptClusterId, ANNOTATIONS.acceptHistory],
+    annotations: [
+      ANNOTATIONS.adoptClusterId,
+      ANNOTATIONS.acceptHistory,
+      ANNOTATIONS.leaveDestination,
+    ],
   } satisfies StableParts<typeof CONDITIONS>,
   AtomicClusterRecovery: {
     status: ['conditions', 'message', 'observedGeneration', 'plan.hash', 'plan.survivors', 'state'],

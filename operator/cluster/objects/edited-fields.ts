@@ -28,11 +28,20 @@ const EXACT_FIELDS: Readonly<Record<string, Fields>> = {
   },
 };
 
+/** The fields that only one type of Service may have, and that keep it from getting another type. */
+const TYPE_FIELDS = ['externalName', 'loadBalancerSourceRanges'];
+
+/** Ranges that someone has added to a desired load balancer stay, because they only restrict it. */
+function exactFields(kind: string, desired: Fields): Fields {
+  const mayNotBalance = kind === 'Service' && desired['type'] !== 'LoadBalancer';
+  return { ...EXACT_FIELDS[kind], ...(mayNotBalance && { loadBalancerSourceRanges: [] }) };
+}
+
 /** Returns the names of those fields in which `live` has something that is not desired. */
 function editedFields({ type, object }: DesiredObject, live: KubernetesObject): string[] {
   const desired = specOf(object);
   const present = withoutNodePorts(specOf(live));
-  return Object.entries(EXACT_FIELDS[type.kind] ?? {})
+  return Object.entries(exactFields(type.kind, desired))
     .filter(
       ([name, unset]) => name in present && !isContained(present[name], desired[name] ?? unset),
     )
@@ -54,8 +63,8 @@ export async function undoEdits(
   if (names.length === 0) return live;
   const patchOf = (name: string) =>
     replacementPatch(specOf(object)[name] ?? null, specOf(live)[name]);
-  // A Service of the type ExternalName is invalid without that name.
-  const patched = names.includes('externalName') ? [...names, 'type'] : names;
+  // Without its name or its ranges, a Service of the edited type would be invalid or open to all.
+  const patched = names.some((name) => TYPE_FIELDS.includes(name)) ? [...names, 'type'] : names;
   const { uid, resourceVersion } = live.metadata;
   const spec = Object.fromEntries(patched.map((name) => [name, patchOf(name)]));
   const body = { metadata: { uid, resourceVersion }, spec };

@@ -18,6 +18,7 @@ import {
 import { requires } from '../../support/requires.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';
+import { deleteCrds } from '../support/install.ts';
 import { apply, defaultsOnlyLimitRange, kubectl } from '../support/kubectl.ts';
 import { startLocalRegistry } from '../support/local-registry.ts';
 
@@ -25,11 +26,6 @@ const SYSTEM = 'atomicraft-system';
 const TENANT = 'deploy-tenant';
 const REGISTRY_HOST = `127.0.0.1:${leasePort()}`;
 const REPOSITORY = `${REGISTRY_HOST}/team/atomicraft`;
-const CRDS = [
-  'crd/atomicclusters.atomicraft.dev',
-  'crd/atomicclusterrecoveries.atomicraft.dev',
-  'crd/atomicbackups.atomicraft.dev',
-];
 
 const onTestCluster = requires('expendableNodes');
 const resources = new AsyncDisposableStack();
@@ -69,7 +65,7 @@ function prepareUser(): void {
 
 async function uninstall(): Promise<void> {
   await helm('uninstall', 'atomic-operator', '-n', SYSTEM, '--ignore-not-found');
-  await kubectl('delete', ...CRDS, '--ignore-not-found');
+  await deleteCrds();
   await kubectl('delete', 'namespace', SYSTEM, TENANT, '--ignore-not-found');
   await kubectl('delete', 'pvc,limitrange', '--all', '--namespace=default');
 }
@@ -157,6 +153,7 @@ onTestCluster('writes manifests that install the operator with kubectl apply', a
   const file = join(folder, 'operator.yaml');
   const [apply = 'false'] = /kubectl apply .*/.exec(await redeploy(`--manifests ${file}`)) ?? [];
   resources.defer(async () => {
+    await deleteCrds();
     await kubectl('delete', '--filename', file, '--ignore-not-found');
   });
   await asUser(apply);

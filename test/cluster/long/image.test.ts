@@ -60,6 +60,7 @@ async function installOperator(): Promise<void> {
     `watchNamespace=${NAMESPACE}`,
     'crds.enabled=false',
     'aggregateRoles=false',
+    'guardPolicies.enabled=false',
   ];
   await helm('install', RELEASE, OPERATOR_CHART, '-n', NAMESPACE, `--set=${values.join(',')}`);
   const patch = { spec: { template: { spec: { securityContext: { runAsUser: ASSIGNED_UID } } } } };

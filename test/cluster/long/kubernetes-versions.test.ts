@@ -15,6 +15,7 @@ import {
 import { externalKubeconfig, program, runInCluster } from '../support/cluster-access.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { CLUSTER_CHART, helm, OPERATOR_CHART } from '../support/helm.ts';
+import { deleteCrds } from '../support/install.ts';
 import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
 import { RecoveriesUnderTest } from '../support/recoveries-under-test.ts';
 import { stepsOf } from '../support/steps.ts';
@@ -58,8 +59,6 @@ async function trafficDistributionIs(value: string): Promise<void> {
 
 const operatorLog = (): Promise<string> => kubectl('logs', '-n', SYSTEM, `deployment/${RELEASE}`);
 const count = (pod: string): Promise<string> => cluster.operation(pod, 'add', 'views');
-const deleteCrds = (): Promise<string> =>
-  kubectl('delete', '-f', 'deploy/crd.yaml', '--ignore-not-found');
 
 beforeAll(async () => {
   if (externalKubeconfig !== undefined) return;

@@ -4,6 +4,7 @@ import { imageName } from '../../../operator/resources/image.ts';
 import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';
+import { deleteCrds } from '../support/install.ts';
 import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
 import { overlay } from '../support/overlay.ts';
 
@@ -15,6 +16,7 @@ it('runs a guarded cluster from another namespace and image, and hibernates it w
   const { path } = resources.use(overlay({ repository, tag }));
   resources.defer(async () => {
     await kubectl('delete', 'namespace', NAMESPACE, '--ignore-not-found');
+    await deleteCrds();
     await kubectl('delete', '--kustomize', path, '--ignore-not-found');
   });
   await kubectl('apply', '--server-side', '--force-conflicts', '--kustomize', path);

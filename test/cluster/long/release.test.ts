@@ -22,6 +22,7 @@ import { ClusterUnderTest, isReady, type PodObject } from '../support/cluster-un
 import { buildAndLoadImage } from '../support/dockerfile-image.ts';
 import { helm } from '../support/helm.ts';
 import { KeptKeys } from '../support/kept-keys.ts';
+import { deleteCrds } from '../support/install.ts';
 import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
 import { forwardPort } from '../support/port-forward.ts';
 import { stepsOf } from '../support/steps.ts';
@@ -271,6 +272,7 @@ class Upgrade {
 async function uninstall(): Promise<void> {
   await kubectl('delete', 'namespace', NAMESPACE, UPGRADE_NAMESPACE, '--ignore-not-found');
   await helm('uninstall', 'atomic-operator', '-n', SYSTEM, '--ignore-not-found');
+  await deleteCrds();
   await kubectl('delete', '--filename', MANIFESTS, '--ignore-not-found');
 }
 

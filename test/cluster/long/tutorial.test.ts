@@ -14,6 +14,7 @@ import { chromiumPath, requires } from '../../support/requires.ts';
 import { withClusterAccess } from '../support/cluster-access.ts';
 import { buildDockerfile, loadIntoNodes } from '../support/dockerfile-image.ts';
 import { helm } from '../support/helm.ts';
+import { deleteCrds } from '../support/install.ts';
 import { apply, defaultsOnlyLimitRange, kubectl } from '../support/kubectl.ts';
 import { loadStoreImages } from '../support/store-images.ts';
 
@@ -105,7 +106,7 @@ async function emptyCluster(): Promise<void> {
     ...['load', 'shop', 'stores'].map((name) => `-f=examples/shop/kubernetes/${name}.yaml`),
   );
   // Helm does not adopt the CRDs that other tests have applied.
-  await remove('-f=deploy/crd.yaml');
+  await deleteCrds();
   await helm('uninstall', 'atomic-operator', '-n', SYSTEM, '--ignore-not-found');
   await remove('namespace', SYSTEM);
   await remove('pvc,limitrange', '--all', '--namespace=default');

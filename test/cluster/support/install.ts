@@ -1,11 +1,27 @@
 import { customResourceDefinitions } from '../../../operator/api/definitions/crd.ts';
+import { ANNOTATIONS, LABELS } from '../../../operator/api/names.ts';
 import { applyServerSide, kubectl } from './kubectl.ts';
+
+const CRDS = customResourceDefinitions().map(({ metadata }) => `crd/${metadata.name}`);
+const GUARDED = `--selector=${LABELS.guarded}`;
 
 /** Installs the operator's CRDs; resolves when they are established. */
 export async function installCrds(): Promise<void> {
   await applyServerSide(...customResourceDefinitions());
-  const crds = ['atomicclusters', 'atomicclusterrecoveries', 'atomicbackups'].map(
-    (plural) => `crd/${plural}.atomicraft.dev`,
-  );
-  await kubectl('wait', '--for=condition=Established', ...crds, '--timeout=300s');
+  await kubectl('wait', '--for=condition=Established', ...CRDS, '--timeout=300s');
+}
+
+/**
+ * Deletes the CRDs and their guard, which outlast an operator and which no other release adopts.
+ * Afterwards the Namespace of deploy/operator.yaml can be deleted too.
+ */
+export async function deleteCrds(): Promise<void> {
+  const confirmation = `${ANNOTATIONS.confirmDeletion}=true`;
+  await kubectl('annotate', 'crd,namespace', GUARDED, '--overwrite', confirmation);
+  await kubectl('delete', ...CRDS, '--ignore-not-found');
+  const kinds = 'validatingadmissionpolicy,validatingadmissionpolicybinding';
+  for (const name of (await kubectl('get', kinds, GUARDED, '-o=name')).match(/\S+/g) ?? []) {
+    await kubectl('patch', name, '--type=merge', '--patch={"metadata":{"finalizers":null}}');
+    await kubectl('delete', name, '--ignore-not-found');
+  }
 }

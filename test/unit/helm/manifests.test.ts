@@ -216,6 +216,8 @@ it("the operator's probes tolerate a slow start and a busy node", () => {
   }
 });
 
+const isRemovalGuard = ({ metadata }: Manifest): boolean => metadata.name === 'atomicraft-removals';
+
 describe('the guard policies', () => {
   const named = (objects: readonly Manifest[], kind: string): readonly string[] =>
     objects.filter((one) => one.kind === kind).map(({ metadata }) => metadata.name);
@@ -224,6 +226,8 @@ describe('the guard policies', () => {
     'atomicraft-history-approvals',
     'atomicraft-recovery-deletions',
     'atomicraft-crd-downgrades',
+    'atomicraft-sequence-destinations',
+    'atomicraft-removals',
   ];
 
   it.each([
@@ -238,7 +242,7 @@ describe('the guard policies', () => {
     );
   });
 
-  it('are not installed by default for one namespace', () => {
+  it('are not installed if they are turned off', () => {
     expect(named(oneNamespace, 'ValidatingAdmissionPolicy')).toEqual([]);
   });
 
@@ -247,22 +251,24 @@ describe('the guard policies', () => {
       .filter(({ kind }) => kind === 'ValidatingAdmissionPolicyBinding')
       .map(({ spec }) => (spec as { readonly matchResources?: object }).matchResources);
     const counters = { namespaceSelector: { matchLabels: { [NAMESPACE_LABEL]: 'counters' } } };
-    expect(places).toEqual([
-      undefined,
-      undefined,
-      undefined,
-      undefined,
-      counters,
-      counters,
-      counters,
-    ]);
+    expect(places).toEqual([...SHARED.map(() => undefined), counters, counters, counters]);
   });
 
-  it('fail closed for approvals, CRDs and Secrets, and fail open otherwise', () => {
+  it('fail closed for approvals, CRDs, destinations and Secrets, and fail open otherwise', () => {
     const failures = everything
       .filter(({ kind }) => kind === 'ValidatingAdmissionPolicy')
       .map(({ spec }) => (spec as { readonly failurePolicy: string }).failurePolicy);
-    expect(failures).toEqual(['Fail', 'Fail', 'Ignore', 'Fail', 'Ignore', 'Ignore', 'Fail']);
+    expect(failures).toEqual([
+      'Fail',
+      'Fail',
+      'Ignore',
+      'Fail',
+      'Fail',
+      'Fail',
+      'Ignore',
+      'Ignore',
+      'Fail',
+    ]);
   });
 
   it('are identical in the plain manifests', () => {
@@ -271,6 +277,10 @@ describe('the guard policies', () => {
     const byName = (objects: readonly Manifest[]): readonly Manifest[] =>
       objects
         .filter(isGuard)
+        // Only the file with the CRDs keeps their guard when it is deleted.
+        .map((one) =>
+          isRemovalGuard(one) ? { ...one, metadata: { name: one.metadata.name } } : one,
+        )
         .sort((a, b) => (a.kind + a.metadata.name).localeCompare(b.kind + b.metadata.name));
     const alone = manifests('deploy/guard-policies.yaml');
     expect(byName(alone)).toHaveLength(alone.length);
@@ -288,7 +298,7 @@ it('the plain manifests contain the current CRDs', () => {
   expect(definitions('deploy/operator.yaml')).toEqual(definitions('deploy/crd.yaml'));
 });
 
-it('the command that removes the plain operator keeps exactly the CRDs and the namespace', () => {
+it('the command that removes the plain operator keeps exactly the namespace, the CRDs and their guard', () => {
   const command = codeBlock('delete -f operator.yaml').trim();
   expect(read('deploy/operator.yaml')).toContain(command);
   const [, label = '', value] = / -l (.+)=(.+)/.exec(command) ?? [];
@@ -298,7 +308,18 @@ it('the command that removes the plain operator keeps exactly the CRDs and the n
   expect(kept.map(({ metadata }) => metadata.name)).toEqual([
     'atomicraft-system',
     ...manifests('deploy/crd.yaml').map(({ metadata }) => metadata.name),
+    'atomicraft-removals',
+    'atomicraft-removals',
   ]);
+  for (const { metadata } of [...kept, ...manifests('deploy/crd.yaml')]) {
+    expect(metadata).toMatchObject({
+      labels: { 'atomicraft.dev/guarded': 'true' },
+      annotations: {
+        'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false',
+        'kustomize.toolkit.fluxcd.io/prune': 'disabled',
+      },
+    });
+  }
 });
 
 it('the schema revision rises when the CRDs differ from the recorded ones, and only then', () => {

@@ -190,6 +190,7 @@ describe('a change of the spec', () => {
     const values = [
       `--set=image.repository=${repository},image.tag=${tag}`,
       `--set=watchNamespace=${OPERATOR_NAMESPACE},crds.enabled=false,aggregateRoles=false`,
+      '--set=guardPolicies.enabled=false',
     ];
     await helm('install', 'any-name', OPERATOR_CHART, '-n', OPERATOR_NAMESPACE, ...values);
     const namespaces = await policySelector('.spec.ingress[0].from[1].namespaceSelector');
