@@ -7,12 +7,8 @@ import {
 } from '@grpc/grpc-js';
 import { setMaxListeners } from 'node:events';
 import { performance } from 'node:perf_hooks';
+import { LINK_LIMITS, LinkHealth, type LinkState } from '../scheduling/link-health.ts';
 import { AbortableCredentials } from './abortable-credentials.ts';
-
-/** Timeout of a connection attempt. It doubles after each timeout, from `first` up to `last`. */
-const ATTEMPT_TIMEOUT_MS = { first: 1_000, last: 16_000 };
-/** The shortest timeout of an attempt that waits in the accept queue of a server. */
-const QUEUED_TIMEOUT_MS = 8_000;
 
 /** After a failed attempt, a channel stays in TRANSIENT_FAILURE during all further attempts. */
 const ATTEMPTING_STATES: ReadonlySet<connectivityState> = new Set([
@@ -33,12 +29,24 @@ type Pooled<Clients> = {
   readonly credentials: AbortableCredentials;
   /** Destroys the sockets that wait for a first response, or that connect afterwards. */
   readonly attempts: AbortController;
-  /** Timeout of the current connection attempt. */
-  attemptTimeoutMs: number;
-  /** When the channel was first observed to be connecting, in `performance.now()` milliseconds. */
+  /** Shared by the successive channels to an address. */
+  readonly health: LinkHealth;
+  /** Since when `to` has known of the attempt, in `performance.now()` milliseconds. */
   connectingSince: number | undefined;
+  /** Since when a response has been outstanding on the established connection. */
+  silentSince?: number | undefined;
+  /** Ends the attempt once its callers have stopped asking for it. */
+  abandonment?: NodeJS.Timeout;
   /** An attempt that has timed out, and is used after all if it connects first. */
   earlier: Pooled<Clients> | undefined;
+};
+
+/** What a caller knows about its use of a channel. */
+type Use = {
+  /** The address is not that of a load balancer, so an attempt may wait as `queued`. */
+  readonly isOneServer?: boolean;
+  /** The connection counts as `silent` from now until `recordResponse`. */
+  readonly awaitsResponse?: boolean;
 };
 
 /** Owns one channel per address, which is opened on first use, and the service clients on it. */
@@ -63,37 +71,29 @@ export class ChannelPool<Clients> implements Disposable {
 
   /**
    * Returns the clients for `host:port`, which may not be connected yet. Call this for every
-   * request, because it replaces a connection attempt that has timed out. grpc-js has no such
-   * timeout, and an attempt can hang forever: if a Kubernetes node does not know a Service yet, the
-   * first packet leaves untranslated, and connection tracking routes the retransmissions the same
-   * way.
-   *
-   * @param isOneServer - the address is not that of a load balancer. An attempt that has a TCP
-   * connection then gets more time, because a new one would only lengthen the server's queue.
+   * request, because it replaces a connection as `LinkHealth` decides. grpc-js has no timeout for an
+   * attempt, and one can hang forever: if a Kubernetes node does not know a Service yet, the first
+   * packet leaves untranslated, and connection tracking routes the retransmissions the same way.
    */
-  to(address: string, { isOneServer = false } = {}): Clients {
+  to(address: string, { isOneServer = false, awaitsResponse = false }: Use = {}): Clients {
     const known = this.#fastestTo(address);
-    if (known !== undefined && !isStuck(known, isOneServer)) return known.clients;
-    const earlier = known && giveUp(known, this.keepsSlowAttempt && !isOneServer);
-    const attempts = new AbortController();
-    // There are two listeners per socket, and a name may resolve to many addresses.
-    setMaxListeners(0, attempts.signal);
-    const credentials = new AbortableCredentials(this.#credentials, attempts.signal);
-    const channel = new Channel(address, credentials, this.#options);
-    const clients = this.#createClients(address, credentials, { channelOverride: channel });
-    const { first, last } = ATTEMPT_TIMEOUT_MS;
-    const attemptTimeoutMs =
-      known === undefined ? first : Math.min(known.attemptTimeoutMs * 2, last);
-    this.#pooled.set(address, {
-      channel,
-      clients,
-      credentials,
-      attempts,
-      attemptTimeoutMs,
-      connectingSince: undefined,
-      earlier,
-    });
-    return clients;
+    clearTimeout(known?.abandonment);
+    const isKept = known !== undefined && !isStuck(known, isOneServer);
+    const pooled = isKept ? known : this.#open(address, known, isOneServer);
+    if (isReady(pooled)) {
+      if (awaitsResponse) pooled.silentSince ??= performance.now();
+    } else if (isOneServer) {
+      pooled.abandonment = setTimeout(() => {
+        if (!this.isConnected(address)) this.drop(address);
+      }, LINK_LIMITS.queued.firstMs).unref();
+    }
+    return pooled.clients;
+  }
+
+  /** Ends the silence that `awaitsResponse` has started. */
+  recordResponse(address: string): void {
+    const pooled = this.#pooled.get(address);
+    if (pooled !== undefined) pooled.silentSince = undefined;
   }
 
   /** Returns the state of the channel to an address, if there is one. Does not connect. */
@@ -128,6 +128,29 @@ export class ChannelPool<Clients> implements Disposable {
     for (const address of this.#pooled.keys()) this.drop(address);
   }
 
+  #open(
+    address: string,
+    stuck: Pooled<Clients> | undefined,
+    isOneServer: boolean,
+  ): Pooled<Clients> {
+    const attempts = new AbortController();
+    // There are two listeners per socket, and a name may resolve to many addresses.
+    setMaxListeners(0, attempts.signal);
+    const credentials = new AbortableCredentials(this.#credentials, attempts.signal);
+    const channel = new Channel(address, credentials, this.#options);
+    const pooled = {
+      channel,
+      clients: this.#createClients(address, credentials, { channelOverride: channel }),
+      credentials,
+      attempts,
+      health: stuck?.health ?? new LinkHealth(),
+      connectingSince: isOneServer ? performance.now() : undefined,
+      earlier: stuck && giveUp(stuck, this.keepsSlowAttempt && !isOneServer),
+    };
+    this.#pooled.set(address, pooled);
+    return pooled;
+  }
+
   /** Returns the current channel, after it has ended a race with an earlier attempt that is decided. */
   #fastestTo(address: string): Pooled<Clients> | undefined {
     const known = this.#pooled.get(address);
@@ -150,6 +173,7 @@ function giveUp<Clients>(stuck: Pooled<Clients>, mayKeep: boolean): Pooled<Clien
 }
 
 function close(pooled: Pooled<unknown> | undefined): void {
+  clearTimeout(pooled?.abandonment);
   pooled?.channel.close();
   pooled?.attempts.abort();
 }
@@ -160,19 +184,24 @@ function isReady({ channel }: Pooled<unknown>): boolean {
 
 function mayStillConnect({ channel, connectingSince = -Infinity }: Pooled<unknown>): boolean {
   const isConnecting = channel.getConnectivityState(false) === connectivityState.CONNECTING;
-  return isConnecting && performance.now() - connectingSince < ATTEMPT_TIMEOUT_MS.last;
+  return isConnecting && performance.now() - connectingSince < LINK_LIMITS.connecting.lastMs;
 }
 
-/** Records the channel's state and returns whether it has been connecting for too long. */
+/** Records the channel's state, and returns whether the channel must be replaced. */
 function isStuck(pooled: Pooled<unknown>, isOneServer: boolean): boolean {
-  const state = pooled.channel.getConnectivityState(false);
-  if (state === connectivityState.READY) pooled.attemptTimeoutMs = ATTEMPT_TIMEOUT_MS.first;
-  if (!ATTEMPTING_STATES.has(state)) pooled.connectingSince = undefined;
-  else pooled.connectingSince ??= performance.now();
-  if (pooled.connectingSince === undefined) return false;
-  const isQueued = isOneServer && pooled.credentials.hasSocket;
-  const timeoutMs = Math.max(pooled.attemptTimeoutMs, isQueued ? QUEUED_TIMEOUT_MS : 0);
-  return performance.now() - pooled.connectingSince > timeoutMs;
+  const now = performance.now();
+  const connectivity = pooled.channel.getConnectivityState(false);
+  if (connectivity === connectivityState.READY) pooled.health.recordResponse();
+  else pooled.silentSince = undefined;
+  let state: LinkState = pooled.silentSince === undefined ? 'ready' : 'silent';
+  if (ATTEMPTING_STATES.has(connectivity)) {
+    state = isOneServer && pooled.credentials.hasSocket ? 'queued' : 'connecting';
+    pooled.connectingSince ??= now;
+  } else {
+    pooled.connectingSince = undefined;
+  }
+  const since = pooled.connectingSince ?? pooled.silentSince ?? now;
+  return pooled.health.judge(state, now - since) === 'replace';
 }
 
 /** Returns whether a channel connects within `timeoutMs`. Returns early if the attempt fails. */

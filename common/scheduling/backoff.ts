@@ -18,5 +18,5 @@ export function backoffMs(
 ): number {
   // The power would overflow, and a `firstMs` of 0 would then give NaN.
   const ceilingMs = Math.min(lastMs, firstMs * 2 ** Math.min(failures, 30));
-  return ceilingMs * (1 - jitter) + ceilingMs * jitter * random;
+  return ceilingMs * (1 - jitter + jitter * random);
 }
