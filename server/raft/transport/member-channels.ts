@@ -1,6 +1,5 @@
 import {
   Client,
-  connectivityState,
   status,
   type ChannelCredentials,
   type ChannelOptions,
@@ -50,7 +49,7 @@ export class MemberChannels extends ChannelPool<Client> {
     return metadataWith(this.#secret);
   }
 
-  /** Makes one call as this member. A timeout replaces an established connection. @throws ServiceError */
+  /** Makes one call as this member. Timeouts count as silence. @throws ServiceError */
   async call<Request, Response>(
     peer: PeerId,
     method: UnaryMethod<Request, Response>,
@@ -59,15 +58,14 @@ export class MemberChannels extends ChannelPool<Client> {
   ): Promise<Response> {
     const options = { metadata: this.metadata(), timeoutMs };
     const address = peerAddress(peer);
-    const client = this.to(address);
+    const client = this.to(address, { isOneServer: true, awaitsResponse: true });
     try {
-      return await unaryCall(client, method, request, options);
+      const response = await unaryCall(client, method, request, options);
+      this.recordResponse(address);
+      return response;
     } catch (error) {
-      // A dead node closes no connection, and TCP retries for minutes while the member runs elsewhere.
       const hasTimedOut = isServiceError(error) && error.code === status.DEADLINE_EXCEEDED;
-      // A channel that was already replaced is shut down.
-      const state = client.getChannel().getConnectivityState(false);
-      if (hasTimedOut && state === connectivityState.READY) this.drop(address);
+      if (!hasTimedOut) this.recordResponse(address);
       throw error;
     }
   }

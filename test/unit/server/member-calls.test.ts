@@ -107,15 +107,16 @@ describe.each(Object.entries(KINDS))('%s', (_kind, start) => {
   });
 });
 
-it('replaces a connection attempt that gets no response, and closes its socket', async () => {
+it('calls on the same connection while a slow member has not served it', async () => {
   await using member = await SilentListener.start();
   await using transport = new NetworkTransport({ clock, logger: silentLogger });
   const peer = toPeerId(`127.0.0.1:${member.port}`);
   const request = { groupId: group, linearizable: false };
-  await until(async () => {
-    await transport.members.call(peer, CliServiceService.getStatus, request, 50).catch(() => 0);
-    return member.sockets.length > 1 && member.sockets[0]?.closed === true;
-  });
+  for (let call = 0; call < 3; call++) {
+    const result = transport.members.call(peer, CliServiceService.getStatus, request, 1_100);
+    await expect(result).rejects.toMatchObject({ code: Status.DEADLINE_EXCEEDED });
+  }
+  expect(member.sockets).toHaveLength(1);
 });
 
 it('relays on the same connection while a slow member has not served it', async () => {
@@ -159,5 +160,5 @@ it('replaces a connection that has become silent, and keeps one that responds', 
   // A leader that checks its continuity cannot wait for the timeout.
   expect(await client.fetchContinuity(peer)).toMatchObject(report);
   await expect(call()).rejects.toMatchObject({ code: Status.DEADLINE_EXCEEDED });
-  expect(await call()).toMatchObject(report);
+  await until(async () => (await call().catch(() => undefined)) !== undefined);
 });

@@ -1,9 +1,11 @@
+import { performance } from 'node:perf_hooks';
 import { Client, credentials } from '@grpc/grpc-js';
-import { describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { CliServiceClient } from '../../../../proto/gen/raft/v1/cli.ts';
 import { ChannelPool, connects } from '../../../../common/grpc/channel-pool.ts';
 import { leasePort } from '../../../support/network/port-lease.ts';
 import { FakeAtomicServer } from '../../../support/client/fake-atomic-server.ts';
+import { SilentListener } from '../../../support/network/silent-listener.ts';
 import { TcpProxy } from '../../../support/network/tcp-proxy.ts';
 import { until } from '../../../../scripts/until.ts';
 
@@ -39,5 +41,53 @@ describe('dropping a channel', () => {
       pool.to(address).getLeader({ groupId: 'Atomic' }, resolve);
     });
     expect([error, pool.stateOf(address)]).toEqual([null, undefined]);
+  });
+});
+
+describe('an attempt that a server has accepted and not served', () => {
+  const newPool = () =>
+    new ChannelPool(credentials.createInsecure(), {}, (...args) => new Client(...args));
+  const skipTime = (ms: number): void => {
+    const now = performance.now.bind(performance);
+    jest.spyOn(performance, 'now').mockImplementation(() => now() + ms);
+  };
+  afterEach(() => {
+    jest.restoreAllMocks();
+    jest.useRealTimers();
+  });
+
+  it.each([
+    ['is replaced at a load balancer after', 1_000, false, true],
+    ["is kept at one server's address for", 8_000, true, false],
+    ["is replaced at one server's address after", 12_000, true, true],
+  ])('%s %d ms', async (_name, ms, isOneServer, isReplaced) => {
+    await using server = await SilentListener.start();
+    using pool = newPool();
+    const address = `127.0.0.1:${server.port}`;
+    const first = pool.to(address, { isOneServer });
+    first.getChannel().getConnectivityState(true);
+    await until(() => server.sockets.length === 1 && pool.hasSocket(address));
+    expect(pool.to(address, { isOneServer })).toBe(first);
+    skipTime(ms);
+    expect(pool.to(address, { isOneServer }) !== first).toBe(isReplaced);
+    await until(() => server.sockets[0]?.closed === isReplaced);
+  });
+
+  it('ends once no caller has asked for it for 12 s', async () => {
+    await using server = await SilentListener.start();
+    using pool = newPool();
+    const address = `127.0.0.1:${server.port}`;
+    pool.to(address).getChannel().getConnectivityState(true);
+    await until(() => server.sockets.length === 1 && pool.hasSocket(address));
+    jest.useFakeTimers({ doNotFake: ['nextTick', 'performance'] });
+    for (let call = 0; call < 2; call++) {
+      pool.to(address, { isOneServer: true });
+      jest.advanceTimersByTime(11_000);
+    }
+    expect(pool.hasSocket(address)).toBe(true);
+    jest.advanceTimersByTime(1_000);
+    jest.useRealTimers();
+    expect(pool.stateOf(address)).toBeUndefined();
+    await until(() => server.sockets[0]?.closed === true);
   });
 });
