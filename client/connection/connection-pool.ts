@@ -1,4 +1,4 @@
-import { connectivityState, credentials, type ChannelOptions } from '@grpc/grpc-js';
+import { credentials, type ChannelOptions } from '@grpc/grpc-js';
 import { AtomicServiceClient, MaintenanceServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
 import { ChannelPool, connects } from '../../common/grpc/channel-pool.ts';
@@ -50,15 +50,5 @@ export class ConnectionPool extends ChannelPool<Connection> {
    */
   reachable(address: string, timeoutMs: number): Promise<boolean> {
     return connects(this.to(address).atomic.getChannel(), timeoutMs);
-  }
-
-  /**
-   * Drops a connection whose last attempt failed. Until its next attempt, such a channel fails every
-   * call at once, even if the server has started in the meantime.
-   */
-  dropIfFailed(address: string): void {
-    if (this.stateOf(address) === connectivityState.TRANSIENT_FAILURE) {
-      this.drop(address);
-    }
   }
 }

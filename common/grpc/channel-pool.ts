@@ -124,6 +124,14 @@ export class ChannelPool<Clients> implements Disposable {
     this.#pooled.delete(address);
   }
 
+  /**
+   * Drops a connection whose last attempt failed. Until its next attempt, such a channel fails every
+   * call at once, even if the server has started in the meantime.
+   */
+  dropIfFailed(address: string): void {
+    if (this.stateOf(address) === connectivityState.TRANSIENT_FAILURE) this.drop(address);
+  }
+
   [Symbol.dispose](): void {
     for (const address of this.#pooled.keys()) this.drop(address);
   }

@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import {
-  connectivityState,
   type Client,
   Metadata,
   status,
@@ -21,8 +20,6 @@ import { RAFT_ERROR_TRAILERS, grpcErrorOf } from '../../raft/transport/grpc-stat
 import type { MemberChannels } from '../../raft/transport/member-channels.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
-/** A connection that waits at a slow member gets this much more time, so that a later call can use it. */
-const QUEUED_GRACE_MS = 9_000;
 
 /** The requests of CliService name their group in `groupId`, and the others in `group`. */
 type RelayedRequest = { readonly groupId?: string; readonly group?: string };
@@ -166,18 +163,10 @@ export class AdminRelay {
 
   /** Connects before the call is sent, so that an unreachable member is a definite failure. */
   async #connect(address: string): Promise<Client> {
+    this.#channels.dropIfFailed(address);
     const client = this.#channels.to(address, { isOneServer: true });
     if (await connects(client.getChannel(), CONNECT_TIMEOUT_MS)) return client;
-    void this.#dropAttempt(address, client);
     throw new RaftError('EHOSTDOWN', `${address} cannot be reached from the relaying member`);
-  }
-
-  /** The next call then resolves the name again and does not wait for a backoff. */
-  async #dropAttempt(address: string, client: Client): Promise<void> {
-    const channel = client.getChannel();
-    if (this.#channels.hasSocket(address) && (await connects(channel, QUEUED_GRACE_MS))) return;
-    const isReplaced = channel.getConnectivityState(false) === connectivityState.SHUTDOWN;
-    if (!isReplaced) this.#channels.drop(address);
   }
 }
 
