@@ -111,11 +111,6 @@ export class ChannelPool<Clients> implements Disposable {
     return this.isConnected(address) || this.#pooled.get(address)?.credentials.hasSocket === true;
   }
 
-  /** Returns whether an attempt waits for the server's first response. `to` limits that wait. */
-  isQueued(address: string): boolean {
-    return this.hasSocket(address) && !this.isConnected(address);
-  }
-
   /** Closes the connection once its calls have ended, and stops reconnecting. */
   drop(address: string): void {
     const pooled = this.#pooled.get(address);

@@ -1,4 +1,4 @@
-import { status, type ClientReadableStream, type ServiceError } from '@grpc/grpc-js';
+import { status, type Client, type ClientReadableStream, type ServiceError } from '@grpc/grpc-js';
 import { MEMBER_METADATA } from '../../../../common/grpc/call-metadata.ts';
 import { KEYSPACE_METADATA } from '../../../../common/model/keyspace.ts';
 import {
@@ -12,12 +12,12 @@ import type { OriginMetadata } from '../counters/origin.ts';
 
 /** A member responds once for each update. After this many without a response, it is missing. */
 const SILENT_UPDATES_MAX = 3;
-/** A dead node closes no connection, so its stream is replaced after this many. */
-const RECONNECT_UPDATES = 10;
 const SILENT = 'it does not respond';
 
 type Member = {
   stream: ClientReadableStream<WatchCallsResponse> | undefined;
+  /** The client on which `stream` was opened. */
+  client?: Client;
   silentUpdates: number;
   /** Why its calls are missing. */
   reason: string | undefined;
@@ -44,7 +44,7 @@ export class MemberStreams {
   update(addresses: readonly string[]): void {
     for (const [address, member] of this.#members) {
       if (addresses.includes(address)) {
-        this.#checkSilence(address, member);
+        if (++member.silentUpdates >= SILENT_UPDATES_MAX) member.reason ??= SILENT;
       } else {
         member.stream?.cancel();
         this.#members.delete(address);
@@ -54,7 +54,12 @@ export class MemberStreams {
       const added = { stream: undefined, silentUpdates: 0, reason: undefined };
       const member: Member = this.#members.get(address) ?? added;
       this.#members.set(address, member);
-      member.stream ??= this.#open(address, member);
+      const client = this.#options.channels.to(address, {
+        isOneServer: true,
+        awaitsResponse: true,
+      });
+      if (member.stream === undefined) member.stream = this.#open(address, member, client);
+      else if (client !== member.client) member.stream.cancel();
     }
   }
 
@@ -68,30 +73,24 @@ export class MemberStreams {
     this.update([]);
   }
 
-  #checkSilence(address: string, member: Member): void {
-    if (++member.silentUpdates >= SILENT_UPDATES_MAX) member.reason ??= SILENT;
-    if (member.silentUpdates % RECONNECT_UPDATES !== 0) return;
-    member.stream?.cancel();
-    const { channels } = this.#options;
-    if (!channels.isQueued(address)) channels.drop(address);
-  }
-
-  #open(address: string, member: Member): ClientReadableStream<WatchCallsResponse> {
+  #open(address: string, member: Member, client: Client): ClientReadableStream<WatchCallsResponse> {
     const { channels, origin, keyspace, request, receive } = this.#options;
     const { path, requestSerialize, responseDeserialize } = WatchServiceService.watchCalls;
     const metadata = channels.metadata();
     metadata.merge(origin.current());
     metadata.set(MEMBER_METADATA, 'true');
     metadata.set(KEYSPACE_METADATA, keyspace);
-    return channels
-      .to(address, { isOneServer: true })
+    member.client = client;
+    return client
       .makeServerStreamRequest(path, requestSerialize, responseDeserialize, request, metadata)
       .on('data', (response: WatchCallsResponse) => {
+        channels.recordResponse(address);
         member.silentUpdates = 0;
         member.reason = undefined;
         receive(response);
       })
       .on('error', (error: ServiceError) => {
+        if (error.code !== status.CANCELLED) channels.recordResponse(address);
         member.stream = undefined;
         member.reason = reasonOf(error);
       });
