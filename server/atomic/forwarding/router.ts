@@ -17,6 +17,7 @@ import { BATCH_PROCEDURES_MAX } from '../../../common/counters/procedures.ts';
 import { NAME_BYTES_MAX } from '../../../common/counters/operation.ts';
 import type { Call, LinkService } from '../../../common/counters/service.ts';
 import { fitsShare, type Use } from '../../../common/scheduling/fair-share.ts';
+import { LinkHealth } from '../../../common/scheduling/link-health.ts';
 import { OVERLOAD_AFTER_MS } from '../../../common/scheduling/overload.ts';
 import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
 import type { Caller } from '../../../common/session/batch.ts';
@@ -114,13 +115,6 @@ type KeyspaceRoute = {
 
 /** Beyond this many senders, the idle ones are forgotten. A group has fewer keyspaces. */
 export const SENDERS_MAX = 2 * KEYSPACES_MAX;
-/** A connection is replaced if all pings on it fail for this long, or if it is silent and not queued. */
-const SILENCE_MAX_MS = 3_000;
-/**
- * The limit for a connection that waits at a slow leader, where a new one would wait just as long.
- * It doubles whenever it expires, until a ping succeeds.
- */
-const QUEUED_MS = { first: 12_000, last: 48_000 };
 /** Longer than the backoff, so that a batch that is still rejected renews it. */
 const BUSY_MS = 2 * RESEND_BACKOFF.lastMs;
 const MERGED_OPERATIONS_MAX = BATCH_PROCEDURES_MAX;
@@ -155,7 +149,7 @@ export class ForwardingRouter {
   #connection: LeaderConnection | undefined;
   /** The member to which `#connection` leads. */
   #connectedTo: PeerId | undefined;
-  #queuedMsMax = QUEUED_MS.first;
+  readonly #health = new LinkHealth();
   /** Since when all pings on the connection have failed. */
   #failingSince = Infinity;
   /** The member that was last tried as the leader has not served the calls. */
@@ -217,7 +211,7 @@ export class ForwardingRouter {
       ...caller,
       succeeded: (nothing, position) => {
         this.#failingSince = Infinity;
-        this.#queuedMsMax = QUEUED_MS.first;
+        this.#health.recordResponse();
         this.#observePosition(position);
         caller.succeeded(nothing, position);
       },
@@ -434,12 +428,10 @@ export class ForwardingRouter {
   #observe(): void {
     const failingMs = this.#options.clock.now() - this.#failingSince;
     const silentMs = this.#connection?.silentMs() ?? 0;
-    const isQueued = silentMs >= SILENCE_MAX_MS && this.#isQueued();
     if (
-      failingMs >= SILENCE_MAX_MS ||
-      silentMs >= (isQueued ? this.#queuedMsMax : SILENCE_MAX_MS)
+      this.#health.judge('failing', failingMs) === 'replace' ||
+      this.#health.judge(this.#isQueued() ? 'queued' : 'failing', silentMs) === 'replace'
     ) {
-      if (isQueued) this.#queuedMsMax = Math.min(2 * this.#queuedMsMax, QUEUED_MS.last);
       this.#disconnect();
       this.#wasRejected = true;
     }
