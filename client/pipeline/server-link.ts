@@ -1,6 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import type { CounterService } from '../../common/counters/service.ts';
 import { callMetadata, hasOrigin } from '../../common/grpc/call-metadata.ts';
+import { LinkHealth } from '../../common/scheduling/link-health.ts';
 import type { Sender } from '../../common/session/sender.ts';
 import { SenderStream } from '../../common/session/stream.ts';
 import { addressOf } from '../routing/address-book.ts';
@@ -34,13 +35,6 @@ const WATCH_INTERVAL_MAX_MS = 150;
 const IDLE_MS = 1_000;
 /** How long a stalled stream waits for another member to report itself as leader. */
 const PROBE_TIMEOUT_MS = 1_000;
-/**
- * A stream that is silent for this long is replaced, if that puts no write in doubt. The limit
- * doubles until a response arrives, so that a slow server can still respond.
- */
-const SILENCE_MS = { first: 3_000, last: 24_000 };
-/** A server that was slow to respond to a query may be silent for a multiple of that time. */
-const SLOW_SERVER = { factor: 8, silenceMsMax: 12_000 };
 /** How often a busy link checks whether its server is the leader. */
 const LEADER_CHECK_MS = 1_000;
 /** How long the link waits before it tries again to reach the same leader directly. */
@@ -60,11 +54,11 @@ export class ServerLink implements Disposable {
   #current: OpenStream | undefined;
   /** The current stream, and earlier ones that may still receive responses. */
   readonly #streams = new Set<OpenStream>();
+  readonly #health = new LinkHealth();
   #search: AbortController | undefined;
   #probe: AbortController | undefined;
   #watch: NodeJS.Timeout | undefined;
   #usedAt = 0;
-  #silenceMs = SILENCE_MS.first;
   #leaderCheckAt = 0;
   /** The result of the latest query to the server. A response on a stream, or a rest, outdates it. */
   #lastQuery: 'succeeded' | 'failed' | 'outdated' = 'outdated';
@@ -159,7 +153,7 @@ export class ServerLink implements Disposable {
       onResponse: (position) => {
         if (mismatch === undefined) positions.record(position);
         else stream.abandon(mismatch);
-        this.#silenceMs = SILENCE_MS.first;
+        this.#health.recordResponse();
         this.#lastQuery = 'outdated';
         clock.endTurnAfterCallers();
       },
@@ -221,29 +215,22 @@ export class ServerLink implements Disposable {
     for (const { stream } of this.#streams) stream.retire();
   }
 
+  /** A silent stream is only replaced if that puts no write in doubt. */
   #checkSilence(open: OpenStream): void {
     const { stream, address } = open;
     const silentMs = stream.silentMs();
     if (silentMs <= this.#options.stallMs) return;
     const isCurrent = open === this.#current;
-    if (stream.isResendable && (!isCurrent || silentMs > this.#silenceMsMax())) {
-      if (isCurrent) this.#dropConnection(address);
+    if (
+      stream.isResendable &&
+      (!isCurrent || this.#health.judge('silent', silentMs, this.#server?.responseMs) === 'replace')
+    ) {
+      // A new connection to a load balancer may lead to another member.
+      if (isCurrent) this.#options.pool.drop(address);
       stream.abandon(`${address} does not respond`);
     } else if (isCurrent && this.#server?.isLeader === true) {
       void this.#probeOthers(open);
     }
-  }
-
-  /** Many clients that replace their streams and connections would make a slow server slower. */
-  #silenceMsMax(): number {
-    const expectedMs = SLOW_SERVER.factor * (this.#server?.responseMs ?? 0);
-    return Math.max(this.#silenceMs, Math.min(expectedMs, SLOW_SERVER.silenceMsMax));
-  }
-
-  /** A new connection to a load balancer may lead to another member. */
-  #dropConnection(address: string): void {
-    this.#options.pool.drop(address);
-    this.#silenceMs = Math.min(this.#silenceMs * 2, SILENCE_MS.last);
   }
 
   /** Checks whether an unresponsive leader has been replaced, and if so switches to the new one. */
