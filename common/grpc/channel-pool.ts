@@ -32,7 +32,7 @@ type Pooled<Clients> = {
   /** Shared by the successive channels to an address. */
   readonly health: LinkHealth;
   /** Since when `to` has known of the attempt, in `performance.now()` milliseconds. */
-  connectingSince: number | undefined;
+  connectingSince?: number | undefined;
   /** Since when a response has been outstanding on the established connection. */
   silentSince?: number | undefined;
   /** Ends the attempt once its callers have stopped asking for it. */
@@ -82,7 +82,9 @@ export class ChannelPool<Clients> implements Disposable {
     const pooled = isKept ? known : this.#open(address, known, isOneServer);
     if (isReady(pooled)) {
       if (awaitsResponse) pooled.silentSince ??= performance.now();
+      else pooled.health.recordResponse();
     } else if (isOneServer) {
+      pooled.connectingSince ??= performance.now();
       pooled.abandonment = setTimeout(() => {
         if (!this.isConnected(address)) this.drop(address);
       }, LINK_LIMITS.queued.firstMs).unref();
@@ -93,7 +95,9 @@ export class ChannelPool<Clients> implements Disposable {
   /** Ends the silence that `awaitsResponse` has started. */
   recordResponse(address: string): void {
     const pooled = this.#pooled.get(address);
-    if (pooled !== undefined) pooled.silentSince = undefined;
+    if (pooled === undefined || !isReady(pooled)) return;
+    pooled.silentSince = undefined;
+    pooled.health.recordResponse();
   }
 
   /** Returns the state of the channel to an address, if there is one. Does not connect. */
@@ -147,7 +151,6 @@ export class ChannelPool<Clients> implements Disposable {
       credentials,
       attempts,
       health: stuck?.health ?? new LinkHealth(),
-      connectingSince: isOneServer ? performance.now() : undefined,
       earlier: stuck && giveUp(stuck, this.keepsSlowAttempt && !isOneServer),
     };
     this.#pooled.set(address, pooled);
@@ -194,8 +197,7 @@ function mayStillConnect({ channel, connectingSince = -Infinity }: Pooled<unknow
 function isStuck(pooled: Pooled<unknown>, isOneServer: boolean): boolean {
   const now = performance.now();
   const connectivity = pooled.channel.getConnectivityState(false);
-  if (connectivity === connectivityState.READY) pooled.health.recordResponse();
-  else pooled.silentSince = undefined;
+  if (connectivity !== connectivityState.READY) pooled.silentSince = undefined;
   let state: LinkState = pooled.silentSince === undefined ? 'ready' : 'silent';
   if (ATTEMPTING_STATES.has(connectivity)) {
     state = isOneServer && pooled.credentials.hasSocket ? 'queued' : 'connecting';

@@ -9,6 +9,20 @@ import { SilentListener } from '../../../support/network/silent-listener.ts';
 import { TcpProxy } from '../../../support/network/tcp-proxy.ts';
 import { until } from '../../../../scripts/until.ts';
 
+const newPool = () =>
+  new ChannelPool(credentials.createInsecure(), {}, (...args) => new Client(...args));
+const realNow = performance.now.bind(performance);
+
+function skipTime(ms: number): void {
+  const skippedMs = performance.now() - realNow() + ms;
+  jest.spyOn(performance, 'now').mockImplementation(() => realNow() + skippedMs + 1);
+}
+
+afterEach(() => {
+  jest.restoreAllMocks();
+  jest.useRealTimers();
+});
+
 describe('dropping a channel', () => {
   it.each([
     ['plaintext', credentials.createInsecure()],
@@ -45,17 +59,6 @@ describe('dropping a channel', () => {
 });
 
 describe('an attempt that a server has accepted and not served', () => {
-  const newPool = () =>
-    new ChannelPool(credentials.createInsecure(), {}, (...args) => new Client(...args));
-  const skipTime = (ms: number): void => {
-    const now = performance.now.bind(performance);
-    jest.spyOn(performance, 'now').mockImplementation(() => now() + ms);
-  };
-  afterEach(() => {
-    jest.restoreAllMocks();
-    jest.useRealTimers();
-  });
-
   it.each([
     ['is replaced at a load balancer after', 1_000, false, true],
     ["is kept at one server's address for", 8_000, true, false],
@@ -90,4 +93,20 @@ describe('an attempt that a server has accepted and not served', () => {
     expect(pool.stateOf(address)).toBeUndefined();
     await until(() => server.sockets[0]?.closed === true);
   });
+});
+
+it('replaces a silent connection, and gives the next one longer until it responds', async () => {
+  await using server = await FakeAtomicServer.start({ port: leasePort() });
+  using pool = newPool();
+  const use = () => pool.to(server.address, { awaitsResponse: true });
+  const isKeptAfter = async (silentMs: number): Promise<boolean> => {
+    expect(await connects(use().getChannel(), 20_000)).toBe(true);
+    const client = use();
+    skipTime(silentMs);
+    return use() === client;
+  };
+  expect(await isKeptAfter(3_000)).toBe(false);
+  expect(await isKeptAfter(3_000)).toBe(true);
+  pool.recordResponse(server.address);
+  expect(await isKeptAfter(3_000)).toBe(false);
 });
