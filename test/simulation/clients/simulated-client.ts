@@ -9,7 +9,6 @@ import {
   type FailedAttempt,
 } from '../../../common/session/retry.ts';
 import type { Failure } from '../../../common/counters/failure.ts';
-import { RouteTable } from '../../../client/routing/route-table.ts';
 import { SeenPositions } from '../../../client/routing/seen-positions.ts';
 import { parsePosition } from '../../../common/model/commit-position.ts';
 import type { PeerId } from '../../../common/model/ids.ts';
@@ -31,6 +30,7 @@ import type {
   ListRequest,
   ProcedureResult,
 } from './counter-service.ts';
+import { RouteTable } from './route-table.ts';
 import { identityOf, isUnique } from './write-identity.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { SimulationRandom } from '../random.ts';

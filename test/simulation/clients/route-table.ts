@@ -1,5 +1,5 @@
-import type { PeerId } from '../../common/model/ids.ts';
-import { parsePeerId, parsePeers, peerKey, samePeer } from '../../common/model/peer-id.ts';
+import type { PeerId } from '../../../common/model/ids.ts';
+import { parsePeerId, parsePeers, peerKey, samePeer } from '../../../common/model/peer-id.ts';
 
 /** Result of a route table update. `ignored` means that the group is not registered. */
 export type RouteUpdate =

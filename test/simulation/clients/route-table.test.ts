@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { RouteTable } from '../../../../client/routing/route-table.ts';
+import { RouteTable } from './route-table.ts';
 
 const A = '127.0.0.1:8300:0:0';
 const B = '127.0.0.1:8301:0:0';
