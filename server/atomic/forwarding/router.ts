@@ -16,10 +16,8 @@ import {
 import { BATCH_PROCEDURES_MAX } from '../../../common/counters/procedures.ts';
 import { NAME_BYTES_MAX } from '../../../common/counters/operation.ts';
 import type { Call, LinkService } from '../../../common/counters/service.ts';
-import { fitsShare, type Use } from '../../../common/scheduling/fair-share.ts';
-import { LinkHealth } from '../../../common/scheduling/link-health.ts';
 import { OVERLOAD_AFTER_MS } from '../../../common/scheduling/overload.ts';
-import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
+import { KEYSPACES_MAX } from '../../../common/model/keyspace.ts';
 import type { Caller } from '../../../common/session/batch.ts';
 import { OPERATION_BYTES_MAX, type Pacer } from '../../../common/session/lane.ts';
 import { RESEND_BACKOFF } from '../../../common/session/retry.ts';
@@ -28,34 +26,11 @@ import { Sender } from '../../../common/session/sender.ts';
 import { MEMBER_WINDOW } from '../../../common/session/window.ts';
 import type { Clock, CommitPosition, NodeApi, Origin, PeerId } from '../../raft/index.ts';
 import { BatchPacer } from '../service/writes/batch-pacer.ts';
+import { Admission, startedOperations, type AdmissionLimits } from './admission.ts';
 import type { Availability } from './availability.ts';
+import { LeaderLink, type LeaderConnection, type LeaderStream } from './leader-link.ts';
 
-/** A stream to another member's local service, which never forwards a call again. */
-export type LeaderStream = LinkService & {
-  /** Succeeds with the other member's commit position, without using its disk or a quorum. */
-  ping(call: Call<void>): void;
-  /** Whether the other member reports that it cannot keep up with this stream. */
-  readonly isOverloaded?: boolean;
-};
-
-/** A connection to another member, which rejects the calls unless it has the same origin. */
-export type LeaderConnection = {
-  /** Returns the open stream of a keyspace, or a new one. */
-  stream(keyspace: string): LeaderStream;
-  /** Returns for how many milliseconds a result has been outstanding without any arriving. */
-  silentMs(): number;
-  /** Returns whether TCP has connected, but the other member has not responded yet. */
-  isQueued(): boolean;
-  /** Fails the open calls with `reason`, and releases the connection. */
-  close(reason: string): void;
-};
-
-/** The keyspaces share `operationsMax` and `bytesMax` as `fitsShare` defines. */
-export type RouterLimits = {
-  /** Operations that the senders have sent or hold. */
-  readonly operationsMax: number;
-  /** Limits the sum of `Sender.bytes`, and separately the operations that wait to be merged. */
-  readonly bytesMax: number;
+export type RouterLimits = AdmissionLimits & {
   /** The size above which the leader rejects a batch. */
   readonly batchBytesMax: number;
   /** See common/session/window.ts. */
@@ -121,11 +96,6 @@ const MERGED_OPERATIONS_MAX = BATCH_PROCEDURES_MAX;
 /** Keeps the batches of one event loop turn within the size of a message. */
 const MERGED_BYTES_MAX = 4 * (1 << 20);
 
-/** The memory of an operation that waits to be merged. */
-const FORMING_OPERATION_BYTES = 256;
-/** A Redis connection has one call at a time, so the limit on connections bounds the small ones. */
-const SMALL_CALL_OPERATIONS = 32;
-
 const LINEAGE_LOST: Failure = notProposed({
   code: 'unavailable',
   reason: 'ESTALE',
@@ -139,27 +109,30 @@ export class ForwardingRouter {
   readonly #routes = new Map<string, KeyspaceRoute>();
   /** The routes that have had calls since their last tick, including forgotten ones. */
   readonly #active = new Set<KeyspaceRoute>();
+  readonly #admission: Admission;
+  readonly #link: LeaderLink;
   #forwarded = 0;
   #resent = 0;
   #rejected = 0;
   #origin: Origin;
-  #leader: PeerId | undefined;
   /** The newest position in a response, which can be ahead of this member's log. */
   #reportedEntry: EntryId | undefined;
-  #connection: LeaderConnection | undefined;
-  /** The member to which `#connection` leads. */
-  #connectedTo: PeerId | undefined;
-  readonly #health = new LinkHealth();
-  /** Since when all pings on the connection have failed. */
-  #failingSince = Infinity;
-  /** The member that was last tried as the leader has not served the calls. */
-  #wasRejected = false;
   #isClosed = false;
 
   constructor(options: RouterOptions) {
     this.#options = options;
     this.#limits = { ...DEFAULT_LIMITS, ...options.limits };
     this.#origin = options.node.origin();
+    this.#admission = new Admission(this.#limits, this.#active);
+    this.#link = new LeaderLink({
+      node: options.node,
+      clock: options.clock,
+      candidates: () => options.availability?.leaderCandidates() ?? [],
+      connect: (leader) => options.connect(leader, this.#origin),
+      onDisconnect: () => {
+        for (const route of this.#active) route.stream = undefined;
+      },
+    });
   }
 
   /** Operations that were accepted and have no result yet. */
@@ -202,22 +175,11 @@ export class ForwardingRouter {
   ping(caller: Call<void>): void {
     if (this.#isClosed) return;
     this.#observe();
-    if (this.#leader === undefined) return;
-    if (this.#leader === this.#options.node.peer) {
-      caller.succeeded();
-      return;
-    }
-    this.#streamTo(this.#leader, DEFAULT_KEYSPACE).ping({
+    this.#link.ping({
       ...caller,
       succeeded: (nothing, position) => {
-        this.#failingSince = Infinity;
-        this.#health.recordResponse();
         this.#observePosition(position);
         caller.succeeded(nothing, position);
-      },
-      failed: (failure) => {
-        this.#failingSince = Math.min(this.#failingSince, this.#options.clock.now());
-        caller.failed(failure);
       },
     });
   }
@@ -226,7 +188,7 @@ export class ForwardingRouter {
   close(): void {
     this.#isClosed = true;
     for (const { sender } of this.#active) sender.close(STOPPING);
-    this.#disconnect();
+    this.#link.disconnect();
   }
 
   #addRoute(keyspace: string): KeyspaceRoute {
@@ -253,7 +215,7 @@ export class ForwardingRouter {
           if (isFullOfCalls(failure)) this.#observeBusy(route, batch);
           return this.#redirect(route, link, batch);
         },
-        timeout: (batch) => timeoutOf(batch, this.#leader === undefined || route.isRetrying),
+        timeout: (batch) => timeoutOf(batch, this.#link.leader === undefined || route.isRetrying),
         tick: () => {
           this.#tick(route);
         },
@@ -296,11 +258,11 @@ export class ForwardingRouter {
 
   /** At the leader, the service's pacer releases the lane and proposes its batches in one turn. */
   #createWritePacer(release: () => void): Pacer {
-    const { clock, node, pacer } = this.#options;
+    const { clock, pacer } = this.#options;
     const own = new BatchPacer(clock, release);
     return {
       schedule: (waiting) => {
-        if (pacer !== undefined && this.#leader === node.peer) pacer.scheduleLane(release, waiting);
+        if (pacer !== undefined && this.#link.isLocal) pacer.scheduleLane(release, waiting);
         else own.schedule(waiting);
       },
       started: own.started.bind(own),
@@ -320,11 +282,7 @@ export class ForwardingRouter {
     if (rejection !== undefined && !this.#mayRelay(caller)) return rejection;
     if (caller.deadline <= clock.now()) return DEADLINE_PASSED;
     this.#observeNode();
-    const fits =
-      caller.path === undefined
-        ? this.#fitsCall(route.sender, operations, bytes)
-        : this.#fitsMerged(route.sender, operations);
-    if (!fits) {
+    if (!this.#admission.fits(route.sender, caller, operations, bytes)) {
       this.#rejected++;
       return TOO_MANY_OPERATIONS;
     }
@@ -336,21 +294,22 @@ export class ForwardingRouter {
   }
 
   #linkFor(route: KeyspaceRoute, { isRead, failures }: RoutedBatch): LinkService | undefined {
-    const { node, availability } = this.#options;
+    const { availability } = this.#options;
     if (isRead && failures === 0 && availability?.isBehind() !== true) return route.local;
-    if (this.#leader === undefined) return undefined;
+    const { leader } = this.#link;
+    if (leader === undefined) return undefined;
     if (failures > 0 && !isRead) this.#resent++;
-    if (this.#leader === node.peer) return route.local;
+    if (this.#link.isLocal) return route.local;
     this.#forwarded++;
-    route.stream = this.#streamTo(this.#leader, route.keyspace);
+    route.stream = this.#link.streamTo(leader, route.keyspace);
     return route.stream;
   }
 
   #redirect(route: KeyspaceRoute, link: LinkService, { isRead }: RoutedBatch): boolean {
-    if (link === route.local) return isRead && this.#leader !== this.#options.node.peer;
+    if (link === route.local) return isRead && !this.#link.isLocal;
     // The failure of an abandoned stream says nothing about the current leader.
     if (link !== route.stream) return true;
-    this.#wasRejected = true;
+    this.#link.recordRejection();
     return false;
   }
 
@@ -376,8 +335,8 @@ export class ForwardingRouter {
 
   /** A follower's reads, and the calls that it accepted as the leader, would wait for its apply. */
   #leaveLocalIfBehind(route: KeyspaceRoute): void {
-    const { node, availability } = this.#options;
-    const isFollower = this.#leader !== undefined && this.#leader !== node.peer;
+    const { availability } = this.#options;
+    const isFollower = this.#link.leader !== undefined && !this.#link.isLocal;
     if (!route.hasUsedLocal || !isFollower || availability?.isBehind() !== true) return;
     route.hasUsedLocal = false;
     route.sender.abandon(route.local, 'this member is behind the leader');
@@ -392,79 +351,14 @@ export class ForwardingRouter {
     return isPinned === true && candidates.length > 0;
   }
 
-  #fitsCall(sender: Sender, operations: number, bytes: number): boolean {
-    const { operationsMax, bytesMax } = this.#limits;
-    const started = this.#useOf(sender, startedOperations);
-    // A batch that can never fit goes to the service, whose error states the limit.
-    if (started.total === 0) return true;
-    return (
-      fitsShare(started, operations, operationsMax) &&
-      fitsShare(this.#useOf(sender, callBytes), bytes, bytesMax)
-    );
-  }
-
-  #fitsMerged(sender: Sender, operations: number): boolean {
-    if (operations <= SMALL_CALL_OPERATIONS) return true;
-    return fitsShare(this.#useOf(sender, formingBytes), 0, this.#limits.bytesMax);
-  }
-
-  #useOf(own: Sender, measure: (sender: Sender) => number): Use {
-    let total = 0;
-    let others = 0;
-    for (const { sender } of this.#active) {
-      const used = measure(sender);
-      total += used;
-      if (sender !== own && used > 0) others++;
-    }
-    return { own: measure(own), total, others };
-  }
-
-  #streamTo(leader: PeerId, keyspace: string): LeaderStream {
-    this.#connection ??= this.#options.connect(leader, this.#origin);
-    this.#connectedTo = leader;
-    return this.#connection.stream(keyspace);
-  }
-
   #observe(): void {
-    const failingMs = this.#options.clock.now() - this.#failingSince;
-    const silentMs = this.#connection?.silentMs() ?? 0;
-    if (
-      this.#health.judge('failing', failingMs) === 'replace' ||
-      this.#health.judge(this.#isQueued() ? 'queued' : 'failing', silentMs) === 'replace'
-    ) {
-      this.#disconnect();
-      this.#wasRejected = true;
-    }
+    this.#link.checkHealth();
     this.#observeNode();
   }
 
-  /** Excludes the candidates of a search, which may be frozen and would still accept TCP connections. */
-  #isQueued(): boolean {
-    const candidates = this.#options.availability?.leaderCandidates() ?? [];
-    return candidates.length === 0 && this.#connection?.isQueued() === true;
-  }
-
-  /** Raft notices a lost leader within an election timeout, which is much sooner than TCP does. */
   #observeNode(): void {
     this.#observeOrigin();
-    const { node, availability } = this.#options;
-    const candidate = this.#chooseCandidate(availability?.leaderCandidates() ?? []);
-    this.#wasRejected = false;
-    const leader = candidate ?? node.leaderId();
-    if (leader === this.#leader) return;
-    this.#leader = leader;
-    // A slow leader's heartbeats are often late, which must not cost the place in its queue.
-    const isKept = leader === undefined ? this.#isQueued() : leader === this.#connectedTo;
-    if (!isKept) this.#disconnect();
-    if (candidate === undefined) for (const { sender } of this.#active) sender.resetBackoff();
-  }
-
-  /** Keeps the current candidate while it serves calls, and otherwise takes the next one. */
-  #chooseCandidate(candidates: readonly PeerId[]): PeerId | undefined {
-    if (candidates.length === 0) return undefined;
-    const at = this.#leader === undefined ? -1 : candidates.indexOf(this.#leader);
-    if (at >= 0 && !this.#wasRejected) return this.#leader;
-    return candidates[(at + 1) % candidates.length];
+    if (this.#link.followLeader()) for (const { sender } of this.#active) sender.resetBackoff();
   }
 
   #observePosition(position: CommitPosition | undefined): void {
@@ -479,7 +373,7 @@ export class ForwardingRouter {
     this.#origin = origin;
     this.#reportedEntry = undefined;
     for (const route of this.#active) this.#observeLineage(route);
-    this.#disconnect();
+    this.#link.disconnect();
   }
 
   #observeLineage(route: KeyspaceRoute): void {
@@ -491,28 +385,6 @@ export class ForwardingRouter {
     route.sender.forgetSession();
     route.sender.cancelWhere(LINEAGE_LOST, ({ mayBeApplied }) => !isFirst || mayBeApplied);
   }
-
-  #disconnect(): void {
-    const connection = this.#connection;
-    this.#connection = undefined;
-    this.#connectedTo = undefined;
-    for (const route of this.#active) route.stream = undefined;
-    connection?.close('the leader changed or did not respond');
-    // The pings that have just failed must not count against the next connection.
-    this.#failingSince = Infinity;
-  }
-}
-
-function startedOperations({ operations }: Sender): number {
-  return operations.held + operations.sent;
-}
-
-function callBytes({ bytes }: Sender): number {
-  return bytes;
-}
-
-function formingBytes({ operations }: Sender): number {
-  return operations.forming * FORMING_OPERATION_BYTES;
 }
 
 /** With a leader, a batch is also held behind a barrier, a registration or a full window. */

@@ -13,8 +13,8 @@ import { percentEncoded } from '../../../common/model/lineage-path.ts';
 import type {
   LeaderConnection,
   LeaderStream,
-  RouterOptions,
-} from '../../../server/atomic/forwarding/router.ts';
+} from '../../../server/atomic/forwarding/leader-link.ts';
+import type { RouterOptions } from '../../../server/atomic/forwarding/router.ts';
 import { OriginMetadata } from '../../../server/ports/grpc/counters/origin.ts';
 import { canUseEvidence } from '../../../server/ports/grpc/counters/stream-evidence.ts';
 import type { Clock, NodeApi, Origin } from '../../../server/raft/index.ts';

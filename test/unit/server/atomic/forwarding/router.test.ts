@@ -5,11 +5,13 @@ import { KEYSPACES_MAX } from '../../../../../common/model/keyspace.ts';
 import { LogIndex, Term } from '../../../../../common/model/ids.ts';
 import { toPeerId } from '../../../../../common/model/peer-id.ts';
 import { CALL_BYTES } from '../../../../../common/session/sender.ts';
+import type {
+  LeaderConnection,
+  LeaderStream,
+} from '../../../../../server/atomic/forwarding/leader-link.ts';
 import {
   ForwardingRouter,
   SENDERS_MAX,
-  type LeaderConnection,
-  type LeaderStream,
   type RouterLimits,
 } from '../../../../../server/atomic/forwarding/router.ts';
 import {

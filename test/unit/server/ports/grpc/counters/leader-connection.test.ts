@@ -17,7 +17,7 @@ import {
 } from '../../../../../../proto/gen/atomic/v1/atomic.ts';
 import { KEYSPACE_METADATA } from '../../../../../../common/model/keyspace.ts';
 import { toPeerId } from '../../../../../../common/model/peer-id.ts';
-import type { LeaderConnection } from '../../../../../../server/atomic/forwarding/router.ts';
+import type { LeaderConnection } from '../../../../../../server/atomic/forwarding/leader-link.ts';
 import {
   STREAM_IDLE_MS,
   connectToLeader,
