@@ -3,13 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../common/model/error.ts';
 import { rootOf } from '../../common/model/lineage-path.ts';
 import { MembershipError } from '../errors/membership-error.ts';
-import {
-  MembershipClient,
-  nonEmptyPeersOf,
-  UNAVAILABLE,
-  type MembershipClientOptions,
-  type MemberStatus,
-} from './membership-client.ts';
+import { nonEmptyPeersOf, UNAVAILABLE, type MembershipClientOptions } from './admin-calls.ts';
+import { MembershipClient, type MemberStatus } from './membership-client.ts';
 
 const POLL_MS = 200;
 const QUERY_TIMEOUT_MS = 2_000;

@@ -4,11 +4,8 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../common/model/error.ts';
 import { ANY_PEER, parsePeers, toPeerId } from '../../common/model/peer-id.ts';
-import {
-  MembershipClient,
-  type MembershipChange,
-  type MembershipClientOptions,
-} from './membership-client.ts';
+import type { MembershipClientOptions } from './admin-calls.ts';
+import { MembershipClient, type MembershipChange } from './membership-client.ts';
 
 const POLL_MS = 50;
 /** A member that does not respond must not use up the whole wait. */

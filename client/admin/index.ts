@@ -5,9 +5,9 @@ export {
   type KeyspaceInfo,
   type MemberList,
   type MembershipChange,
-  type MembershipClientOptions,
   type MemberStatus,
 } from './membership-client.ts';
+export type { MembershipClientOptions } from './admin-calls.ts';
 export {
   ReplicaClient,
   type ReplicaClientOptions,

@@ -9,10 +9,10 @@ import {
   transferAndConfirm,
   voteAndConfirm,
 } from '../../../client/admin/confirmations.ts';
+import type { MembershipClientOptions } from '../../../client/admin/admin-calls.ts';
 import {
   MembershipClient,
   type MembershipChange,
-  type MembershipClientOptions,
 } from '../../../client/admin/membership-client.ts';
 import { MembershipError } from '../../../client/errors/membership-error.ts';
 import { addGroupedCommands, ADMIN_HELP } from '../help.ts';
