@@ -8,7 +8,8 @@ import { exhausted, type Failure } from '../../../../../common/counters/failure.
 import type { Call, CounterService } from '../../../../../common/counters/service.ts';
 import { AtomicState } from '../../../../../server/atomic/state/atomic-state.ts';
 import { Results } from '../../../../../server/atomic/state/results.ts';
-import { Connection, type ConnectionContext } from '../../../../../server/ports/resp/connection.ts';
+import type { ConnectionContext } from '../../../../../server/ports/resp/connection-context.ts';
+import { Connection } from '../../../../../server/ports/resp/connection.ts';
 import { newRespStats } from '../../../../../server/ports/resp/stats.ts';
 import { leaderSender } from '../../../../support/counters/leader-sender.ts';
 import { CallerMemory } from '../../../../../server/ports/resources/caller-memory.ts';
