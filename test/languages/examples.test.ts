@@ -157,6 +157,24 @@ describe("the README's sample", () => {
   });
 });
 
+requires('go')("counts and holds a lock as in the Go package's README", async () => {
+  const file = join(cluster.folder, 'package-readme.go');
+  const code = codeBlock('package main', 'client/go/README.md');
+  writeFileSync(
+    file,
+    code.replace(/127\.0\.0\.1:8300[^"]*/, PUBLIC).replace('page-views', 'go-views'),
+  );
+  const options = { cwd: 'client/go', env: { ...process.env, ...GO } };
+  expect((await run('go', ['run', file], options)).stdout).toMatch(/^views: 1\nholding \d{13,}\n$/);
+});
+
+requires('grpcurl')('counts and holds a lock with the calls of grpcurl in the guides', async () => {
+  const follow = (text: string): Promise<string> =>
+    outputOf(['bash', '-ec', codeBlock(text).replaceAll('127.0.0.1:8300', PUBLIC)]);
+  expect(await follow('describe atomic.v1')).toMatch(/rpc Add [^]*"applied": true[^]*"SERVING"/);
+  expect(await follow('call Lock')).toMatch(/"acquired": true[^]*("applied": true[^]*){2}/);
+});
+
 describe('the Python code in the guides', () => {
   requires('python3')("counts and holds a lock as in the package's README", async () => {
     const [interpreter] = (await pythonPrograms()).example;

@@ -5,6 +5,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { UsageError } from '../../../../server/config/command-line.ts';
 import { isLoopback } from '../../../../server/config/loopback.ts';
 import { parseServerFlags, type ServerOptions } from '../../../../server/config/server-options.ts';
+import { codeBlock } from '../../../support/documents/readme-commands.ts';
 
 const folders: string[] = [];
 
@@ -152,6 +153,11 @@ describe('parseServerFlags', () => {
     expect(message).toContain(`${host} is not a loopback address`);
     expect(message).toContain('give the folder with the certificates, or --tls-mode=off');
     expect(await usageError(...argv, '--tls-mode=off')).toBe('');
+  });
+
+  it("accepts the guide's config file", async () => {
+    const parsed = await options(`--config=${configFile(codeBlock('data-path: /var/lib/atomic'))}`);
+    expect([[...parsed.conf].length, parsed.tls?.mode]).toEqual([3, 'require']);
   });
 
   it('reads tls_mode: off in a config file as a string', async () => {
