@@ -47,6 +47,16 @@ describe('the patterns of the guides', () => {
     }
   });
 
+  it('admit ten calls to a rolling window', async () => {
+    const block = codeBlock("'window:ada'").replace('60_000', '3_600_000');
+    const { admit } = await functionsOf<{ admit: () => Promise<number> }>(
+      `async function admit() { ${block} return 200; }`,
+      { client, tooManyRequests: () => 429 },
+    );
+    const statuses = await Promise.all(Array.from({ length: 12 }, admit));
+    expect(statuses.filter((status) => status === 200)).toHaveLength(10);
+  });
+
   it('charge both quotas or neither', async () => {
     const failures = [];
     for (const user of ['ada', 'ada', 'ada', 'bob', 'bob']) {

@@ -24,6 +24,15 @@ const PERIODS_MS = { second: 1_000n, minute: 60_000n, hour: 3_600_000n, day: 86_
 /** A hint must not delay `get` for long. */
 const HINT_TIMEOUT_MS = 2_000;
 
+const HELP = `
+A full token bucket and a free lock have no key. For an absent key, the command
+names the other databases that have it. A rate's burst is not stored, and 60 per
+minute appears as 1 per second. Up to 20 holders and 20 waiters are listed.
+Bytes that are not UTF-8 appear as {"base64":"..."}.
+
+With more than about 5,000 open reservations in the keyspace, the held sum of a
+counter that is written during the search may be reported as unknown.`;
+
 /** Creates `atomic describe`. */
 export function describeCommand(terminal: Terminal): Command {
   const command = new Command('describe')
@@ -31,7 +40,8 @@ export function describeCommand(terminal: Terminal): Command {
       "Explain any key: its kind, value and TTL, a rate's used tokens, or a lock's holders and waiters. Exit code 5 if it is absent.",
     )
     .argument('<key>', 'name or numeric ID of the key', parseKey)
-    .option('--database <n>', "the key's Redis database", wholeNumber(0, DATABASES - 1), 0);
+    .option('--database <n>', "the key's Redis database", wholeNumber(0, DATABASES - 1), 0)
+    .addHelpText('after', HELP);
   return withAction(command, terminal, async (client) => {
     const [key] = command.processedArgs as [Key];
     const { database } = command.opts<{ readonly database: number }>();
