@@ -1,4 +1,5 @@
 import asyncio
+import gc
 import pickle
 import socket
 import unittest
@@ -8,6 +9,7 @@ from typing import Any
 from server import URL, new_key
 
 from atomicraft import Add, AddResult, AsyncClient, AtomicError, Client, Get, Hold, LookupResult
+from atomicraft._call import Call
 
 MINUTE = timedelta(minutes=1)
 
@@ -106,6 +108,22 @@ class ConcurrentCalls(unittest.IsolatedAsyncioTestCase):
     async def test_applies_more_adds_than_one_batch_holds_in_order(self) -> None:
         results = await asyncio.gather(*(self.client.add(self.key) for _ in range(300)))
         self.assertEqual([each.value for each in results], list(range(1, 301)))
+
+    async def test_leaves_no_cycles_for_each_reservation_or_lock(self) -> None:
+        async def work(at: int) -> None:
+            async with self.client.lock(f"{self.key}/{at}"):
+                held = await self.client.reserve([Hold(self.key, 1, max=999)], ttl=MINUTE)
+                await held.settle(1)
+
+        gc.collect()
+        gc.disable()
+        self.addCleanup(gc.enable)
+        await asyncio.gather(*map(work, range(200)))
+        gc.set_debug(gc.DEBUG_SAVEALL)
+        self.addCleanup(gc.garbage.clear)
+        self.addCleanup(gc.set_debug, 0)
+        gc.collect()
+        self.assertEqual([each for each in gc.garbage if isinstance(each, Call)], [])
 
     async def test_fails_an_invalid_call_alone(self) -> None:
         add, key = self.client.add, self.key

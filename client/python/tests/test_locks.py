@@ -59,6 +59,24 @@ class CancelledLocks(unittest.IsolatedAsyncioTestCase):
             await asyncio.wait(tasks)
             self.assertTrue(await client.lock(name, wait=timedelta(minutes=1)).acquire())
 
+    @patch("atomicraft._lock_turn._YIELD_SECONDS", 0.2)
+    async def test_does_not_join_a_queue_after_its_cancellation(self) -> None:
+        name = new_key()
+        async with AsyncClient(URL) as client, client.lock(name):
+            tasks = [asyncio.create_task(client.lock(name).acquire()) for _ in range(2)]
+            while (await client.describe(name)).waiter_count < 2:
+                pass
+            cancelled = asyncio.create_task(client.lock(name).acquire())
+            await asyncio.sleep(0)
+            cancelled.cancel()
+            last = client.lock(name)
+            tasks.append(asyncio.create_task(last.acquire()))
+            while last.token not in (waiters := (await client.describe(name)).waiters):
+                pass
+            self.assertEqual(waiters[2:], (last.token,))
+            for task in tasks:
+                task.cancel()
+
     @patch("atomicraft._lock_turn._WAITS_MAX", 3)
     async def test_refuses_more_waiters_but_not_a_free_lock(self) -> None:
         name = new_key()

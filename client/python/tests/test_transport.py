@@ -1,6 +1,7 @@
 import asyncio
 import http.server
 import socket
+import sys
 import threading
 import time
 from datetime import timedelta
@@ -31,6 +32,25 @@ class Messages(RelayTest):
         self.assertLess(len(self.relay.seen), 6 * 200 / 2)
         calls = [call for _, each in self.relay.seen for call in getattr(each, "calls", ())]
         self.assertFalse([c for c in calls if c.transaction.request_id or c.reserve.request_id])
+
+    def test_carry_a_burst_of_reservations_and_then_their_settlements_together(self) -> None:
+        async def meter(client: AsyncClient) -> None:
+            await (await client.reserve([Hold(self.key, 2, max=999)], ttl=MINUTE)).settle(1)
+
+        async def main() -> None:
+            async with AsyncClient(self.relay.address, timeout=MINUTE) as client:
+                await meter(client)
+                self.relay.seen.clear()
+                await asyncio.gather(*(meter(client) for _ in range(100)))
+
+        # A slow machine must not take the interpreter from the callers, or end the wait for them.
+        self.addCleanup(sys.setswitchinterval, sys.getswitchinterval())
+        sys.setswitchinterval(60)
+        limits: Any = {"_LINGER_SECONDS_PER_CALLER": 60, "_LINGER_SECONDS_MAX": 60}
+        with patch.multiple("atomicraft._scheduler", **limits):
+            asyncio.run(main())
+        for kind in ("reserve", "settle"):
+            self.assertEqual([len(each.calls) for each in self.relay.requests(kind)], [100])
 
     def test_stay_within_the_limits_of_the_server(self) -> None:
         async def main(key: str) -> None:

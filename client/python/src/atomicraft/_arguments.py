@@ -23,14 +23,14 @@ def key_fields(key: object) -> dict[str, Any]:
 
 def amounts_of(amounts: int | Sequence[int]) -> Sequence[int]:
     """Python would take bytes and booleans for numbers."""
-    each = amounts if isinstance(amounts, Sequence) else (amounts,)
-    if isinstance(each, bytes | bytearray | memoryview) or bool in map(type, each):
+    each = (amounts,) if type(amounts) is int or not isinstance(amounts, Sequence) else amounts
+    if isinstance(each, (bytes, bytearray, memoryview)) or bool in map(type, each):
         raise AtomicError("invalidArgument", "amounts: use integers, not bytes or booleans")
     return each
 
 
 def checked_time(name: str, time: object) -> timedelta:
-    if isinstance(time, timedelta) and time >= timedelta(0):
+    if isinstance(time, timedelta) and time.days >= 0:
         return time
     raise AtomicError("invalidArgument", f"{name}: use a datetime.timedelta that is not negative")
 

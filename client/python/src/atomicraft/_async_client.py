@@ -3,7 +3,6 @@
 import os
 import re
 import time
-import uuid
 from collections.abc import AsyncIterator, Awaitable, Sequence
 from datetime import timedelta
 from typing import Any, Self, cast
@@ -29,6 +28,7 @@ from ._link import trusted_cas
 from ._lock import AsyncLock
 from ._once import marker_of
 from ._operations import Key
+from ._process import new_uuid
 from ._reservation import AsyncReservation
 from ._results import optional, time_in
 from ._spent import counters_with_spent
@@ -235,12 +235,11 @@ class AsyncClient:
         """
         markers = 0 if once is None and once_ttl is None else 1
         checked_length("operations", operations, _TRANSACTION_OPERATIONS_MAX - markers)
-        messages = [each._message() for each in operations]
+        request = op.transaction_of(operations)
         if markers:
-            messages.insert(0, marker_of(once, once_ttl, operations)._message())
+            request.operations.insert(0, marker_of(once, once_ttl, operations)._message())
         # A read-only user may send only reads.
-        is_read = request_id is None and all(each.HasField("get") for each in messages)
-        request = pb.TransactionRequest(operations=messages)
+        is_read = request_id is None and all(each.HasField("get") for each in request.operations)
         call = Call("transaction", request, self._seconds(timeout), is_write=not is_read)
         call.keeps_trying = any(each._corrects_rate() for each in operations)
         try:
@@ -274,7 +273,7 @@ class AsyncClient:
         the background.
         """
         checked_length("holds", holds, _HOLDS_MAX)
-        name = str(uuid.uuid4()) if id is None else checked_text("id", id)
+        name = new_uuid() if id is None else checked_text("id", id)
         terms = {"ttl": duration("ttl", ttl), "keep_on_expiry": keep_on_expiry}
         parts = [_hold_message(hold) for hold in holds]
         request = build(pb.ReserveRequest, reservation_id=name, holds=parts, **terms)

@@ -57,8 +57,8 @@ class Core:
         self.unsettled: dict[object, Action] = {}
         self.closed: Pending[None] = Pending()
         self._lanes = (self.reads, self.writes, self.follow_ups)
-        self._tasks = 0
-        self._cleanups = 0
+        self._tasks: set[object] = set()
+        self._cleanups: set[object] = set()
         self._queries: deque[Call] = deque()
         self._queries_in_flight = 0
         # A handler may be slow, or call the client.
@@ -77,17 +77,7 @@ class Core:
         self, task: Task[Result], *, is_cleanup: bool = False, can_wait: Callable[[], bool] = bool
     ) -> Pending[Result]:
         """Runs work that keeps a dropped client open. Python's exit waits briefly for a cleanup."""
-
-        async def counted() -> Result:
-            self._tasks += 1
-            self._cleanups += is_cleanup
-            try:
-                return await task
-            finally:
-                self._tasks -= 1
-                self._cleanups -= is_cleanup
-
-        return self.scheduler.spawn(counted(), can_wait)
+        return self.scheduler.spawn(task, can_wait, self._cleanups if is_cleanup else self._tasks)
 
     def warn(self, text: str) -> Pending[None]:
         logged: Pending[None] = Pending()
@@ -103,7 +93,7 @@ class Core:
 
     def close_when_unused(self) -> None:
         async def close() -> None:
-            while self._tasks and not self.transport.closing.is_done:
+            while (self._tasks or self._cleanups) and not self.transport.closing.is_done:
                 await until(self.transport.closing, seconds=0.25)
             await self._close()
 

@@ -24,7 +24,6 @@ _MESSAGE_BYTES_MAX = 120 * 1_024
 _WINDOW_NUMBERS = 8_192
 #: A search for calls that have timed out reads the whole queue, so a long queue gets fewer.
 _SWEEP_SECONDS_PER_CALL = 1e-5
-_LINGER_SECONDS_MAX = 0.1
 _RECOVERED = Failure("sessionExpired", "the group was recovered during the call")
 
 
@@ -58,7 +57,7 @@ class Lane:
         self._is_in_flight = False
         self._sweep_at = math.inf
         self._sweep_timer = -1
-        self._round_trip = 0.0
+        self._has_backlog = False
 
     def submit(self, call: Call) -> Call:
         """Any thread may submit. Raises AtomicError "busy" if the queue is full."""
@@ -120,11 +119,12 @@ class Lane:
         # The tasks of settlements and locks pass their results on first.
         await until(seconds=0)
         # Callers that have just got results may join. Otherwise each call takes two round trips.
-        if len(self._scheduler.waking) > 1:
-            await self._scheduler.until_callers_run(min(self._round_trip, _LINGER_SECONDS_MAX))
+        if len(self._scheduler.waking) > 1 and not self._has_backlog:
+            await self._scheduler.until_callers_run()
         if self.session_id and self._epoch != self._transport.origin.epoch:
             self._end_session(_RECOVERED)
         self._gather()
+        self._has_backlog = bool(self._queue)
         if not self._batches:
             return None
         link = self._transport.connection()
@@ -209,9 +209,9 @@ class Lane:
         calls = [call for batch in self._batches for call in batch.calls]
         for call in calls:
             call.attempt = attempt
-        self._is_in_flight, sent_at = True, time.monotonic()
+        self._is_in_flight = True
         await until(attempt)
-        self._is_in_flight, self._round_trip = False, time.monotonic() - sent_at
+        self._is_in_flight = False
         for call in calls:
             call.attempt = None
         if self._is_write and self._epoch != self._transport.origin.epoch:

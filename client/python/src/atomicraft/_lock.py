@@ -3,7 +3,6 @@
 import math
 import re
 import socket
-import uuid
 import weakref
 from datetime import timedelta
 from functools import cache
@@ -15,7 +14,7 @@ from ._errors import AtomicError, closed_error
 from ._generated import atomic_pb2 as pb
 from ._lease import INHERITED, BlockExit, block_of, wait_lost
 from ._lock_turn import Turn
-from ._process import Process, current_process
+from ._process import Process, current_process, new_uuid
 
 _OWNER = re.compile(r"(?!.*:/)\w[\w.:@/-]{0,127}", re.ASCII)
 
@@ -48,7 +47,7 @@ class AsyncLock:
             rule = 'use up to 128 ASCII letters, digits or _.:@/-, without ":/"'
             raise AtomicError("invalidArgument", f"owner: {rule}, and start with a letter or digit")
         self.name = checked_text("name", name)
-        self.token = f"{owner}:{uuid.uuid4()}"
+        self.token = f"{owner}:{new_uuid()}"
         self.fence = 0
         self._handle = handle
         self._ttl = ttl

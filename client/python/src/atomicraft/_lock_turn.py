@@ -20,6 +20,7 @@ from ._transport import BACKOFF_SECONDS_MAX, POOL_THREADS
 _WAITS_MAX = 512
 _WAIT_SECONDS_PER_CALL = 1.0
 _SHARED_WAIT_SECONDS = 0.05
+_YIELD_SECONDS = 0.001
 _STALE_GRANTS_MAX = 5
 _ABANDONED = "was released, because its block was left without a release"
 
@@ -82,6 +83,9 @@ class Turn:
 
     async def _wait_for_grant(self) -> int | None:
         core, stale_grants = self.core, 0
+        # A wait that is far from its turn must not delay the release for which the others wait.
+        if len(core.waiters.get(self._request.name, ())) > 1:
+            await until(seconds=max(min(_YIELD_SECONDS, self._waits_until - time.monotonic()), 0))
         # A try is cheaper than a wait, but futile behind this client's own waiters.
         may_be_free = self._request.name not in core.waiters
         while not self._is_ending:

@@ -1,6 +1,7 @@
 """The operations of `transaction` and `execute`. The client's methods explain their fields."""
 
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from typing import Any, ClassVar
@@ -32,7 +33,7 @@ class Operation[Result](ABC):
     #: Fields for which the server would take None as its default, or not name the argument.
     _required: ClassVar[tuple[str, ...]] = ()
 
-    def _message(self) -> pb.Operation:
+    def _fields(self) -> dict[str, Any]:
         request = key_fields(self.key)
         for name, value in vars(self).items():
             if value is None:
@@ -40,6 +41,10 @@ class Operation[Result](ABC):
                     raise AtomicError("invalidArgument", f"{name}: must not be None")
             elif name != "key":
                 request[name] = duration(name, value) if name in ("ttl", "period") else value
+        return request
+
+    def _message(self) -> pb.Operation:
+        request = self._fields()
         try:
             return pb.Operation(**{self._case: request})
         except TypeError, ValueError:
@@ -53,6 +58,15 @@ class Operation[Result](ABC):
 
     @abstractmethod
     def _result(self, reply: Any) -> Result: ...
+
+
+def transaction_of(operations: Sequence[Operation[Any]]) -> pb.TransactionRequest:
+    """A message for each operation would cost twice as much, but its error names the argument."""
+    try:
+        fields: Any = [{each._case: each._fields()} for each in operations]
+        return pb.TransactionRequest(operations=fields)
+    except TypeError, ValueError:
+        return pb.TransactionRequest(operations=[each._message() for each in operations])
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@ import logging  # noqa: F401
 import os
 import sys
 import time
+import uuid
 from collections.abc import Callable
 from contextvars import ContextVar
 from queue import SimpleQueue
@@ -30,6 +31,8 @@ new_queue: Callable[[], SimpleQueue[Any]] = _unpatched("queue", "SimpleQueue")
 _start_new_thread = _unpatched("_thread", "start_new_thread")
 _thread_id = _unpatched("_thread", "get_ident")
 _sleep = _unpatched("time", "sleep")
+#: `urandom` lets the core run, which would send a burst of calls in several messages.
+_random_bytes = getattr(os, "getrandom", os.urandom)
 
 _forks = 0
 _fork_gate = new_lock()
@@ -43,6 +46,10 @@ _busy_threads: dict[int, float] = {}
 def current_process() -> Process:
     """A process ID can be reused, and a server written in C may fork without Python's hooks."""
     return os.getpid(), _forks
+
+
+def new_uuid() -> str:
+    return str(uuid.UUID(bytes=_random_bytes(16), version=4))
 
 
 def uses_gevent() -> bool:

@@ -130,7 +130,7 @@ class AsyncReservation:
         It never raises AtomicError. It waits for at most the client's timeout, and continues in the
         background as `settle` does. What it cannot charge goes to the logger "atomicraft".
         """
-        if self.applied and not self._is_inherited():
+        if self.applied and self._bill.charged is None and not self._is_inherited():
             await self._wait(self._bill.release())
 
     async def __aenter__(self) -> Self:

@@ -26,6 +26,9 @@ type Task[Result] = Coroutine[Any, Any, Result]
 _WORKERS = 5
 #: Timers stop while the machine is suspended, so the scheduler reads the clock this often.
 CHECK_SECONDS = 1.0
+#: A caller gets this long from its result to its next call. Its event loop may be busy or stopped.
+_LINGER_SECONDS_PER_CALLER = 0.001
+_LINGER_SECONDS_MAX = 0.1
 
 
 class Pending[Result]:
@@ -95,11 +98,15 @@ class Scheduler:
             self._for_workers.put(None)
 
     def spawn[Result](
-        self, task: Task[Result], can_wait: Callable[[], bool] = bool
+        self,
+        task: Task[Result],
+        can_wait: Callable[[], bool] = bool,
+        among: set[object] | None = None,
     ) -> Pending[Result]:
-        result: Pending[Result] = Pending()
-        self.post(partial(self._step, task, result), can_wait)
-        return result
+        """While the task runs, it is a member of `among`."""
+        run = _Run(self, task, set() if among is None else among)
+        self.post(run.step, can_wait)
+        return run
 
     def has_woken(self, caller: object) -> None:
         self.waking.discard(caller)
@@ -107,10 +114,10 @@ class Scheduler:
             self._all_awake = None
             self.post(partial(event.finish, None))
 
-    async def until_callers_run(self, seconds: float) -> None:
+    async def until_callers_run(self) -> None:
         event = self._all_awake = self._all_awake or Pending()
-        if self.waking:
-            await until(event, seconds=seconds)
+        if count := len(self.waking):
+            await until(event, seconds=min(count * _LINGER_SECONDS_PER_CALLER, _LINGER_SECONDS_MAX))
         if not event.is_done:
             self.waking.clear()
 
@@ -198,30 +205,41 @@ class Scheduler:
                 call_in_loop(_run_all, actions)
         return jobs[0] if jobs else None
 
-    def _step[Result](self, task: Task[Result], result: Pending[Result]) -> None:
+
+class _Run[Result](Pending[Result]):
+    """A task and its result. It is in no cycle, so that the garbage collector has no work."""
+
+    __slots__ = ("_among", "_events", "_scheduler", "_task", "_timer")
+
+    def __init__(self, scheduler: Scheduler, task: Task[Result], among: set[object]) -> None:
+        super().__init__()
+        self._scheduler = scheduler
+        self._task = task
+        self._among = among
+
+    def step(self) -> None:
+        self._among.add(self)
         try:
-            events, seconds = task.send(None)
-        except StopIteration as end:
-            return result.finish(end.value)
-        except Exception as error:
-            return result.finish(error)
-
+            events, seconds = self._task.send(None)
+        except Exception as end:
+            self._among.remove(self)
+            return self.finish(end.value if isinstance(end, StopIteration) else end)
         if seconds == 0:
-            return self._inbox.append(partial(self._step, task, result))
-
-        def resume() -> None:
-            # A timer that is due may already be in the inbox.
-            if not ended:
-                ended.append(True)
-                for event in events:
-                    event.waiters.pop(resume, None)
-                self.cancel(timer)
-                self._inbox.append(partial(self._step, task, result))
-
-        ended: list[bool] = []
-        timer = -1 if seconds == math.inf else self.call_later(seconds, resume)
+            return self._scheduler._inbox.append(self.step)
+        self._events: tuple[Pending[Any], ...] | None = events
+        resume = self._resume
+        self._timer = -1 if seconds == math.inf else self._scheduler.call_later(seconds, resume)
         for event in events:
             event.waiters[resume] = None
+
+    def _resume(self) -> None:
+        # A timer that is due may already be in the inbox.
+        if self._events is not None:
+            for event in self._events:
+                event.waiters.pop(self._resume, None)
+            self._events = None
+            self._scheduler.cancel(self._timer)
+            self._scheduler._inbox.append(self.step)
 
 
 class Pool:
