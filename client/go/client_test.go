@@ -1,11 +1,13 @@
 package atomicraft_test
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"net"
+	"net/http"
 	"path"
 	"runtime"
 	"strings"
@@ -70,6 +72,9 @@ func proxy(t *testing.T, intercept func() error) string {
 	})
 }
 
+// errOverloaded makes a relay reject a call as an overloaded member does.
+var errOverloaded = status.Error(codes.ResourceExhausted, "overloaded")
+
 // relay lets handle forward each call to the server, which then runs even if its caller has left.
 func relay(t *testing.T, handle func(method string, calls *atomicv1.SessionCallsRequest, forward func() error) error) string {
 	backend := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials())))
@@ -87,6 +92,12 @@ func relay(t *testing.T, handle func(method string, calls *atomicv1.SessionCalls
 				ctx := context.WithoutCancel(stream.Context())
 				return backend.Invoke(ctx, method, &request, &response, grpc.Header(&header), grpc.Trailer(&trailer))
 			})
+		}
+		if errors.Is(err, errOverloaded) {
+			outcome := &atomicv1.OutcomeDetail{
+				Outcome: atomicv1.OutcomeDetail_OUTCOME_NOT_PROPOSED, Status: uint32(codes.ResourceExhausted), Reason: "EBUSY",
+			}
+			trailer = metadata.Pairs("atomic-outcome-bin", string(must(proto.Marshal(outcome))))
 		}
 		if err != nil {
 			stream.SetTrailer(trailer)
@@ -212,6 +223,20 @@ func TestLeavesDeadFrozenAndOldMembers(t *testing.T) {
 	must(connect(t, fmt.Sprintf("127.0.0.1:1,%s,%s,%s", frozen.Addr(), old, address)).Get(t.Context(), "key"))
 	_, err := connect(t, old).Get(t.Context(), "key")
 	expectError(t, err, atomicraft.ErrUpgradePending, false)
+}
+
+func TestIgnoresTheWebProxy(t *testing.T) {
+	// This reaches the server too, but is not exempt from the proxy as a loopback address is.
+	local := strings.Replace(address, "127.0.0.1", "0.0.0.0", 1)
+	expect(t, must(connect(t, local).Add(t.Context(), t.Name(), 1)).Applied, true)
+
+	stock := must(grpc.NewClient(local, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUserAgent("stock")))
+	defer stock.Close()
+	stock.Connect()
+	first := must(webProxy.Accept())
+	defer first.Close()
+	request := must(http.ReadRequest(bufio.NewReader(first)))
+	expect(t, strings.HasPrefix(request.UserAgent(), "stock"), true)
 }
 
 func TestInvalidURLsAreNotQuoted(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -15,6 +16,9 @@ import (
 
 // address is that of the real server which the tests and examples share.
 var address string
+
+// webProxy is the environment's proxy. Go reads that setting once, and never uses it for 127.0.0.1.
+var webProxy = must(net.Listen("tcp", "127.0.0.1:0"))
 
 // logged has the output of the default logger of log/slog.
 var logged logLines
@@ -68,6 +72,8 @@ func TestMain(m *testing.M) {
 	}
 	go func() { _, _ = io.Copy(io.Discard, output) }()
 	_ = os.Setenv("ATOMIC_URL", "atomicraft://"+address)
+	_ = os.Setenv("HTTPS_PROXY", "http://"+webProxy.Addr().String())
+	_, _ = os.Unsetenv("NO_PROXY"), os.Unsetenv("no_proxy")
 	log.SetOutput(&logged)
 	m.Run()
 	_ = server.Process.Signal(os.Interrupt)

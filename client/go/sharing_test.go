@@ -208,3 +208,51 @@ func TestLongOutageFailsNewCallsAtOnceButLosesNoRelease(t *testing.T) {
 	group.Wait()
 	until(t, "it is charged", func() bool { return must(client.Get(t.Context(), t.Name())) == 700 })
 }
+
+func TestFollowUpsGetThroughAnOverload(t *testing.T) {
+	for name, overload := range map[string]func(over <-chan struct{}) error{
+		"rejected": func(<-chan struct{}) error { return errOverloaded },
+		"delayed":  func(over <-chan struct{}) error { <-over; return errOverloaded },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var isOverloaded atomic.Bool
+			var messages atomic.Int64
+			over := make(chan struct{})
+			client := connect(t, relay(t, func(method string, _ *atomicv1.SessionCallsRequest, forward func() error) error {
+				if method == "SessionCalls" && isOverloaded.Load() {
+					messages.Add(1)
+					return overload(over)
+				}
+				return forward()
+			}))
+			settled, released := reserve(t, client, time.Hour), reserve(t, client, time.Hour)
+			lock, broken := must(client.Lock(t.Context(), t.Name()+"/lock")), must(client.Lock(t.Context(), t.Name()+"/broken"))
+			isOverloaded.Store(true)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+			// These fill the session's window, and all the messages that a lane may have in flight.
+			const transactions = 150
+			adds := slices.Repeat([]atomicraft.Op{atomicraft.OpAdd(t.Name()+"/load", 1)}, 128)
+			var load sync.WaitGroup
+			for range transactions {
+				load.Go(func() { expect(t, must(client.Transaction(ctx, adds)).Applied, true) })
+			}
+			until(t, "the writes pile up", func() bool { return messages.Load() >= 8 })
+
+			expect(t, must(client.Extend(ctx, settled.ID, time.Hour)), true)
+			expect(t, must(settled.Settle(ctx, 700)), true)
+			expect(t, released.Release(ctx), nil)
+			expect(t, lock.Release(ctx), nil)
+			expect(t, must(client.Unlock(ctx, broken.Token)), true)
+			observer := connect(t, address)
+			expect(t, must(observer.Get(ctx, t.Name())), 700)
+			expect(t, must(observer.Describe(ctx, lock.Name)).HolderCount, 0)
+			expect(t, must(observer.Get(ctx, t.Name()+"/load")), 0)
+
+			isOverloaded.Store(false)
+			close(over)
+			load.Wait()
+			expect(t, must(observer.Get(ctx, t.Name()+"/load")), transactions*128)
+		})
+	}
+}
