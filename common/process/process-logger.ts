@@ -38,7 +38,7 @@ const UNPRINTABLE = /[\p{Control}\p{Bidi_Control}\p{Surrogate}\u2028\u2029]/gu;
 /** Callers choose these values, so the format `human` does not take them for peer IDs. */
 const EXACT_FIELDS = new Set(['key', 'prefix', 'subjects']);
 
-/** Creates the logger of a server or an operator. See docs/reference/operations.md#log-lines. */
+/** Creates the logger of a server or an operator. See docs/guides/monitoring.md#log-lines. */
 export function createProcessLogger(options: LoggerOptions): Logger {
   const { output, auditMessage, subjectFields = [], now = Date.now } = options;
   const stream = new Writable({

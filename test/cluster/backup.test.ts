@@ -1,5 +1,4 @@
-// The short form of the drill in docs/reference/backup-and-recovery.md. The full form is
-// long/backup-drill.test.ts.
+// The short form of the backup drill in long/backup-drill.test.ts.
 import { describe, expect } from '@jest/globals';
 import {
   createNamespace,

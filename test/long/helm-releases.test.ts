@@ -1,4 +1,4 @@
-// Tests the Helm procedures of docs/guides/upgrades.md and docs/reference/operations.md on a real
+// Tests the Helm procedures of docs/guides/upgrades.md and docs/guides/gitops.md on a real
 // API server. No pods run here.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// Backups and racing writers on the stores that docs/reference/backup-and-recovery.md lists.
+// Backups and racing writers on the stores that docs/guides/backup.md#s3-stores lists.
 import { afterAll, describe, expect } from '@jest/globals';
 import { env } from 'node:process';
 import { reasonOf } from '../../server/backup/backup-error.ts';

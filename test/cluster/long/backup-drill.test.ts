@@ -1,4 +1,4 @@
-// The drill of docs/reference/backup-and-recovery.md, with fewer counters than its measurement.
+// Backs up a cluster under load, and restores the backup.
 import { describe, expect } from '@jest/globals';
 import assert from 'node:assert/strict';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -19,7 +19,7 @@ export function isExpectedStop(
   if (!isLogWrite) return false;
   const hadBacklog = server.tracker.durable.durableIndex() < server.lastIndexAtFill;
   if (segmentBytesMax <= SMALL_SEGMENT_BYTES) return hadBacklog || hasNewConfiguration(server);
-  // The log preallocates only one spare segment; see "Disks" in docs/reference/operations.md.
+  // The log preallocates only one spare segment; see docs/guides/capacity.md#disk-space.
   return hadBacklog && server.backlogBytesAtFill > segmentBytesMax;
 }
 

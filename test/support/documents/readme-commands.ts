@@ -10,7 +10,7 @@ export const PAGES: readonly string[] = globSync(
   { cwd: PROJECT, exclude: ['**/node_modules', '**/dist', '**/.venv', '**/generated'] },
 ).sort();
 
-function blocksOf(page: string): string[] {
+export function blocksOf(page: string): string[] {
   const markdown = readFileSync(resolve(PROJECT, page), 'utf8');
   return [...markdown.matchAll(/^( *)```\w+\n([^]*?)^\1```$/gm)].map(([, indent = '', body = '']) =>
     body.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
