@@ -158,6 +158,16 @@ function jobsSection(): string[] {
       ['Component', 'Work', 'Where a failure is reported'],
       names.JOB_KINDS.map((kind) => [code(kind), ...JOBS[kind]]),
     ),
+    'Jobs and the pod of `helm test` inherit these settings from `spec.pod` and `spec.podTemplate`:',
+    [
+      '- labels and annotations, except `prometheus.io/*`;',
+      '- node selector, node affinity, tolerations, scheduler, and the priority and runtime classes;',
+      '- the ServiceAccount, pull secrets, security contexts and DNS options;',
+      "- the server's limits and its variables, such as `HTTPS_PROXY`, except `AWS_*`.",
+    ].join('\n'),
+    'Jobs get no sidecars, volumes or pod affinity, and no Service selects them. Except for `reader`, ' +
+      "they request 256Mi and 200m CPU, or the server's CPU limit if that is less. They get the members' " +
+      'memory limit, but at least 512Mi. `spec.pod.jobResources` sets other resources.',
     'A Job has one deadline for each phase. Starting includes pulling the image and mounting the volumes.',
     compactTable(
       ['Component', 'Waiting for a node', 'Starting', 'Running', 'Replaced after', 'Pods'],
