@@ -124,9 +124,13 @@ spec:
           type: string
           jsonPath: .status.lineage.shortID
           priority: 1
+        - name: TLS
+          type: string
+          jsonPath: .status.tlsMode
+          priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 32
+          title: Schema revision 33
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -3677,10 +3681,10 @@ spec:
                       - name
                 allowAnonymous:
                   default: false
-                  description: Let callers without credentials, such as braft's clients, read and write the keyspace default. Changing it restarts no pod.
+                  description: Let callers without credentials, such as braft's clients, read and write the keyspace default. Over TLS they need a client certificate, so set tls.mode to Prefer or Disable for those that have none. Changing it restarts no pod.
                   type: boolean
                 tls:
-                  description: TLS between members and for clients; disabled if absent, and {} is enough. A running group migrates without an outage.
+                  description: TLS between members and for clients. If absent, a new cluster gets TLS as with {}, and an existing one keeps its mode; see status.tlsMode. A running group migrates without an outage.
                   x-kubernetes-validations:
                     - rule: "!has(self.secretName) || !(has(self.additionalNames) || has(self.certificateLifetime) || has(self.caLifetime))"
                       message: "additionalNames and the lifetimes apply only to issued certificates: remove them or secretName"
@@ -3723,11 +3727,12 @@ spec:
                       maxLength: 253
                     mode:
                       default: Require
-                      description: "Require: every connection must use TLS. Prefer: plaintext is accepted too, for use while clients migrate."
+                      description: "Require: every connection must use TLS. Prefer: plaintext is accepted too, for use while clients migrate. Disable: no TLS, so passwords cross the network in clear text. It is refused while a member requires TLS, so roll out Prefer first."
                       type: string
                       enum:
                         - Require
                         - Prefer
+                        - Disable
                     adminNames:
                       description: Certificate names of administrators, who may use `atomic admin`; * matches a part of a name.
                       maxItems: 16
@@ -4400,8 +4405,6 @@ spec:
                   type: boolean
               description: Desired state of the cluster.
               x-kubernetes-validations:
-                - rule: has(self.tls) || !has(oldSelf.tls) || oldSelf.tls.mode == 'Prefer'
-                  message: "members that require TLS cannot communicate with plaintext members: set tls.mode: Prefer, wait for the condition Ready, then remove tls"
                 - rule: "!has(self.image.digest) || !has(oldSelf.image.digest) || self.image.digest != oldSelf.image.digest || !has(self.version) || !has(oldSelf.version) || self.version == oldSelf.version"
                   message: "image.digest selects the image, so a new version alone would run the same image: change or remove image.digest too"
                 - rule: (has(self.bootstrap) && has(self.bootstrap.restoreFrom)) == (has(oldSelf.bootstrap) && has(oldSelf.bootstrap.restoreFrom)) && (!(has(self.bootstrap) && has(self.bootstrap.restoreFrom)) || self.bootstrap.restoreFrom == oldSelf.bootstrap.restoreFrom)
@@ -4556,6 +4559,13 @@ spec:
                   description: The memory request and limit that the operator has chosen, while the members have it.
                   type: string
                   maxLength: 64
+                tlsMode:
+                  description: The TLS mode that the members have, or will start with. During a change, it is the less strict of the two modes.
+                  type: string
+                  enum:
+                    - Require
+                    - Prefer
+                    - Disable
                 selector:
                   description: Label selector of the pods.
                   type: string
@@ -5180,7 +5190,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 32
+          title: Schema revision 33
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5785,7 +5795,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 32
+          title: Schema revision 33
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -1,5 +1,5 @@
-# Three servers with the default storage class. Only the user `default` may connect; its credentials
-# are in the Secret counters-user-default.
+# Three servers with the default storage class. They require TLS, and only the user `default` may
+# connect. Its URL is the key `url` of the Secret counters-user-default.
 apiVersion: atomicraft.dev/v1alpha1
 kind: AtomicCluster
 metadata:

@@ -22,8 +22,9 @@
 #   - name: shop
 #     limits: { memory: 64Mi, connections: 200 }
 #
-# TLS with certificates that the operator issues; see docs/guides/kubernetes-security.md. The optional Secret has
-# tls.crt and tls.key of a certificate that only clients see.
+# A new cluster has TLS, with certificates that the operator issues; `tls: { mode: Disable }` turns it off.
+# See docs/guides/kubernetes-security.md. The optional Secret has tls.crt and tls.key of a
+# certificate that only clients see.
 #
 # tls:
 #   publicSecretName: counters-public

@@ -68,6 +68,8 @@ export const ANNOTATIONS = {
   image: 'atomicraft.dev/image',
   /** On a pod template and claims: the memory request and limit that the operator chose for a new cluster. */
   defaultMemory: 'atomicraft.dev/default-memory',
+  /** On claims: the value of `status.tlsMode`. */
+  tlsMode: 'atomicraft.dev/tls-mode',
   /** On objects that the operator applies: hash of the fields that it applied. */
   applied: 'atomicraft.dev/applied',
   /** The keys of the labels and annotations that the spec added to an object. */

@@ -226,5 +226,5 @@ function successionText({ signer, successor, successionMs }: Authorities): strin
   return successionMs === undefined
     ? `${cause}a new CA is being added, which is not yet in every member's pod and every user's Secret`
     : `${cause}a new CA signs certificates from ${new Date(successionMs).toISOString()}; ` +
-        'applications must reload ca.crt before then';
+        "before then, applications must restart with their Secret's new url, or reload its ca.crt";
 }

@@ -43,12 +43,16 @@ export class Certificates {
     this.#certificate.invalidate();
   }
 
-  /** `usersBundle` has the CAs that every user's Secret has, in PEM. */
-  async reconcile(usersBundle: string, run: Writing): Promise<CertificateResult> {
+  /** `tls` is undefined for plaintext. `usersBundle` has the CAs that every user's Secret has, in PEM. */
+  async reconcile(
+    tls: TlsSpec | undefined,
+    usersBundle: string,
+    run: Writing,
+  ): Promise<CertificateResult> {
     const { api, clock, objects, owner, attempts, replicas } = run;
     const certificate = this.#certificate;
     const { name, deletionTimestamp } = objects.cluster.metadata;
-    const { tls, paused } = atomicClusterSpecSchema.parse(objects.cluster.spec ?? {});
+    const { paused } = atomicClusterSpecSchema.parse(objects.cluster.spec ?? {});
     const isIssued =
       tls !== undefined && tls.secretName === undefined && deletionTimestamp === undefined;
     const issuing = `Secret ${issuedAuthoritySecretName(name)}`;

@@ -27,6 +27,7 @@ import { exposesResp } from './template/resp-port.ts';
 import { desiredSize } from './pods/claim-state.ts';
 import { withPostponedHibernation } from './pods/deleted-claims.ts';
 import { imageDisagreement, withRecordedChoices } from './template/recorded-choices.ts';
+import type { TlsChoice } from './template/tls-choice.ts';
 import { withVolumeAccess } from './pods/volume-access.ts';
 
 /** Thrown when an object changed after it was observed. No action was taken; reconcile again. */
@@ -49,6 +50,7 @@ export async function observe(
     fence,
     expansionRejection,
     monitored,
+    tlsChoice,
     certificate,
     recovery,
     operatorImage,
@@ -58,6 +60,7 @@ export async function observe(
     readonly replicas: Replicas;
     readonly fence: number | undefined;
     readonly monitored: Observed['monitored'];
+    readonly tlsChoice: TlsChoice;
     readonly certificate?: Observed['certificate'];
     /** The current or most recent recovery, as it was before this reconciliation. */
     readonly recovery?: Observed['recovery'];
@@ -71,8 +74,8 @@ export async function observe(
 ): Promise<Observation> {
   const { cluster } = objects;
   const { name, namespace = '', annotations, deletionTimestamp, generation } = cluster.metadata;
-  const spec = atomicClusterSpecSchema.parse(cluster.spec ?? {});
-  const status = withRecordedChoices(objects);
+  const spec = { ...atomicClusterSpecSchema.parse(cluster.spec ?? {}), tls: tlsChoice.settings };
+  const status = { ...withRecordedChoices(objects), tlsMode: tlsChoice.record };
   const tls = desiredTls(objects, spec, certificate);
   const source = {
     namespace,
@@ -84,11 +87,12 @@ export async function observe(
   };
   const servers = await queryServers(objects, replicas);
   const pods = podViews(objects, servers, spec, now);
-  const imageRejection =
+  const rejection =
+    tlsChoice.rejection ??
     imageDisagreement(objects, spec) ??
     releaseRejection({ name, pods }, source.image, operatorImage);
   const desired = await checkedTemplate(source, objects, {
-    imageRejection,
+    rejection,
     recordedImage: recordedReference(status),
     readUsage: () => usedBytes(servers, replicas),
   });

@@ -19,6 +19,7 @@ export type Observed = {
   readonly generation: number;
   readonly deleting: boolean;
   /** `hibernate` is false while the hibernation is postponed (see deleted-claims.ts). */
+  /** Its `tls` has the effective settings, and is undefined for plaintext (see tls-choice.ts). */
   readonly spec: AtomicClusterSpec;
   readonly status: AtomicClusterStatus;
   /** ID of the cluster whose volumes an administrator chose to adopt after ForeignDisks. */

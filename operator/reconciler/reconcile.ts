@@ -5,7 +5,12 @@ import { maintain } from '../cluster/objects/maintain.ts';
 import { belongsToFormerCluster, TerminatingObject } from '../cluster/objects/ownership.ts';
 import type { Writing } from '../cluster/objects/write-attempts.ts';
 import type { Plan } from '../cluster/plan/action.ts';
-import { reportInvalidSpec, reportUnknown, updateStatus } from '../cluster/status/update-status.ts';
+import {
+  recordFirstTlsMode,
+  reportInvalidSpec,
+  reportUnknown,
+  updateStatus,
+} from '../cluster/status/update-status.ts';
 import { ApiError } from '../controller/api-error.ts';
 import type { ReconcileContext, ReconcileResult } from '../controller/controller.ts';
 import { controllerOf, keyText } from '../controller/kubernetes-object.ts';
@@ -18,6 +23,7 @@ import { observe, StaleObservation, type Observation } from '../observation/obse
 import type { Observed } from '../observation/observed.ts';
 import type { OperatorDependencies } from '../observation/reconciliation.ts';
 import { startsEmpty } from '../observation/template/default-memory.ts';
+import { chooseTls, type TlsChoice } from '../observation/template/tls-choice.ts';
 import type { GuardCheck } from '../recovery/guard-check.ts';
 import { currentOf, ownerOf, viewOf } from '../recovery/recovery-object.ts';
 import { STATEFUL_SETS } from '../resources/resource-types.ts';
@@ -43,7 +49,7 @@ export type ReconcilerOptions = Omit<OperatorDependencies, 'stores'> & {
   readonly guard: Pick<GuardCheck, 'unguarded'>;
 };
 
-type Run = ReconcilerOptions & Writing;
+type Run = ReconcilerOptions & Writing & { readonly tlsChoice: TlsChoice };
 
 /** Reconciles AtomicClusters with their specs. `#steps` lists the whole reconciliation. */
 export class ClusterReconciler {
@@ -78,8 +84,16 @@ export class ClusterReconciler {
         await reportUnknown(new TerminatingObject(STATEFUL_SETS, objects.statefulSet), scope);
         return { requeueAfterMs: FORMER_CLUSTER_REQUEUE_MS };
       }
-      const attempts = memory.writes.begin(clock.now());
-      const run = { ...scope, objects, owner, attempts, replicas: memory.replicas };
+      const tlsChoice = await chooseTls(objects, scope.api);
+      scope.cluster = await recordFirstTlsMode(tlsChoice.record, objects, scope.api);
+      const run = {
+        ...scope,
+        objects: { ...objects, cluster: scope.cluster },
+        owner,
+        tlsChoice,
+        attempts: memory.writes.begin(clock.now()),
+        replicas: memory.replicas,
+      };
       return await this.#steps(memory, run);
     } catch (error) {
       if (error instanceof StaleObservation || (error instanceof ApiError && error.isConflict)) {
@@ -99,7 +113,11 @@ export class ClusterReconciler {
 
     // Load the credentials with which the operator calls the members.
     await memory.secret.read(run);
-    const certificate = await memory.certificates.reconcile(memory.users.publishedAuthority, run);
+    const certificate = await memory.certificates.reconcile(
+      run.tlsChoice.settings,
+      memory.users.publishedAuthority,
+      run,
+    );
 
     // Observe. The sequences come before any step that can wait, because they stop without ranges.
     const diagnosed = await observeCluster(certificate, memory, run);
@@ -147,10 +165,11 @@ export class ClusterReconciler {
 async function observeCluster(
   certificate: CertificateResult,
   { executor, monitor, diagnosis, backOff }: ClusterMemory,
-  { api, stores, clock, cluster, objects, replicas, image }: Run,
+  { api, stores, clock, cluster, objects, replicas, image, tlsChoice }: Run,
 ): Promise<Observation> {
   const observation = await observe(objects, {
     replicas,
+    tlsChoice,
     certificate: certificate.view,
     fence: executor.fence,
     expansionRejection: (size) => executor.expansionRejection(size, clock.now()),

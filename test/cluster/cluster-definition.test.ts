@@ -329,6 +329,7 @@ describe('a duration', () => {
 describe('tls', () => {
   it.each([
     {},
+    { mode: 'Disable' },
     { secretName: 'members' },
     { additionalNames: ['counters.example.com', '*.example.com', '192.0.2.1'] },
     { certificateLifetime: '5m', caLifetime: '10m' },

@@ -169,17 +169,19 @@ describe('Helm', () => {
         runNotes('counters', NAMESPACE),
         cluster.ready(3).then(() => redis.start()),
       ]);
-      expect(output).toMatch(/\n1\n[^]*Phase:\s+Succeeded[^]*grpc-uri/);
+      expect(output).toMatch(/\n1\n[^]*Phase:\s+Succeeded[^]*\nurl:/);
+      expect(await cluster.status()).toMatchObject({ tlsMode: 'Require' });
     },
     5 * MINUTES,
   );
 
-  it('installs a cluster that rejects a pod without credentials on both ports', async () => {
+  it('installs a cluster that needs only the url, and rejects a pod without credentials', async () => {
+    const url = await cluster.credential('default', 'url');
+    expect(await redis.atomic('get', '7', `--url=${url}`)).toBe('0');
+    const anonymous = `--url=${url.replace(/\/\/.*@/, '//')}`;
+    await expect(redis.atomic('get', '7', anonymous)).rejects.toThrow('authentication required');
     const host = `counters.${NAMESPACE}.svc`;
-    expect((await redis.errorsWith(`redis://${host}:6379`)).join()).toContain('NOAUTH');
-    await expect(redis.atomic('get', '7', `--conf=${host}:8100`)).rejects.toThrow(
-      'authentication required',
-    );
+    expect((await redis.errorsWith(`rediss://${host}:6379`)).join()).toContain('NOAUTH');
   });
 
   it(
@@ -204,7 +206,7 @@ describe('Helm', () => {
       const members = '--selector=atomicraft.dev/cluster=counters';
       const pods = (): Promise<string> =>
         cluster.kubectl('get', 'pods', members, '-o=jsonpath={.items[*].metadata.uid}');
-      const [before, oldUri] = await Promise.all([pods(), redis.uri()]);
+      const [before, oldUrl] = await Promise.all([pods(), cluster.credential('default', 'url')]);
       const values = [...operatorValues, '--set=workers=4'];
       await redis.whileCounting(async () => {
         const upgrade = helm('upgrade', RELEASE, OPERATOR_CHART, '-n', SYSTEM, ...values, '--wait');
@@ -216,8 +218,9 @@ describe('Helm', () => {
       const after = (await pods()).split(' ');
       expect(after.every((uid) => before.includes(uid))).toBe(true);
       // Last, because a wrong password delays the logins from the same pod.
-      const asOldUser = `--url=${oldUri.replace('redis:', 'atomicraft:').replace(/6379$/, '8100')}`;
-      await expect(redis.atomic('get', '7', asOldUser)).rejects.toThrow('password is wrong');
+      await expect(redis.atomic('get', '7', `--url=${oldUrl}`)).rejects.toThrow(
+        'password is wrong',
+      );
     },
     10 * MINUTES,
   );

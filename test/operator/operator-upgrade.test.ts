@@ -77,9 +77,17 @@ const range: Scenario = async (run, begin) => {
   await grant(2_000n);
 };
 
+/** Until it has an ID, a cluster is new, and gets the defaults of the upgraded operator. */
+function beginAtClusterId({ kubernetes }: RestoreRun, begin: () => void): void {
+  kubernetes.beforeRequest = () => {
+    if (kubernetes.cluster(0)?.status?.clusterID === undefined) begin();
+    return undefined;
+  };
+}
+
 const restoreOfBackup: Scenario = async (run, begin) => {
-  begin();
   run.create({ location: { s3: { url: 's3://backups' } } }, FEATURES);
+  beginAtClusterId(run, begin);
   await run.untilReady();
   expect([...run.jobs.staged]).toEqual([['data-c0-0', 's3://backups/newest']]);
   expect(run.kubernetes.cluster(0)?.status?.restore).toMatchObject({ counters: 7 });
@@ -88,8 +96,8 @@ const restoreOfBackup: Scenario = async (run, begin) => {
 const restoreOfVolumes: Scenario = async (run, begin) => {
   const newest = copiedDisk(1, { lastLog: { term: 3, index: 9 } });
   run.copyVolumes('c0', [copiedDisk(0), newest, copiedDisk(2)]);
-  begin();
   run.create({ volumes: {} });
+  beginAtClusterId(run, begin);
   await run.untilReady();
   expect([...run.jobs.staged]).toEqual([['data-c0-1', newest.peerId]]);
 };

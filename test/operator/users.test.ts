@@ -40,6 +40,7 @@ describe('a cluster with an empty spec', () => {
     const password = rig.password('default');
     expect(password).toMatch(/^[0-9a-f]{48}$/);
     expect(kubernetes.secret('c0-user-default')).toEqual({
+      url: `atomicraft://default:${password}@c0.demo.svc:8100`,
       username: 'default',
       password,
       'password-key': 'password',
@@ -234,7 +235,14 @@ describe("a user's Secret", () => {
     await rig.apply({});
     await rig.apply({ resp: { enabled: false } });
     const keys = Object.keys(kubernetes.secret('c0-user-default') ?? {});
-    expect(keys.sort()).toEqual(['grpc-uri', 'host', 'password', 'password-key', 'username']);
+    expect(keys.sort()).toEqual([
+      'grpc-uri',
+      'host',
+      'password',
+      'password-key',
+      'url',
+      'username',
+    ]);
   });
 
   it('has TLS addresses and the CA, which it keeps while the certificate is missing', async () => {

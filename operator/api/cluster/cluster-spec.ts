@@ -404,7 +404,8 @@ export const atomicClusterSpecSchema = z
     allowAnonymous: flag(
       false,
       "Let callers without credentials, such as braft's clients, read and write the keyspace " +
-        'default. Changing it restarts no pod.',
+        'default. Over TLS they need a client certificate, so set tls.mode to Prefer or Disable ' +
+        'for those that have none. Changing it restarts no pod.',
     ),
     tls: tlsSchema,
     resp: respSchema.prefault({}),
@@ -456,11 +457,6 @@ export const atomicClusterSpecSchema = z
   .meta({
     description: 'Desired state of the cluster.',
     'x-kubernetes-validations': [
-      rule(
-        "has(self.tls) || !has(oldSelf.tls) || oldSelf.tls.mode == 'Prefer'",
-        'members that require TLS cannot communicate with plaintext members: set tls.mode: ' +
-          'Prefer, wait for the condition Ready, then remove tls',
-      ),
       rule(
         '!has(self.image.digest) || !has(oldSelf.image.digest) || self.image.digest != oldSelf.image.digest || !has(self.version) || !has(oldSelf.version) || self.version == oldSelf.version',
         'image.digest selects the image, so a new version alone would run the same image: ' +

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { backupSummarySchema, restoreStatusSchema } from './backup-spec.ts';
 import { sequencesStatusSchema } from './sequences.ts';
+import { TLS_MODES } from './tls.ts';
 import { usersStatusSchema } from './users.ts';
 import {
   conditionsSchema,
@@ -174,6 +175,14 @@ export const atomicClusterStatusSchema = z
       64,
       'The memory request and limit that the operator has chosen, while the members have it.',
     ),
+    tlsMode: z
+      .enum(TLS_MODES)
+      .optional()
+      .meta({
+        description:
+          'The TLS mode that the members have, or will start with. During a change, it is the ' +
+          'less strict of the two modes.',
+      }),
     selector: optionalText(1024, 'Label selector of the pods.'),
     endpoint: optionalText(320, 'Address that clients connect to.'),
     respEndpoint: optionalText(

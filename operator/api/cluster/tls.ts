@@ -8,6 +8,15 @@ export const CERTIFICATE_LIFETIME = '2160h';
 export const AUTHORITY_LIFETIME = '87600h';
 const LIFETIME_MAX = '175200h';
 
+/** The values of `tls.mode`, from the strictest. `Off` would be a boolean in YAML. */
+export const TLS_MODES = ['Require', 'Prefer', 'Disable'] as const;
+export type TlsMode = (typeof TLS_MODES)[number];
+
+/** Returns the strictest of these modes; undefined if none is defined. */
+export function strictestMode(modes: readonly (TlsMode | undefined)[]): TlsMode | undefined {
+  return TLS_MODES.find((mode) => modes.includes(mode));
+}
+
 const LABEL = '[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?';
 const HOST_NAME = new RegExp(String.raw`^(\*\.)?${LABEL}(\.${LABEL})*$`);
 
@@ -64,12 +73,13 @@ export const tlsSchema = z
         '(SNI). It grants no role. Changing this field causes a rolling restart.',
     ),
     mode: z
-      .enum(['Require', 'Prefer'])
+      .enum(TLS_MODES)
       .default('Require')
       .meta({
         description:
           'Require: every connection must use TLS. Prefer: plaintext is accepted too, for use ' +
-          'while clients migrate.',
+          'while clients migrate. Disable: no TLS, so passwords cross the network in clear text. ' +
+          'It is refused while a member requires TLS, so roll out Prefer first.',
       }),
     adminNames: certificateNames('administrators, who may use `atomic admin`'),
     clientNames: certificateNames(
@@ -79,8 +89,8 @@ export const tlsSchema = z
   .optional()
   .meta({
     description:
-      'TLS between members and for clients; disabled if absent, and {} is enough. A running group ' +
-      'migrates without an outage.',
+      'TLS between members and for clients. If absent, a new cluster gets TLS as with {}, and an ' +
+      'existing one keeps its mode; see status.tlsMode. A running group migrates without an outage.',
     'x-kubernetes-validations': [
       rule(
         '!has(self.secretName) || !(has(self.additionalNames) || has(self.certificateLifetime) || has(self.caLifetime))',

@@ -201,6 +201,7 @@ function clusterColumns(): readonly Column[] {
     column('Configuration', 'integer', '.status.configurationIndex', WIDE),
     column('Updated', 'integer', '.status.updatedReplicas', WIDE),
     column('Lineage', 'string', '.status.lineage.shortID', WIDE),
+    column('TLS', 'string', '.status.tlsMode', WIDE),
   ];
 }
 

@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 32,
-  hash: 'ca85e360bd08c06e012c5e7fde0e87d22703e313f4a53e2691674d992a87bf8f',
+  revision: 33,
+  hash: '1e694f67eb6672ec2ec46b8cc61fcb2a69ed13420d5f692535fb3df50c242de5',
 };

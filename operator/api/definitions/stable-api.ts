@@ -31,6 +31,7 @@ export const STABLE_API = {
       'replicas',
       'selector',
       'term',
+      'tlsMode',
       'updatedReplicas',
       'users',
       'version',

@@ -7,6 +7,9 @@ import { inheritsPolicy } from './maintain.ts';
 const OPEN_POLICY =
   "the cluster's NetworkPolicy admits every source, whatever other policies deny: set " +
   'spec.networkPolicy.allowedSources to restrict it, or enabled: false to delete it';
+const NO_ANONYMOUS_CALLERS =
+  'spec.allowAnonymous admits nobody, because the cluster requires TLS, over which a caller needs ' +
+  'a password or a client certificate: give the callers a password, or set spec.tls.mode to Prefer';
 
 /** Warns about valid but risky settings of one cluster, in one event for each new warning. */
 export class SpecWarnings {
@@ -15,7 +18,12 @@ export class SpecWarnings {
   report(observed: Observation, run: Reconciliation): void {
     const { enabled, allowedSources } = observed.spec.networkPolicy;
     const isOpen = allowedSources === undefined && (enabled ?? inheritsPolicy(observed, run));
+    const { allowAnonymous, tls } = observed.spec;
+    // The operator issues no client certificates.
+    const needsPassword =
+      tls?.mode === 'Require' && (tls.secretName ?? tls.clientNames) === undefined;
     const warnings = {
+      AnonymousWithTLS: allowAnonymous && needsPassword ? NO_ANONYMOUS_CALLERS : undefined,
       CIDRNormalized: withCanonicalRanges(observed.spec).warning,
       NoMemoryLimit: unlimitedMemoryWarning(observed, run.objects.pods),
       OpenNetworkPolicy: isOpen ? OPEN_POLICY : undefined,

@@ -56,6 +56,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
     ...placementStatus(observed, plan),
     ...(status.version !== undefined && { version: status.version }),
     ...(status.defaultMemory !== undefined && { defaultMemory: status.defaultMemory }),
+    ...(status.tlsMode !== undefined && { tlsMode: status.tlsMode }),
     selector: Object.entries(selectorLabels(name))
       .map(([label, value]) => `${label}=${value}`)
       .join(','),

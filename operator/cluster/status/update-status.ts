@@ -2,13 +2,16 @@ import { messageOf } from '../../../common/model/error.ts';
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import { atomicClusterSpecSchema } from '../../api/cluster/cluster-spec.ts';
 import { atomicClusterStatusSchema } from '../../api/cluster/cluster-status.ts';
+import type { TlsMode } from '../../api/cluster/tls.ts';
 import { invalidSpecText } from '../../api/fields/invalid-spec.ts';
 import { limiterFor } from '../../api/fields/limits.ts';
 import { OPERATOR } from '../../api/names.ts';
 import { backupReport } from '../../backup/backup-report.ts';
+import type { KubernetesApi } from '../../controller/api-client.ts';
 import { keyText } from '../../controller/kubernetes-object.ts';
 import { timestamp } from '../../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus } from '../../controller/status-writer.ts';
+import type { AtomicClusterObject, ClusterObjects } from '../../observation/kubernetes-objects.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { recordEvent, type ClusterScope } from '../../observation/reconciliation.ts';
 import { recordedImage } from '../../resources/image.ts';
@@ -16,6 +19,8 @@ import type { Plan } from '../plan/action.ts';
 import { statusEvents } from './status-events.ts';
 import { isRolledOut, statusOf } from './status.ts';
 import { failedStatus, invalidSpecStatus, type UnobservedStatus } from './unobserved-status.ts';
+
+const FIELD_MANAGER = `${OPERATOR}-status`;
 
 const withinLimits = limiterFor(atomicClusterStatusSchema);
 
@@ -30,6 +35,28 @@ export function updateStatus(observed: Observed, next: Plan, scope: ClusterScope
     nowMs: Date.parse(observed.now),
   });
   return write({ ...statusOf({ ...observed, backup }, next), ...image }, scope);
+}
+
+/**
+ * Records the TLS mode of a cluster without a StatefulSet, and returns the cluster. It must precede
+ * all other writes: a cluster ID without a mode would mark a plaintext cluster of an earlier release.
+ *
+ * @throws ApiError; a conflict if the cluster is stale.
+ */
+export async function recordFirstTlsMode(
+  tlsMode: TlsMode | undefined,
+  { cluster, statefulSet }: ClusterObjects,
+  api: KubernetesApi,
+): Promise<AtomicClusterObject> {
+  if (tlsMode === undefined || (statefulSet ?? cluster.status?.tlsMode) !== undefined)
+    return cluster;
+  const status = { ...cluster.status, tlsMode };
+  return writeStatus(api, {
+    type: ATOMIC_CLUSTER,
+    object: cluster,
+    status,
+    fieldManager: FIELD_MANAGER,
+  });
 }
 
 /** Returns true if the spec cannot be parsed, after saying so in the status and in an event. */
@@ -63,7 +90,11 @@ async function write(next: UnobservedStatus, scope: ClusterScope): Promise<void>
   const conditions = mergeConditions(cluster.status?.conditions ?? [], current, now);
   // The events compare it with the stored status, which was shortened in the same way.
   const status = withinLimits({ ...next, conditions: [...conditions] });
-  const fieldManager = `${OPERATOR}-status`;
-  await writeStatus(api, { type: ATOMIC_CLUSTER, object: cluster, status, fieldManager });
+  await writeStatus(api, {
+    type: ATOMIC_CLUSTER,
+    object: cluster,
+    status,
+    fieldManager: FIELD_MANAGER,
+  });
   for (const event of statusEvents(cluster.status ?? {}, status)) recordEvent(scope, event);
 }

@@ -11,12 +11,12 @@ export async function checkedTemplate(
   source: PodSource,
   objects: ClusterObjects,
   known: {
-    readonly imageRejection: string | undefined;
+    readonly rejection: string | undefined;
     readonly recordedImage: string | undefined;
     readonly readUsage: ReadUsage;
   },
 ): Promise<CheckedTemplate> {
-  const desired = desiredTemplate(source, objects, known.imageRejection, known.recordedImage);
+  const desired = desiredTemplate(source, objects, known.rejection, known.recordedImage);
   if (desired.specRejection !== undefined) return desired;
   const goal = { spec: source.spec, desired: desired.template.spec };
   const obstacle = await limitObstacle(objects, goal, known.readUsage);

@@ -32,7 +32,7 @@ type DesiredTemplate = {
 export function desiredTemplate(
   source: PodSource,
   objects: ClusterObjects,
-  imageRejection: string | undefined,
+  knownRejection: string | undefined,
   recordedImage?: string,
 ): DesiredTemplate {
   const rejected = (specRejection: string) => ({
@@ -43,7 +43,7 @@ export function desiredTemplate(
     overrideRejection(source.spec) ??
     sequencesRejection(source.spec) ??
     addedRuleRejection(source.spec, objects) ??
-    imageRejection;
+    knownRejection;
   if (fault !== undefined) return rejected(fault);
   const accepted = acceptedTemplate(source, objects);
   const budgetFault = budgetRejection(objects, accepted.template.spec, source.spec.users);

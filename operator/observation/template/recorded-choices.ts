@@ -5,7 +5,12 @@ import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
 import { ANNOTATIONS, REVISION_LABEL } from '../../api/names.ts';
 import { imageName, namesVersion, recordedReference } from '../../resources/image.ts';
 import { DEFAULT_MEMORY } from '../../resources/stateful-set.ts';
-import { isReady, serverContainerOf, type ClusterObjects } from '../kubernetes-objects.ts';
+import {
+  isReady,
+  serverContainerOf,
+  type ClusterObjects,
+  type PodSpec,
+} from '../kubernetes-objects.ts';
 
 const IMAGE_REFERENCE = /^[\w.:/@-]{1,512}$/;
 
@@ -25,6 +30,7 @@ export function choiceAnnotations(
   const image = hasVersion(status) ? recordedReference(status) : undefined;
   return {
     ...(image !== undefined && { [ANNOTATIONS.image]: image }),
+    ...(status.tlsMode !== undefined && { [ANNOTATIONS.tlsMode]: status.tlsMode }),
     [ANNOTATIONS.defaultMemory]: status.defaultMemory ?? null,
   };
 }
@@ -92,7 +98,10 @@ function claimRecords(
 }
 
 /** The StatefulSet's template may be that of an update which has not worked on any pod. */
-function workingPodSpec(statefulSet: ClusterObjects['statefulSet'], pods: ClusterObjects['pods']) {
+export function workingPodSpec(
+  statefulSet: ClusterObjects['statefulSet'],
+  pods: ClusterObjects['pods'],
+): PodSpec | undefined {
   const revision = statefulSet?.status?.updateRevision;
   const ready = pods.filter(isReady);
   const isUnproven =

@@ -1,5 +1,6 @@
 // The settings that `kubectl atomic restore` takes from the original cluster.
 import { FENCE_KEY } from '../../../common/model/keyspace.ts';
+import { strictestMode, type TlsMode } from '../../api/cluster/tls.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { omitUndefined } from '../io/omit-undefined.ts';
 
@@ -9,10 +10,12 @@ type Spec = NonNullable<AtomicClusterObject['spec']>;
 const NO_METADATA = { labels: undefined, annotations: undefined };
 
 /**
- * Returns a spec with the access rules and the capacity of `original`, overridden by `flags`. It has
+ * Returns a spec with the access rules and the capacity of `cluster`, overridden by `flags`. It has
  * nothing with which a copy could take the original's destination, numbers or addresses.
  */
-export function copiedSettings(original: Spec, flags: Spec): Spec {
+export function copiedSettings(cluster: AtomicClusterObject, flags: Spec): Spec {
+  const { spec: original = {} } = cluster;
+  const mode = copiedTlsMode(cluster);
   const { users, tls, image, storage, pod, podTemplate } = original;
   const { replicas, version, raft, resp, networkPolicy } = original;
   const { size, storageClassName } = storage ?? {};
@@ -31,17 +34,23 @@ export function copiedSettings(original: Spec, flags: Spec): Spec {
     podTemplate: podTemplate?.spec && { spec: podTemplate.spec },
     users: users?.map(({ secretMetadata: _, ...user }) => user),
     // The original's certificate is not valid for another name, so the operator issues one.
-    tls: tls && omitUndefined({ mode: tls.mode, clientNames: tls.clientNames }),
+    tls: mode && omitUndefined({ mode, clientNames: tls?.clientNames }),
   });
 }
 
+/** The spec and the status differ during a change. An operator of 0.7.0 reports no mode. */
+function copiedTlsMode({ spec, status }: AtomicClusterObject): TlsMode | undefined {
+  return strictestMode([spec?.tls && (spec.tls.mode ?? 'Require'), status?.tlsMode]);
+}
+
+const NO_TLS = 'warning: like the original, it has no TLS';
 const NO_LOCKS = `warning: it grants no locks in a keyspace in which ${FENCE_KEY} is a sequence`;
 
 /** Describes how the restored cluster differs from what its user may expect. */
 export function settingsWarning(original: AtomicClusterObject | undefined): string {
   const access =
     original === undefined
-      ? 'the new cluster has only the user default, no TLS and no limit on the sources of ' +
+      ? 'the new cluster has only the user default and no limit on the sources of ' +
         'connections; edit its spec, or restore another cluster with --like ORIGINAL'
       : `the new cluster has the users and access rules of ${original.metadata.name}, but ` +
         'its own generated passwords and certificates';
@@ -51,6 +60,7 @@ export function settingsWarning(original: AtomicClusterObject | undefined): stri
   );
   return [
     `warning: ${access}`,
+    ...(original && copiedTlsMode(original) === 'Disable' ? [NO_TLS] : []),
     ...[...new Set(shared)].map(
       (name) => `warning: both clusters accept the passwords in the Secret ${name}`,
     ),

@@ -94,7 +94,8 @@ function groupText(
   summary: StatusSummary,
   { withCommitIndex }: { readonly withCommitIndex: boolean },
 ): string {
-  const { leader, term, voters, quorum, faultTolerance, committedIndex, version } = summary;
+  const { leader, term, voters, quorum, faultTolerance, committedIndex, version, tlsMode } =
+    summary;
   const parts = [
     leader === undefined ? 'no leader' : `leader ${leader}`,
     term === undefined ? undefined : `term ${term}`,
@@ -102,6 +103,7 @@ function groupText(
     faultTolerance === undefined ? undefined : `fault tolerance ${faultTolerance}`,
     !withCommitIndex || committedIndex === undefined ? undefined : `committed ${committedIndex}`,
     version === undefined ? undefined : `version ${version}`,
+    tlsMode === undefined ? undefined : `TLS mode ${tlsMode}`,
   ];
   return parts.filter((part) => part !== undefined).join(', ');
 }

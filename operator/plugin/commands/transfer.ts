@@ -77,14 +77,16 @@ function requireLeader(observation: ClusterObservation): number {
   );
 }
 
-/** Returns the TLS settings for calling members, or undefined if the spec does not enable TLS. */
+/** Returns the TLS settings for calling members, or undefined if the cluster does not use TLS. */
 async function readTls(
   { namespace, name, cluster }: ClusterObservation,
   deps: PluginDependencies,
 ): Promise<ReplicaTls | undefined> {
   const tls = atomicClusterSpecSchema.shape.tls.safeParse(cluster.spec?.tls).data;
-  if (tls === undefined) return undefined;
-  const secretName = memberSecretName(name, tls);
+  // An operator of 0.7.0 reports no mode.
+  const mode = cluster.status?.tlsMode ?? tls?.mode ?? 'Disable';
+  if (mode === 'Disable') return undefined;
+  const secretName = memberSecretName(name, { ...tls, mode });
   const serverNames = memberCertificateName({ namespace, name });
   const secret = await required(deps.api).get<SecretObject>(SECRETS, {
     namespace,

@@ -25,6 +25,8 @@ export type StatusSummary = {
   readonly faultTolerance?: number;
   readonly committedIndex?: number;
   readonly version?: string;
+  /** The effective TLS mode. */
+  readonly tlsMode?: string;
   readonly operation?: NonNullable<AtomicClusterStatus['operation']>;
   /** The newest complete backup and the times of the schedule. */
   readonly backup?: NonNullable<AtomicClusterStatus['backup']>;
@@ -54,6 +56,7 @@ export function statusSummary(observation: ClusterObservation): StatusSummary {
     ...groupSummary(observation, members),
     ...omitUndefined({ version: recorded.version, operation: recorded.operation }),
     ...omitUndefined({
+      tlsMode: recorded.tlsMode,
       backup: recorded.backup,
       sequences: recorded.sequences,
       restored: restoredText(restored),

@@ -65,10 +65,22 @@ spec:
             secretKeyRef:
               name: release-user-default
               key: grpc-uri
+        # The operator chooses the TLS mode. This key exists only if the cluster has TLS.
+        - name: ATOMIC_TLS_SERVER_NAMES
+          valueFrom:
+            configMapKeyRef:
+              name: release-connection
+              key: ATOMIC_TLS_SERVER_NAMES
+              optional: true
       command:
         - sh
         - -ec
         - |
+          if [ -n "$ATOMIC_TLS_SERVER_NAMES" ]; then
+            # The Secret may be newer than this pod.
+            until [ -s /etc/atomicraft/tls/ca.crt ]; do sleep 1; done
+            export ATOMIC_TLS_CA_FILE=/etc/atomicraft/tls/ca.crt
+          fi
           atomic exchange 9007199254740991 1 --timeout-ms=60000
           atomic cas 9007199254740991 1 2 --timeout-ms=60000
           test "$(atomic get 9007199254740991 --timeout-ms=60000)" = 2
@@ -76,4 +88,17 @@ spec:
           code=0
           atomic cas 9007199254740991 1 3 --timeout-ms=60000 || code=$?
           test "$code" = 5
+      volumeMounts:
+        - name: tls
+          mountPath: /etc/atomicraft/tls
+          readOnly: true
+  volumes:
+    - name: tls
+      secret:
+        secretName: release-issued-tls
+        optional: true
+        # Only the CA: the members' key would make this pod an administrator.
+        items:
+          - key: ca.crt
+            path: ca.crt
 

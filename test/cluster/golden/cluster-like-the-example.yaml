@@ -125,14 +125,22 @@ spec:
             secretKeyRef:
               name: release-user-shop
               key: grpc-uri
-        - name: ATOMIC_TLS_CA_FILE
-          value: /etc/atomicraft/tls/ca.crt
+        # The operator chooses the TLS mode. This key exists only if the cluster has TLS.
         - name: ATOMIC_TLS_SERVER_NAMES
-          value: '*.release-peer.space.svc'
+          valueFrom:
+            configMapKeyRef:
+              name: release-connection
+              key: ATOMIC_TLS_SERVER_NAMES
+              optional: true
       command:
         - sh
         - -ec
         - |
+          if [ -n "$ATOMIC_TLS_SERVER_NAMES" ]; then
+            # The Secret may be newer than this pod.
+            until [ -s /etc/atomicraft/tls/ca.crt ]; do sleep 1; done
+            export ATOMIC_TLS_CA_FILE=/etc/atomicraft/tls/ca.crt
+          fi
           atomic exchange 9007199254740991 1 --timeout-ms=60000
           atomic cas 9007199254740991 1 2 --timeout-ms=60000
           test "$(atomic get 9007199254740991 --timeout-ms=60000)" = 2
@@ -148,6 +156,7 @@ spec:
     - name: tls
       secret:
         secretName: release-issued-tls
+        optional: true
         # Only the CA: the members' key would make this pod an administrator.
         items:
           - key: ca.crt

@@ -77,14 +77,22 @@ spec:
             secretKeyRef:
               name: release-user-shop
               key: grpc-uri
-        - name: ATOMIC_TLS_PATH
-          value: /etc/atomicraft/tls
+        # The operator chooses the TLS mode. This key exists only if the cluster has TLS.
         - name: ATOMIC_TLS_SERVER_NAMES
-          value: '*.release-peer.space.svc'
+          valueFrom:
+            configMapKeyRef:
+              name: release-connection
+              key: ATOMIC_TLS_SERVER_NAMES
+              optional: true
       command:
         - sh
         - -ec
         - |
+          if [ -n "$ATOMIC_TLS_SERVER_NAMES" ]; then
+            # The Secret may be newer than this pod.
+            until [ -s /etc/atomicraft/tls/ca.crt ]; do sleep 1; done
+            export ATOMIC_TLS_PATH=/etc/atomicraft/tls
+          fi
           atomic exchange 9007199254740991 1 --timeout-ms=60000
           atomic cas 9007199254740991 1 2 --timeout-ms=60000
           test "$(atomic get 9007199254740991 --timeout-ms=60000)" = 2

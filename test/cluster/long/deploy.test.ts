@@ -16,11 +16,15 @@ import {
   shell,
 } from '../../support/documents/readme-commands.ts';
 import { requires } from '../../support/requires.ts';
+import { capturePods } from '../support/capture.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';
 import { deleteCrds } from '../support/install.ts';
 import { apply, defaultsOnlyLimitRange, kubectl } from '../support/kubectl.ts';
 import { startLocalRegistry } from '../support/local-registry.ts';
+import { RedisClient } from '../support/redis-client.ts';
+import { runWithOnlyUrl } from '../support/url-applications.ts';
 
 const SYSTEM = 'atomicraft-system';
 const TENANT = 'deploy-tenant';
@@ -28,6 +32,7 @@ const REGISTRY_HOST = `127.0.0.1:${leasePort()}`;
 const REPOSITORY = `${REGISTRY_HOST}/team/atomicraft`;
 
 const onTestCluster = requires('expendableNodes');
+const withLanguages = requires('expendableNodes', 'root', 'go', 'python3');
 const resources = new AsyncDisposableStack();
 let folder: string;
 let baseImage: string;
@@ -87,7 +92,7 @@ beforeAll(async () => {
 
 afterAll(() => resources.disposeAsync());
 
-onTestCluster('installs, scales and recovers as the README shows', async () => {
+withLanguages('follows the README, and no password crosses the network in clear text', async () => {
   // The build from the sources has a test of its own.
   await buildImageFiles();
   await apply(defaultsOnlyLimitRange('default'));
@@ -99,11 +104,29 @@ onTestCluster('installs, scales and recovers as the README shows', async () => {
     esac
   }\n`;
   const install = readmeBlock('helm install').replace(/registry\.example\.com/, REGISTRY_HOST);
-  await asUser(docker + readmeBlock('docker build') + install + readmeBlock('kind: AtomicCluster'));
-  await followReadme('exec counters-0 -- atomic add');
-  await followReadme('$ kubectl scale');
-  await asUser(readmeBlock('kubectl delete'));
-  await followReadme('$ kubectl atomic recover');
+  await asUser(docker + readmeBlock('docker build') + install);
+  const cluster = new ClusterUnderTest('default');
+  const { all, grpc } = await capturePods(async () => {
+    await asUser(readmeBlock('kind: AtomicCluster'));
+    await followReadme('exec counters-0 -- atomic add');
+    await followReadme('$ kubectl scale');
+    await asUser(readmeBlock('kubectl delete'));
+    await followReadme('$ kubectl atomic recover');
+    expect(await runWithOnlyUrl(cluster)).toEqual([3, 4, 5].map((sum) => `page views: ${sum}`));
+    const redis = new RedisClient(cluster);
+    await redis.start();
+    expect(await redis.errorsWith()).toEqual([]);
+    await cluster.kubectl('delete', 'pod', 'redis-client');
+  });
+  const password = await cluster.credential('default', 'password');
+  const secret = await kubectl('get', 'secret/counters-auth', '-o=jsonpath={.data.secret}');
+  const secrets = [password, btoa(`default:${password}`), atob(secret)];
+  expect(secrets.filter((text) => all.includes(text))).toEqual([]);
+  // HTTP/2 compresses its headers, so only its preface would show a plaintext connection.
+  expect(grpc.includes('PRI * HTTP/2.0')).toBe(false);
+  // The capture has payloads: a TLS handshake names the host in clear text.
+  const hosts = ['counters.default.svc', 'counters-1.default.svc'];
+  expect(hosts.filter((host) => all.includes(host) && grpc.includes(host))).toEqual(hosts);
   await uninstall();
 });
 

@@ -26,13 +26,17 @@ export class ClusterUnderTest {
     this.name = name;
   }
 
-  /** Unless the spec says otherwise, the cluster is open to the load generators, which have no user. */
+  /**
+   * The cluster is open to the load generators, which have neither a user nor a CA. A spec with
+   * `allowAnonymous: false` gets the operator's defaults instead.
+   */
   async apply(spec: object, annotations: Readonly<Record<string, string>> = {}): Promise<void> {
+    const isClosed = 'allowAnonymous' in spec && spec.allowAnonymous === false;
     await apply({
       apiVersion: 'atomicraft.dev/v1alpha1',
       kind: 'AtomicCluster',
       metadata: { name: this.name, namespace: this.namespace, annotations },
-      spec: { allowAnonymous: true, ...spec },
+      spec: isClosed ? spec : { allowAnonymous: true, tls: { mode: 'Disable' }, ...spec },
     });
   }
 

@@ -72,7 +72,8 @@ export class KillRun {
     // Long deadlines keep a slow machine from triggering a rollback or a recovery.
     const updateStrategy = { canaryDeadline: '1h' };
     const disasterRecovery = { quorumLossGracePeriod: '1h' };
-    const spec = { replicas, version: 'v1', updateStrategy, disasterRecovery, ...settings };
+    const tls = { mode: 'Disable' };
+    const spec = { replicas, version: 'v1', tls, updateStrategy, disasterRecovery, ...settings };
     const object = { metadata: { ...this.#cluster }, spec };
     await this.#options.api.create(ATOMIC_CLUSTER, object);
     this.#startOperator();

@@ -18,7 +18,7 @@ import {
   type FakeDisk,
   type FakeGroup,
 } from '../../support/operator/fake-member-state.ts';
-import type { RunningOperator } from '../../support/operator/running-operator.ts';
+import { RunningOperator } from '../../support/operator/running-operator.ts';
 
 export const CLUSTER = { namespace: 'demo', name: 'c0' } as const;
 /** How long the kubelets take to deliver a new value of a Secret, in seconds. */
@@ -61,6 +61,7 @@ export class World {
     const { policy, binding } = approvalsGuard();
     api.put(types.ADMISSION_POLICIES, policy);
     api.put(types.ADMISSION_POLICY_BINDINGS, binding);
+    if (Operator !== RunningOperator) kubernetes.defaults = {};
     kubernetes.enableRevisions();
     kubernetes.protectClaims();
     kubernetes.members.refusalOf = (pod, secret) => {

@@ -54,6 +54,11 @@ export class FakeKubernetes {
   servesAtomicClusters = true;
   /** Whether each status must be free of contradictions. An earlier release has other conditions. */
   checksConditions = true;
+  /**
+   * The fields that `applyClusters` adds. Certificates take real time, for which a fake clock does not
+   * wait. An earlier release does not know this mode.
+   */
+  defaults: AtomicClusterObject['spec'] = { tls: { mode: 'Disable' } };
   /** The users files of the pods whose kubelet does not deliver changes, by pod name. */
   readonly staleUsersFiles = new Map<string, string>();
   /** Can fail a request before it takes effect. */
@@ -93,7 +98,11 @@ export class FakeKubernetes {
     for (let number = 0; number < count; number++) {
       const metadata = { namespace: NAMESPACE, name: `c${String(number)}` };
       const { status } = this.cluster(number) ?? {};
-      const object: AtomicClusterObject = { metadata, spec, ...(status && { status }) };
+      const object: AtomicClusterObject = {
+        metadata,
+        spec: { ...this.defaults, ...spec },
+        ...(status && { status }),
+      };
       this.api.put(ATOMIC_CLUSTER, object, 'user');
     }
   }

@@ -30,6 +30,7 @@ export class RestoreRun implements AsyncDisposable {
 
   /** `first` is the operator that runs until the first kill. */
   constructor(first = RunningOperator) {
+    if (first !== RunningOperator) this.kubernetes.defaults = {};
     this.#operator = this.#start(first);
     this.kubernetes.afterRequest = ({ verb, type, key }) => {
       if (verb === 'delete' && type.plural === CLAIMS.plural) this.jobs.forget(key?.name ?? '');
@@ -63,6 +64,13 @@ export class RestoreRun implements AsyncDisposable {
     await this.#operator.stop();
     this.#isKilled = false;
     this.#operator = this.#start();
+  }
+
+  /** Stops the operator, calls `meanwhile`, and starts another one. */
+  async replaceOperator(Operator = RunningOperator, meanwhile?: () => void): Promise<void> {
+    await this.#operator.stop();
+    meanwhile?.();
+    this.#operator = this.#start(Operator);
   }
 
   /** @throws Error with the conditions if `holds` never becomes true. */

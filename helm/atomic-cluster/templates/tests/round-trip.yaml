@@ -2,7 +2,8 @@
 {{- $inherited := include "atomic-cluster.testPod" . | fromYaml }}
 {{- $user := include "atomic-cluster.testUser" . }}
 {{- $certificate := .Values.test.tlsSecretName }}
-{{- $hasTls := kindIs "map" .Values.tls }}
+{{- /* An anonymous caller needs plaintext. */}}
+{{- $mayUseTls := or $user $certificate }}
 # Runs a write, a matching compare-exchange and a mismatching one through the client Service, with
 # the credentials of a user.
 apiVersion: v1
@@ -48,23 +49,35 @@ spec:
               key: grpc-uri
         {{- else }}
         - name: ATOMIC_CONF
-          value: {{ $name }}.{{ .Release.Namespace }}.svc:8100
+          valueFrom:
+            configMapKeyRef:
+              name: {{ $name }}-connection
+              key: ATOMIC_CONF
         {{- end }}
-        {{- if $hasTls }}
-        {{- if $certificate }}
-        - name: ATOMIC_TLS_PATH
-          value: /etc/atomicraft/tls
-        {{- else }}
-        - name: ATOMIC_TLS_CA_FILE
-          value: /etc/atomicraft/tls/ca.crt
-        {{- end }}
+        {{- if $mayUseTls }}
+        # The operator chooses the TLS mode. This key exists only if the cluster has TLS.
         - name: ATOMIC_TLS_SERVER_NAMES
-          value: '*.{{ $name }}-peer.{{ $.Release.Namespace }}.svc'
+          valueFrom:
+            configMapKeyRef:
+              name: {{ $name }}-connection
+              key: ATOMIC_TLS_SERVER_NAMES
+              optional: true
         {{- end }}
       command:
         - sh
         - -ec
         - |
+          {{- if $mayUseTls }}
+          if [ -n "$ATOMIC_TLS_SERVER_NAMES" ]; then
+            # The Secret may be newer than this pod.
+            until [ -s /etc/atomicraft/tls/ca.crt ]; do sleep 1; done
+            {{- if $certificate }}
+            export ATOMIC_TLS_PATH=/etc/atomicraft/tls
+            {{- else }}
+            export ATOMIC_TLS_CA_FILE=/etc/atomicraft/tls/ca.crt
+            {{- end }}
+          fi
+          {{- end }}
           atomic exchange 9007199254740991 1 --timeout-ms=60000
           atomic cas 9007199254740991 1 2 --timeout-ms=60000
           test "$(atomic get 9007199254740991 --timeout-ms=60000)" = 2
@@ -72,7 +85,7 @@ spec:
           code=0
           atomic cas 9007199254740991 1 3 --timeout-ms=60000 || code=$?
           test "$code" = 5
-      {{- if $hasTls }}
+      {{- if $mayUseTls }}
       volumeMounts:
         - name: tls
           mountPath: /etc/atomicraft/tls
@@ -80,8 +93,9 @@ spec:
   volumes:
     - name: tls
       secret:
-        secretName: {{ $certificate | default .Values.tls.secretName | default (printf "%s-issued-tls" $name) }}
+        secretName: {{ $certificate | default (.Values.tls | default dict).secretName | default (printf "%s-issued-tls" $name) }}
         {{- if not $certificate }}
+        optional: true
         # Only the CA: the members' key would make this pod an administrator.
         items:
           - key: ca.crt

@@ -69,7 +69,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
     'changes nothing while the certificate is missing or has the wrong names',
     async () => {
       const before = await cluster.podInstances();
-      await cluster.patch({ tls: { secretName: 'members' } });
+      await cluster.patch({ tls: { secretName: 'members', mode: 'Require' } });
       await cluster.conditionIs('TLSReady', 'False/SecretMissing');
       await applyCertificate('members', ['elsewhere.tls.test']);
       await cluster.conditionIs('TLSReady', 'False/CertificateInvalid');
@@ -152,9 +152,22 @@ describe('enabling TLS on a running AtomicCluster', () => {
     20 * MINUTES,
   );
 
-  it('rejects disabling TLS in one step', async () => {
-    const patch = JSON.stringify({ spec: { tls: null } });
-    const command = ['patch', 'ac', 'counters', '-n', NAMESPACE, '--type=merge', '-p', patch];
-    expect(await kubectlError({}, ...command)).toContain('set tls.mode: Prefer');
-  });
+  it(
+    'refuses to disable TLS in one step, and does so under load in two',
+    async () => {
+      const before = await cluster.podInstances();
+      await cluster.patch({ tls: { mode: 'Disable' } });
+      await cluster.conditionIs('Stalled', 'True/SpecInvalid');
+      expect(await cluster.message('Stalled')).toContain('set it to Prefer');
+      expect(await cluster.podInstances()).toEqual(before);
+      await underLoad(cluster, 'switch TLS off', async () => {
+        for (const mode of ['Prefer', 'Disable']) {
+          await cluster.patch({ tls: { mode } });
+          await cluster.ready(3);
+          expect(await cluster.status()).toMatchObject({ tlsMode: mode });
+        }
+      });
+    },
+    20 * MINUTES,
+  );
 });

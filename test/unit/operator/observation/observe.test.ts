@@ -61,6 +61,7 @@ function observeWith(connect: (address: string) => Replica, count: number, objec
     {
       replicas: new Replicas(CLUSTER, connect),
       fence: undefined,
+      tlsChoice: { settings: undefined, record: 'Disable' },
       monitored: undefined,
       expansionRejection: () => undefined,
       operatorImage: { repository: 'servers', tag: '1' },

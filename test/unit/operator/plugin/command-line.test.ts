@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
 import { ApiError } from '../../../../operator/controller/api-error.ts';
 import { PluginRun } from '../../../support/operator/plugin-run.ts';
 
@@ -17,6 +18,16 @@ describe('transfer-leader', () => {
     expect(code).toBe(0);
     expect(run.secrets).toHaveLength(1);
     expect(run.secrets[0]).toMatch(/^[\w-]{43}$/);
+  });
+
+  it('needs the issued certificate if only the status says that TLS is on', async () => {
+    await run.stop();
+    const cluster = { ...run.kubernetes.cluster(0), metadata: { namespace: 'demo', name: 'c0' } };
+    const status = { ...cluster.status, tlsMode: 'Require' };
+    run.kubernetes.api.put(ATOMIC_CLUSTER, { ...cluster, spec: {}, status });
+    expect((await run.run('status', 'c0')).out).toContain('TLS mode Require');
+    const { err } = await run.run('transfer-leader', 'c0', '--to', 'c0-2');
+    expect(err).toContain('cannot use the Secret c0-issued-tls');
   });
 
   it('does nothing if the target is already the leader', async () => {

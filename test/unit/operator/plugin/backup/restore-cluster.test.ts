@@ -46,7 +46,10 @@ describe('restore', () => {
   it('follows the operator until the cluster is ready, as status and explain do', async () => {
     run.startOperator();
     const jobs = new FakeRestoreJobs(run.kubernetes);
-    const { ended } = run.start(RESTORE);
+    // The fake clock would not wait for certificates.
+    const spec = { paused: true, tls: { mode: 'Disable' } };
+    run.kubernetes.api.put(ATOMIC_CLUSTER, { metadata: { namespace: 'demo', name: 'old' }, spec });
+    const { ended } = run.start([...RESTORE, '--like', 'old']);
     await run.clock.advance(5 * SECOND_MS);
     for (const command of ['status', 'explain']) {
       expect((await run.run(command, 'c0')).out).toContain('is verifying s3://backups/shop');
@@ -67,7 +70,7 @@ describe('restore', () => {
     const { out, err, code } = await ended;
     expect(code).toBe(0);
     expect(err).toMatch(
-      /only the user default, no TLS.*--like.*\n.*no locks.*\n.*sequences issue no numbers/,
+      /only the user default and no limit.*--like.*\n.*no locks.*\n.*sequences issue no numbers/,
     );
     expect(out.replaceAll(/^2026\S+Z /gm, '').split('\n')).toEqual([
       'atomiccluster.atomicraft.dev/c0 created',
@@ -224,6 +227,21 @@ describe('a restore beside the original cluster', () => {
       expect(err).toMatch(/access rules of old.*\n.*no backups, its sequences issue no numbers/);
     },
   );
+
+  it.each([
+    [undefined, 'Require', 'Require'],
+    [undefined, 'Prefer', 'Prefer'],
+    [undefined, 'Disable', 'Disable'],
+    [{}, 'Disable', 'Require'],
+    [{ mode: 'Disable' }, 'Require', 'Require'],
+    [undefined, undefined, undefined],
+  ])('copies tls: %j with the effective mode %s as %s', async (tls, tlsMode, copy) => {
+    const original = { metadata: { namespace: 'demo', name: 'own' }, spec: { tls } };
+    run.kubernetes.api.put(ATOMIC_CLUSTER, { ...original, status: { tlsMode } });
+    const { err } = await run.run(...RESTORE, '--like', 'own', '--no-wait');
+    expect(run.kubernetes.cluster(0)?.spec?.tls?.mode).toBe(copy);
+    expect(err.includes('it has no TLS')).toBe(copy === 'Disable');
+  });
 
   it("warns that the passwords in a user's own Secret also work on the copy", async () => {
     const users = [{ name: 'shop', passwordSecretName: 'vault' }];

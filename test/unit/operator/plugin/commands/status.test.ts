@@ -41,7 +41,7 @@ describe('status of one cluster', () => {
   it('shows the leader and every member', async () => {
     expect(await linesOf('status', 'c0')).toEqual([
       'demo/c0: Running, 3 members are participating',
-      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, committed 3, version 1.0.0',
+      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, committed 3, version 1.0.0, TLS mode Disable',
       '',
       '  POD   NODE    ROLE      STATE          APPLIED  LAG  VERSION',
       '* c0-0  node-0  Leader    Participating        3    0  1.0.0',
@@ -60,7 +60,7 @@ describe('status of one cluster', () => {
     await run.clock.advance(20 * SECOND_MS);
     expect(await linesOf('status', 'c0')).toEqual([
       'demo/c0: MembersMissing, 2 of 3 members are healthy; c0-2: it is not participating',
-      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 0, committed 3, version 1.0.0',
+      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 0, committed 3, version 1.0.0, TLS mode Disable',
       '',
       '  POD   NODE    ROLE      STATE          APPLIED  LAG  VERSION',
       '* c0-0  node-0  Leader    Participating        3    0  1.0.0',
@@ -110,7 +110,7 @@ describe('status of one cluster', () => {
     const lines = await linesOf('status', 'c0');
     expect(lines.slice(0, 6)).toEqual([
       'demo/c0: NoLeader, no leader is confirmed by a quorum; c0-0: its pod is not ready; c0-1: its pod is not ready; c0-2: its pod is not ready',
-      'no leader, quorum 2 of 3, version 1.0.0',
+      'no leader, quorum 2 of 3, version 1.0.0, TLS mode Disable',
       '',
       '  POD   NODE    ROLE      STATE           APPLIED  LAG  VERSION',
       '! c0-0  node-0  Follower  Unreachable           -    -  -',
@@ -222,7 +222,9 @@ describe('status with missing permissions', () => {
   it('shows members without permission to list pods', async () => {
     run.denied.add('list pods').add('list persistentvolumeclaims');
     const lines = await linesOf('status', 'c0');
-    expect(lines[1]).toBe('leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, version 1.0.0');
+    expect(lines[1]).toBe(
+      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, version 1.0.0, TLS mode Disable',
+    );
     expect(lines[6]).toBe('  c0-2  node-2  Follower  Participating        -    -  1.0.0');
     expect(lines.slice(-3)).toEqual([
       'cannot show the pods: permission denied; check with kubectl auth can-i list pods -n demo',
