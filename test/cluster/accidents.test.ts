@@ -1,9 +1,11 @@
 // Ordinary accidents, which the operator must not make worse. test/operator/accidents combines them at random.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { PRODUCT_IMAGE } from '../../scripts/local-kubernetes/images.ts';
+import { codeBlock } from '../support/documents/readme-commands.ts';
 import { requires } from '../support/requires.ts';
 import { externalKubeconfig } from './support/cluster-access.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
+import { runCommands } from './support/helm.ts';
 import { installCrds } from './support/install.ts';
 import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
 import { confinedTo, OperatorProcess } from './support/operator-process.ts';
@@ -80,6 +82,10 @@ async function expectServiceWhileCutOff(): Promise<void> {
     await cluster.conditionIs('Stalled', 'True/MembersUnreachable');
     expect(await cluster.message('Stalled')).toMatch(
       /\((DEADLINE_EXCEEDED|UNAVAILABLE): .*port 8100/,
+    );
+    const runbook = codeBlock('range .status.conditions');
+    expect(await runCommands(runbook.replace('NAME', `counters -n ${NAMESPACE}`))).toContain(
+      'Stalled=True MembersUnreachable: ',
     );
     expect(await cluster.condition('RecoveryRequired')).toBe('');
     expect(await endpoints()).toEqual(PODS);
