@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
+import type { Failure } from '../common/counters/failure.ts';
 import type { Description } from '../common/counters/descriptions.ts';
 import { unlockOperations } from '../common/counters/locks.ts';
 import type { RowOperation } from '../common/counters/operation.ts';
@@ -96,7 +97,7 @@ import { accessOf, type Access, type AccessOptions } from './connection/access.t
 import type { ConnectionPool } from './connection/connection-pool.ts';
 import { ElapsedClock } from './elapsed-clock.ts';
 import { AtomicError } from './errors/atomic-error.ts';
-import { errorOf } from './errors/failure.ts';
+import { clientFailure, errorOf } from './errors/failure.ts';
 import { runLocked, type Lock, type LockedWork } from './locks/lock.ts';
 import { Locks } from './locks/locks.ts';
 import {
@@ -114,6 +115,7 @@ import { LineageGuard } from './routing/lineage-guard.ts';
 import { Outage } from './routing/outage.ts';
 import { SeenPositions } from './routing/seen-positions.ts';
 import { ServerFinder } from './routing/server-finder.ts';
+import { TlsFaults } from './routing/tls-faults.ts';
 import type { Amounts } from './settlements/amounts.ts';
 import { Bill, type BillTerms } from './settlements/bill.ts';
 import { Settlements } from './settlements/settlements.ts';
@@ -182,19 +184,22 @@ export class AtomicClient implements AsyncDisposable {
       lineage: percentEncoded(lineage),
       clusterId: percentEncoded(clusterId),
     });
-    const outage = new Outage(() =>
-      Promise.all(addresses.candidates().map((address) => this.#route.probe(address))),
+    const onAllRuledOut = (cause: Failure): void => {
+      for (const { sender } of this.#routes()) {
+        sender.cancelWhere(cause, ({ state }) => state !== 'sent');
+      }
+    };
+    const onHopeless = (cause: string): void => {
+      onAllRuledOut(clientFailure('tlsFailed', cause));
+    };
+    const tlsFaults = new TlsFaults({ pool, given: addresses.given(), onHopeless });
+    const outage = new Outage(
+      () => Promise.all(addresses.candidates().map((address) => this.#route.probe(address))),
+      tlsFaults,
     );
-    const shared = { group, guard, pool, credentials, outage, positions: this.#positions };
-    const finder = new ServerFinder({
-      ...shared,
-      addresses,
-      onAllRuledOut: (cause) => {
-        for (const { sender } of this.#routes()) {
-          sender.cancelWhere(cause, ({ state }) => state !== 'sent');
-        }
-      },
-    });
+    const positions = this.#positions;
+    const shared = { group, guard, pool, credentials, outage, tlsFaults, positions };
+    const finder = new ServerFinder({ ...shared, addresses, onAllRuledOut });
     this.#pool = pool;
     this.#guard = guard;
     this.#outage = outage;

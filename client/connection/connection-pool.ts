@@ -4,6 +4,7 @@ import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
 import { ChannelPool, connects } from '../../common/grpc/channel-pool.ts';
 import { TlsCredentials } from '../../common/security/tls-credentials.ts';
 import type { DialingTls } from '../../common/security/tls-dialing.ts';
+import { tlsFaultOf } from './peer-certificate.ts';
 
 const CHANNEL_OPTIONS: ChannelOptions = {
   // Reconnect to a restarted server within the failover time.
@@ -32,6 +33,7 @@ export type Connection = {
 /** Owns one connection per address, which is opened on first use. */
 export class ConnectionPool extends ChannelPool<Connection> {
   readonly usesTls: boolean;
+  readonly #tls: DialingTls | undefined;
   /** DNS and the handshake may take seconds, and a caller cannot wait for attempts of growing length. */
   protected override readonly keepsSlowAttempt = true;
 
@@ -43,6 +45,12 @@ export class ConnectionPool extends ChannelPool<Connection> {
       maintenance: new MaintenanceServiceClient(...args),
     }));
     this.usesTls = tls !== undefined;
+    this.#tls = tls;
+  }
+
+  /** Returns the cause and the remedy if TLS is why connections to an address fail. */
+  tlsFaultOf(address: string, signal: AbortSignal): Promise<string | undefined> {
+    return tlsFaultOf(address, this.#tls, signal);
   }
 
   /**

@@ -4,6 +4,7 @@
  * - `unauthenticated`: The credentials are missing or wrong, or the user was removed.
  * - `permissionDenied`: The caller may not make this call, such as a write of a read-only user.
  * - `timeout`: The deadline passed, or the client has reached no leader for longer than the timeout.
+ * - `tlsFailed`: No server was reached, because a certificate is not accepted or only one side uses TLS.
  * - `cancelled`: The caller's AbortSignal fired.
  * - `connectionLost`: The stream broke while the call was in progress.
  * - `lostLeadership`: The server proposed the write but does not know if it will commit.
@@ -27,6 +28,7 @@ export type AtomicErrorCode =
   | 'unauthenticated'
   | 'permissionDenied'
   | 'timeout'
+  | 'tlsFailed'
   | 'cancelled'
   | 'connectionLost'
   | 'lostLeadership'
@@ -77,8 +79,8 @@ export class OutageError extends AtomicError {
   /** When the outage began, in `performance.now()` milliseconds. */
   readonly since: number;
 
-  constructor(message: string, since: number) {
-    super('timeout', message);
+  constructor(code: 'timeout' | 'tlsFailed', message: string, since: number) {
+    super(code, message);
     this.since = since;
   }
 }

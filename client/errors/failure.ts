@@ -18,6 +18,9 @@ const CODES_BY_REASON: Partial<Record<Failure['reason'], AtomicErrorCode>> = {
   EHOSTUNREACH: 'connectionLost',
 };
 
+/** For a client without TLS whose server requires it. */
+export const TLS_REMEDY = "use a URL with atomicrafts:// and the cluster's CA";
+
 /** Returns a failure with which the client ends calls. The sender sets their outcomes. */
 export function clientFailure(errorCode: AtomicErrorCode, message: string): ClientFailure {
   return { outcome: 'notProposed', code: 'unavailable', reason: 'ECANCELED', message, errorCode };
@@ -54,6 +57,6 @@ export function noConnectionText(
   if (/certificate|TLS/.test(why)) return `: ${why}`;
   if (why.startsWith('Protocol error')) return ' does not speak gRPC: check the port';
   if (!/Failed to connect|ECONNRESET/.test(why)) return ' cannot be reached';
-  const missing = usesTls ? 'a valid client certificate' : 'TLS';
+  const missing = usesTls ? 'a valid client certificate' : `TLS (${TLS_REMEDY})`;
   return ` closed the connection: it may require ${missing}, or be a proxy without a live server`;
 }

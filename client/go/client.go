@@ -118,7 +118,8 @@ func Connect(url string, options ...ClientOption) (*Client, error) {
 			return nil, errorf(ErrInvalidArgument, "%v", err)
 		}
 	}
-	c := &Client{timeout: o.timeout, history: newHistory(), calls: newRoute(a), waits: newRoute(a)}
+	faults := newTLSFaults(a)
+	c := &Client{timeout: o.timeout, history: newHistory(), calls: newRoute(a, faults), waits: newRoute(a, faults)}
 	c.outage.client, c.waiters.queues = c, map[string]*waitQueue{}
 	const calls, followUps = atomicv1.AtomicService_SessionCalls_FullMethodName, atomicv1.AtomicService_SessionFollowUps_FullMethodName
 	c.reads = &lane{client: c, route: c.calls, method: calls}

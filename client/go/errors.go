@@ -25,6 +25,7 @@ const (
 	ErrUnauthenticated  Code = "unauthenticated"  // The credentials are missing or wrong.
 	ErrPermissionDenied Code = "permissionDenied" // The user may not make this call.
 	ErrTimeout          Code = "timeout"          // It also matches context.DeadlineExceeded.
+	ErrTLSFailed        Code = "tlsFailed"        // A certificate is not accepted, or only one side uses TLS.
 	ErrCancelled        Code = "cancelled"        // It also matches context.Canceled.
 	ErrOverflow         Code = "overflow"         // The result of an add would be outside int64.
 	ErrMemoryFull       Code = "memoryFull"       // A new key or reservation does not fit.

@@ -156,7 +156,7 @@ func (w *lockWait) run(ctx context.Context) (*Lock, *Error) {
 		case failure.Code == ErrRangeExhausted:
 			sleep(ctx, backoffMax)
 		// A client that has never reached a group may have a wrong URL, which waiting would hide.
-		case failure.Code != ErrTimeout || ctx.Err() != nil || w.remaining() == 0 || w.client.history.view().lineage == "":
+		case !isOutage(failure) || ctx.Err() != nil || w.remaining() == 0 || w.client.history.view().lineage == "":
 			return nil, failure
 		}
 	}

@@ -25,6 +25,9 @@ type outage struct {
 	isProbing, hasRejected bool
 }
 
+// isOutage reports whether a call has failed because it has reached no leader.
+func isOutage(failure *Error) bool { return failure.Code == ErrTimeout || failure.Code == ErrTLSFailed }
+
 // record notes how an attempt has ended.
 func (o *outage) record(startedAt time.Time, failure *Error) {
 	o.mutex.Lock()
@@ -60,7 +63,11 @@ func (o *outage) rejection(ctx context.Context) *Error {
 	o.hasRejected = true
 	failure := errorf(ErrTimeout, "the call was not sent, because the client has reached no leader for %v; "+
 		"check the servers and the network, and try again later", length.Truncate(time.Second))
-	if trouble := o.client.calls.trouble.Load(); trouble != nil {
+	trouble := o.client.calls.trouble.Load()
+	if fault, _ := o.client.calls.tlsFaults.failure(); fault != nil {
+		failure.Code, trouble = ErrTLSFailed, fault
+	}
+	if trouble != nil {
 		failure.Message += "; the last failure was: " + trouble.Message
 	}
 	return failure
@@ -80,7 +87,7 @@ func (o *outage) probe() {
 		})
 		cancel()
 		o.mutex.Lock()
-		isNeeded = failure != nil && failure.Code == ErrTimeout && o.hasRejected && !o.since.IsZero()
+		isNeeded = failure != nil && isOutage(failure) && o.hasRejected && !o.since.IsZero()
 		o.isProbing, o.hasRejected = isNeeded, false
 		o.mutex.Unlock()
 	}

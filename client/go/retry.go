@@ -79,6 +79,9 @@ func (c *Client) send(ctx context.Context, r *request) *Error {
 		if final := ruledOut.record(address, failure, addresses); final != nil {
 			return final.withOutcome(r.mayBeApplied)
 		}
+		if fault, isHopeless := r.route.tlsFaults.failure(); isHopeless {
+			return fault.withOutcome(r.mayBeApplied)
+		}
 		if failure.Reason != unreachable || address == responder {
 			response, responder = failure, address
 		}
@@ -225,6 +228,9 @@ func (r *route) interruption(ctx context.Context) *Error {
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return errCancelled.withOutcome(false)
+	}
+	if fault, _ := r.tlsFaults.failure(); fault != nil {
+		return fault
 	}
 	if trouble := r.trouble.Load(); trouble != nil {
 		return errorf(ErrTimeout, "the call has timed out: %s", trouble.Message)

@@ -31,11 +31,12 @@ const (
 // A route sends calls to one member until that fails, and then connects to the next address. A new
 // connection has no grown reconnection delay, and lets a load balancer choose another member.
 type route struct {
-	access  *access
-	streams chan struct{}
+	access    *access
+	tlsFaults *tlsFaults
+	streams   chan struct{}
 	// trouble is why the last attempt failed, for the message of a timeout.
 	trouble atomic.Pointer[Error]
-	// These are for the links that were left while they were connecting.
+	// These are for the links that were left while they were connecting, and for the checks of TLS.
 	open       context.Context
 	end        context.CancelFunc
 	connecting sync.WaitGroup
@@ -55,8 +56,8 @@ type link struct {
 	silentSince time.Time
 }
 
-func newRoute(a *access) *route {
-	r := &route{access: a, streams: make(chan struct{}, streamsMax)}
+func newRoute(a *access, faults *tlsFaults) *route {
+	r := &route{access: a, tlsFaults: faults, streams: make(chan struct{}, streamsMax)}
 	r.open, r.end = context.WithCancel(context.Background())
 	return r
 }
@@ -98,6 +99,7 @@ func (r *route) release(l *link, failure *Error, callerLeft bool) {
 	mustLeave := failure != nil && blamesMember(failure)
 	if !isSilent {
 		l.silentSince = time.Time{}
+		r.tlsFaults.recordResponse()
 	} else if callerLeft {
 		// Callers with short deadlines must find a frozen member too.
 		mustLeave = !l.silentSince.IsZero() && time.Since(l.silentSince) > silenceMax
@@ -109,7 +111,9 @@ func (r *route) release(l *link, failure *Error, callerLeft bool) {
 		r.current = nil
 		r.dialAt = time.Now().Add(backoff(r.failures))
 		r.failures++
-		if state := l.GetState(); isSilent && state != connectivity.Ready && state != connectivity.TransientFailure {
+		if state := l.GetState(); state == connectivity.TransientFailure {
+			r.connecting.Go(func() { r.tlsFaults.check(r.open, l.address) })
+		} else if isSilent && state != connectivity.Ready {
 			l.users++
 			r.connecting.Go(func() { r.adopt(l) })
 		}

@@ -181,7 +181,7 @@ func (s *settlement) reportFailure() {
 	switch failure := s.failure; {
 	case failure.MayBeApplied:
 		s.report(inDoubt, failure.Message)
-	case slices.Contains([]Code{ErrClosed, ErrBusy, ErrTimeout, ErrCancelled, ErrSessionExpired}, failure.Code):
+	case slices.Contains([]Code{ErrClosed, ErrBusy, ErrTimeout, ErrTLSFailed, ErrCancelled, ErrSessionExpired}, failure.Code):
 		s.report(dropped, failure.Message)
 	default:
 		s.report(rejected, failure.Message)

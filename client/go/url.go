@@ -180,7 +180,7 @@ func replaceNameCheck(config *tls.Config, check func(leaf *x509.Certificate) err
 			intermediates.AddCert(certificate)
 		}
 		if _, err := leaf.Verify(x509.VerifyOptions{Roots: config.RootCAs, Intermediates: intermediates}); err != nil {
-			return err
+			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 		}
 		if err := check(leaf); err != nil || own == nil {
 			return err
@@ -204,5 +204,12 @@ func verifyNames(leaf *x509.Certificate, accepted string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the server's certificate is for %v; add one of these to serverNames", names)
+	return wrongNamesError(names)
+}
+
+// wrongNamesError has the names of a certificate, none of which is in serverNames.
+type wrongNamesError []string
+
+func (names wrongNamesError) Error() string {
+	return fmt.Sprintf("the server's certificate is for %v; add one of these to serverNames", []string(names))
 }

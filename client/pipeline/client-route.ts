@@ -154,6 +154,8 @@ export class ClientRoute implements Route {
     const rejection = lastFailure && this.#rejectionUntilTimeout(batch, lastFailure);
     if (rejection !== undefined) return rejection;
     const { server } = this.#link;
+    const tlsFault = server === undefined ? this.#options.tlsFaults.cause : undefined;
+    if (tlsFault !== undefined) return clientFailure('tlsFailed', tlsFault);
     const message = lastFailure?.message ?? '';
     const { mismatch, lastError } = this.#options.finder;
     const where =

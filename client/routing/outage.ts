@@ -4,6 +4,7 @@ import { CUT_OFF_REMEDY, type Failure } from '../../common/counters/failure.ts';
 import { ElapsedClock } from '../elapsed-clock.ts';
 import { OutageError } from '../errors/atomic-error.ts';
 import { withClientAdvice } from '../errors/failure.ts';
+import type { TlsFaults } from './tls-faults.ts';
 
 /** A shorter time without a leader may be an ordinary failover. */
 const OUTAGE_MS_MIN = 5_000;
@@ -24,6 +25,7 @@ const INCONCLUSIVE: ReadonlySet<Failure['code']> = new Set(['unavailable', 'unkn
  */
 export class Outage implements Disposable {
   readonly #probe: () => Promise<unknown>;
+  readonly #tlsFaults: Pick<TlsFaults, 'cause'>;
   /** Also counts the time for which the machine was suspended. */
   readonly #clock = new ElapsedClock();
   /** The monotonic time of the first miss in the present series, if there is one. */
@@ -36,7 +38,8 @@ export class Outage implements Disposable {
   #isClosed = false;
 
   /** @param probe - tries every address once, which records the results here. It never rejects. */
-  constructor(probe: () => Promise<unknown>) {
+  constructor(probe: () => Promise<unknown>, tlsFaults: Pick<TlsFaults, 'cause'>) {
+    this.#tlsFaults = tlsFaults;
     this.#probe = probe;
   }
 
@@ -81,10 +84,11 @@ export class Outage implements Disposable {
     void this.#keepProbing();
     const seconds = Math.floor((now - since) / 1_000);
     const earlier = requestId ? '; an earlier call with this request ID may have been applied' : '';
+    const tlsFault = this.#tlsFaults.cause;
     const message =
       `the call was not sent, because the client has reached no leader for ${seconds} s; check ` +
-      `the servers and the network, and try again later${earlier}; the last failure was: ${this.#cause}`;
-    const error = new OutageError(message, since);
+      `the servers and the network, and try again later${earlier}; the last failure was: ${tlsFault ?? this.#cause}`;
+    const error = new OutageError(tlsFault === undefined ? 'timeout' : 'tlsFailed', message, since);
     return new Promise((_resolve, reject) => setTimeout(reject, REJECTION_DELAY_MS, error));
   }
 

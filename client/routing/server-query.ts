@@ -13,6 +13,7 @@ import { addressOf, type AddressBook } from './address-book.ts';
 import type { LineageGuard, LineageMismatch } from './lineage-guard.ts';
 import type { Outage } from './outage.ts';
 import { QUERY_TIMEOUT_MS, QueryPace } from './query-pace.ts';
+import type { TlsFaults } from './tls-faults.ts';
 
 /** What a client needs to call the servers of its group. */
 export type GroupAccess = {
@@ -21,6 +22,7 @@ export type GroupAccess = {
   readonly guard: LineageGuard;
   readonly credentials: Credentials;
   readonly outage: Outage;
+  readonly tlsFaults: TlsFaults;
 };
 
 /** A server of the group that knows a leader. */
@@ -127,6 +129,7 @@ export class ServerQueries implements Disposable {
     const checkOrigin = this.#access.guard.beginCall(address);
     const redial = isGiven && this.#access.outage.isKnown ? this.#redial(address) : undefined;
     const reply = await this.#getLeaderPaced(address, isGiven, pace);
+    this.#observeTls(address, reply);
     if (reply.error !== null) await redial;
     // The guard must not learn a lineage from a server of another group.
     if (!isGiven && !this.#isMember(address, reply)) return this.#avoid(address);
@@ -134,6 +137,13 @@ export class ServerQueries implements Disposable {
     const mismatch = reply.metadata && checkOrigin(reply.metadata, { hasLeader });
     if (mismatch === undefined) return this.#resultOf(address, reply);
     return { type: 'mismatch', mismatch, isRival: this.#isRival(mismatch, reply) };
+  }
+
+  #observeTls(address: string, { error }: Reply): void {
+    const { pool, tlsFaults } = this.#access;
+    const mayBeTls = error?.code === status.UNAVAILABLE && this.#addresses.isGiven(address);
+    if (error === null || pool.isConnected(address)) tlsFaults.recordResponse();
+    else if (mayBeTls) void tlsFaults.check(address, this.#closed.signal);
   }
 
   #paceOf(address: string): QueryPace {

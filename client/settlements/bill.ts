@@ -57,6 +57,7 @@ const PROCESS_ENDS = clientFailure('closed', 'the process is ending');
 
 const ABANDONMENTS: Partial<Record<AtomicError['code'], string>> = {
   timeout: 'the group has not answered in time',
+  tlsFailed: 'TLS has failed at the servers',
   cancelled: 'its caller has cancelled or replaced it',
 };
 

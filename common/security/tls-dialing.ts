@@ -41,11 +41,14 @@ export type Handshake = {
 
 export type Secured = { readonly socket: Socket; readonly secure: boolean };
 
+/** A handshake has failed because of a certificate or a server without TLS, not the network. */
+export class TlsFault extends Error {}
+
 /**
  * Performs the TLS handshake with the active certificates. In `prefer` mode, reconnects in
  * plaintext if the handshake fails.
  *
- * @throws Error with the cause of the failure.
+ * @throws TlsFault, or another Error with the cause of the failure.
  */
 export async function secured(tls: DialingTls, handshake: Handshake): Promise<Secured> {
   const { socket, signal } = handshake;
@@ -88,7 +91,9 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
     });
   });
   secured.on('error', (error: Error) => {
-    reject(explained(error, usesSystemCas));
+    // Node sets this to the error's code if it rejects the certificate.
+    const isRejected = Boolean(secured.authorizationError);
+    reject(isRejected ? certificateFault(error, usesSystemCas) : protocolFault(error));
   });
   secured.once('close', () => {
     reject(new Error('the server disconnected during the TLS handshake'));
@@ -96,16 +101,23 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
   return promise;
 }
 
-function explained(error: Error, usesSystemCas: boolean): Error {
-  const code = systemErrorCode(error);
-  if (code === 'ERR_SSL_WRONG_VERSION_NUMBER') return new Error('the server does not use TLS');
-  if (!/SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code)) return error;
+function protocolFault(error: Error): Error {
+  if (systemErrorCode(error) !== 'ERR_SSL_WRONG_VERSION_NUMBER') return error;
+  const remedy = 'check the port, or turn TLS on or off on both sides';
+  return new TlsFault(`the server does not use TLS; ${remedy}`);
+}
+
+function certificateFault(error: Error, usesSystemCas: boolean): TlsFault {
+  if (error instanceof TlsFault) return error;
   // Node appends advice about --use-system-ca.
   const [cause = ''] = error.message.split(';');
+  if (['CERT_HAS_EXPIRED', 'CERT_NOT_YET_VALID'].includes(systemErrorCode(error))) {
+    return new TlsFault(`${cause}; renew the certificate or its CA, or correct the clock`);
+  }
   const remedy = usesSystemCas
-    ? "give the cluster's CA, for example with ?ca=FILE in the URL"
-    : "add the CA of the server's certificate to the CA file";
-  return new Error(`${cause}; ${remedy}`);
+    ? "give the cluster's CA with a URL that has ca-data, or name its file in ATOMIC_TLS_CA_FILE"
+    : 'add its CA to the CA file, or replace a URL whose ca-data is outdated';
+  return new TlsFault(`the server's certificate is not trusted (${cause}); ${remedy}`);
 }
 
 function check(names: NameRule, host: string, certificate: PeerCertificate): Error | undefined {
@@ -116,8 +128,8 @@ function check(names: NameRule, host: string, certificate: PeerCertificate): Err
   const found = certificate.subjectaltname ?? 'no names';
   const expected = names.isEmpty
     ? 'that host; connect to a name that it has, give one as serverNames, or add the host to it'
-    : String(names);
-  return new Error(`the certificate of ${host} has ${found}, not ${expected}`);
+    : `${String(names)}; correct the expected names (serverNames) or the certificate`;
+  return new TlsFault(`the certificate of ${host} has ${found}, not ${expected}`);
 }
 
 async function connectPlaintext(host: string, port: number, signal?: AbortSignal): Promise<Socket> {

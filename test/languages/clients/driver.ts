@@ -82,9 +82,9 @@ export class Driver implements AsyncDisposable {
   #lastId = 0;
   #exit: Reply | undefined;
 
-  constructor(name: string, [program, ...args]: Command, url: string) {
+  constructor(name: string, [program, ...args]: Command, url: string, env: NodeJS.ProcessEnv = {}) {
     this.name = name;
-    this.#child = spawn(program, [...args, url]);
+    this.#child = spawn(program, [...args, url], { env: { ...process.env, ...env } });
     this.#child.stdin.on('error', () => undefined);
     this.#child.stderr.on('data', (chunk: Buffer) => (this.stderr += chunk.toString()));
     createInterface({ input: this.#child.stdout }).on('line', (line) => {

@@ -32,6 +32,8 @@ export const DRIVER_COMMANDS: Readonly<Record<string, () => Promise<Command>>> =
 
 /** Owns the servers and the clients of one scenario. */
 export class Stage implements AsyncDisposable {
+  /** All clients, or those in TEST_CLIENTS, such as `go,asyncio`. */
+  readonly clients = process.env['TEST_CLIENTS']?.split(',') ?? Object.keys(DRIVER_COMMANDS);
   readonly #resources = new AsyncDisposableStack();
 
   use<Resource extends Disposable | AsyncDisposable>(resource: Resource): Resource {
@@ -53,16 +55,15 @@ export class Stage implements AsyncDisposable {
     return { group, proxy, url: `atomicraft://${address}` };
   }
 
-  /** Starts a driver of each client, or of those in TEST_CLIENTS, such as `go,asyncio`. */
-  drivers(url: string): Promise<Driver[]> {
-    const names = process.env['TEST_CLIENTS']?.split(',') ?? Object.keys(DRIVER_COMMANDS);
-    return Promise.all(
-      names.map(async (name) => {
-        const command = await DRIVER_COMMANDS[name]?.();
-        if (command === undefined) throw new Error(`TEST_CLIENTS: there is no client ${name}`);
-        return this.use(new Driver(name, command, url));
-      }),
-    );
+  /** Starts a driver of each client. With an empty URL, they read ATOMIC_URL. */
+  drivers(url: string, env: NodeJS.ProcessEnv = {}): Promise<Driver[]> {
+    return Promise.all(this.clients.map((name) => this.driver(name, url, env)));
+  }
+
+  async driver(name: string, url: string, env: NodeJS.ProcessEnv = {}): Promise<Driver> {
+    const command = await DRIVER_COMMANDS[name]?.();
+    if (command === undefined) throw new Error(`TEST_CLIENTS: there is no client ${name}`);
+    return this.use(new Driver(name, command, url, env));
   }
 
   /** Returns a client that uses only these addresses, to see what the drivers have done. */

@@ -187,7 +187,8 @@ class Bill:
             self._in_doubt |= error.may_be_applied
             if self._is_gone:
                 self._failure, self.charged = error, ()
-            state = "dropped" if error.code in ("timeout", "closed", "busy") else "rejected"
+            is_dropped = error.code in ("timeout", "tlsFailed", "closed", "busy")
+            state = "dropped" if is_dropped else "rejected"
             cause = cause_of(error)
             await self._warn(amounts, f"is {'in doubt' if self._in_doubt else state}: {cause}")
             raise

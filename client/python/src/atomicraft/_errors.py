@@ -7,7 +7,7 @@ ErrorCode = Literal[
     "invalidArgument", "unauthenticated", "permissionDenied", "timeout", "overflow", "memoryFull",
     "rangeExhausted", "requestIdReused", "upgradePending", "busy", "sessionExpired",
     "lineageMismatch", "historyLost", "lockNotGranted", "lockLost", "reservationLost",
-    "rejected", "closed",
+    "tlsFailed", "rejected", "closed",
 ]  # fmt: skip
 
 

@@ -1,6 +1,8 @@
 """Decides what follows a failed attempt, by the rules of common/session/retry.ts."""
 
-from dataclasses import dataclass
+import re
+from dataclasses import dataclass, replace
+from typing import Literal
 
 from grpc import StatusCode
 
@@ -27,6 +29,29 @@ _FINAL_STATUSES: dict[StatusCode, ErrorCode] = {
     StatusCode.PERMISSION_DENIED: "permissionDenied",
 }
 
+TlsFault = Literal["plaintext", "expired", "name", "untrusted"]
+#: gRPC reports a failed handshake only as text. The first match counts.
+_TLS_FAULTS: dict[TlsFault, tuple[str, str]] = {
+    "plaintext": (
+        "WRONG_VERSION_NUMBER",
+        "the server does not use TLS; check the port, or turn TLS on or off on both sides",
+    ),
+    "expired": (
+        "certificate (has expired|is not yet valid)",
+        "the certificate has expired or is not yet valid; renew it or its CA, or correct the clock",
+    ),
+    "name": (
+        "Hostname Verification Check failed|is not in peer certificate",
+        "the certificate lacks the expected name; connect to a name that it has, or give one as "
+        "serverNames",
+    ),
+    "untrusted": (
+        "CERTIFICATE_VERIFY_FAILED",
+        "the server's certificate is not trusted; use the cluster's current URL with ca-data, or "
+        "name a file with its CA in ATOMIC_TLS_CA_FILE",
+    ),
+}
+
 
 @dataclass(frozen=True)
 class Failure:
@@ -41,6 +66,9 @@ class Failure:
     blames_member: bool = False
     #: The attempt has used up its time.
     is_silence: bool = False
+    tls_fault: TlsFault | None = None
+    #: gRPC or a proxy has reported it, not a member.
+    is_of_connection: bool = False
 
     def error(self, in_doubt: bool = False) -> AtomicError:
         return AtomicError(self.code, self.message, in_doubt, self.reason)
@@ -72,11 +100,16 @@ def failure_of_status(status: StatusCode, text: str, address: str, uses_tls: boo
     if status == StatusCode.UNIMPLEMENTED:
         message = f"this client needs Atomicraft 0.8.0 or newer; upgrade the server at {address}"
         return Failure("upgradePending", message, is_transient=True, blames_member=True)
+    failure = _unknown("", "", is_silence=status == StatusCode.DEADLINE_EXCEEDED)
+    failure = replace(failure, is_of_connection=True)
+    for fault, (pattern, cause) in _TLS_FAULTS.items():
+        if re.search(pattern, text):
+            return replace(failure, message=f"{address}: {cause}", tls_fault=fault)
     suspects = "its TLS settings" if uses_tls else "that the server runs"
     message = f"{address} did not respond; check the address and {suspects} ({text})"
     if "Failed parsing HTTP/2" in text:
         message = f"{address} does not speak gRPC: check the port"
-    return _unknown(message, "", is_silence=status == StatusCode.DEADLINE_EXCEEDED)
+    return replace(failure, message=message)
 
 
 def _unknown(message: str, reason: str, is_silence: bool) -> Failure:

@@ -102,7 +102,7 @@ class Turn:
                     await until(core.transport.closing, seconds=min(BACKOFF_SECONDS_MAX, seconds))
                     continue
                 # A client that has never reached a server may have a wrong URL.
-                is_outage = error.code in ("timeout", "sessionExpired")
+                is_outage = error.code in ("timeout", "tlsFailed", "sessionExpired")
                 if is_outage and core.transport.has_connected and seconds > 0:
                     continue
                 raise

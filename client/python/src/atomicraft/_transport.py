@@ -13,7 +13,8 @@ from ._generated import atomic_pb2 as pb
 from ._link import Link
 from ._origin import Origin
 from ._scheduler import Pending, Pool, Scheduler, until
-from ._url import Url
+from ._tls_faults import TlsFaults
+from ._url import Target, Url
 
 #: Under gevent, this many threads make the calls that do not share a message.
 POOL_THREADS = 32
@@ -30,6 +31,9 @@ _OUTAGE_SECONDS_MIN = 5.0
 _PROBING_SECONDS = 30.0
 #: A rejection takes this long, so that a caller's retry loop does not spin.
 _REJECTION_SECONDS = 0.01
+#: Between checks of whether an address requires TLS, which could else take every other turn of a
+#: load balancer.
+_CHECK_PAUSE_SECONDS = 1.0
 _PROBE = pb.SessionCallsRequest(calls=[{"batch": {"operations": [{"get": {"id": 0}}]}}])
 _SILENCE = Failure("timeout", "the group is slow or unreachable", is_transient=True)
 _CUT_OFF_REMEDY = "; connect to another member"
@@ -75,6 +79,8 @@ class Transport:
         self._wanted_at = 0.0
         self._outage_since = math.inf
         self._last_failure = _SILENCE
+        self._tls_faults = TlsFaults(url.targets)
+        self._next_check_at: dict[Target, float] = {}
         self._is_closed = False
 
     def connection(self) -> Link | Pending[Failure | None]:
@@ -220,6 +226,12 @@ class Transport:
         self._links = [*(each for each in self._links if not each.is_closed), link]
         probe = link.send("SessionCalls", _PROBE, _CONNECT_SECONDS, takes_worker=True)
         await until(probe)
+        if not (isinstance(probe.outcome, Failure) and probe.outcome.is_of_connection):
+            self._tls_faults.record_response()
+        elif self._url.uses_tls:
+            self._record_tls(target, probe.outcome.tls_fault and probe.outcome.message)
+        elif not probe.outcome.is_silence:
+            self.scheduler.spawn(self._check_for_tls(target))
         if self._is_closed or (self.link is not None and not self.link.is_left):
             link.close()
         elif isinstance(failure := probe.outcome, Failure) and link.is_left:
@@ -236,11 +248,39 @@ class Transport:
                     other.close()
             self._report(None)
 
+    async def _check_for_tls(self, target: Target) -> None:
+        """A server that requires TLS closes a connection just as a proxy without a server does."""
+        if self._is_closed or time.monotonic() < self._next_check_at.get(target, 0):
+            return
+        self._next_check_at[target] = math.inf
+        url = replace(self._url, uses_tls=True, authorization=None)
+        link = Link(url, target, Origin(), self.scheduler, self._pool)
+        self._links.append(link)
+        check = link.send("SessionCalls", _PROBE, _PATIENCE_SECONDS)
+        await until(check)
+        link.close()
+        has_tls = True
+        if isinstance(failure := check.outcome, Failure) and failure.is_of_connection:
+            has_tls = failure.tls_fault not in (None, "plaintext")
+        cause = "the server requires TLS; use a URL with atomicrafts:// and the cluster's CA"
+        self._record_tls(target, f"{target.address}: {cause}" if has_tls else None)
+        pause = 0 if has_tls and self._tls_faults.is_undecided else _CHECK_PAUSE_SECONDS
+        self._next_check_at[target] = time.monotonic() + pause
+
+    def _record_tls(self, target: Target, fault: str | None) -> None:
+        self._tls_faults.record(target, fault)
+        if fault is not None and self._tls_faults.is_hopeless:
+            self._report(Failure("tlsFailed", self._tls_faults.cause or fault))
+        elif fault is not None and self._tls_faults.is_undecided:
+            self._dial_pace.reset_delay()
+
     def _report(self, failure: Failure | None) -> None:
         dialed, self._dialed = self._dialed, Pending()
         dialed.finish(failure)
 
     def timeout_error(self, text: str, may_be_applied: bool) -> AtomicError:
+        if tls_fault := self._tls_faults.cause:
+            return AtomicError("tlsFailed", tls_fault, may_be_applied)
         last = self._last_failure
         has_choice = len({target.address for target in self._url.targets}) > 1
         cause = last.message.removesuffix(_CUT_OFF_REMEDY) if has_choice else last.message

@@ -20,6 +20,7 @@ type TestFlags = CounterFlags & {
 /** Errors that a retry cannot fix. */
 const PERMANENT: ReadonlySet<AtomicErrorCode> = new Set([
   'rejected',
+  'tlsFailed',
   'unauthenticated',
   'permissionDenied',
   'lineageMismatch',

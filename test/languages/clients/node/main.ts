@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { AtomicError, connect, type Lock, type Reservation } from '../../../../client/index.ts';
 import type { Reply, Request, Stream, Terms } from '../driver.ts';
 
-const client = connect(process.argv.at(-1) ?? '');
+const client = connect(process.argv.at(-1) || undefined);
 const locks = new Map<number, Lock>();
 const reservations = new Map<number, Reservation>();
 

@@ -43,7 +43,7 @@ async def stream_in_task(reservation, request, has_spent):
 class Driver:
     def __init__(self, mode, url):
         self.is_blocking = mode == "blocking"
-        self.client = Client(url) if self.is_blocking else AsyncClient(url)
+        self.client = (Client if self.is_blocking else AsyncClient)(url or None)
         self.locks = {}
         self.reservations = {}
         self.tasks = set()

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Metadata, status } from '@grpc/grpc-js';
 import { failureOfCall } from '../../../../common/grpc/failure.ts';
-import { noConnectionText } from '../../../../client/errors/failure.ts';
+import { noConnectionText, TLS_REMEDY } from '../../../../client/errors/failure.ts';
 
 const lastError = (text: string): string =>
   `No connection established. Last error: ${text}. Resolution note: `;
@@ -21,11 +21,11 @@ describe('noConnectionText', () => {
     [lastError('Error [ERR_X]: the certificate is bad'), ': the certificate is bad'],
     [
       lastError('Failed to connect (2026-01-01)'),
-      ' closed the connection: it may require TLS, or be a proxy without a live server',
+      ` closed the connection: it may require TLS (${TLS_REMEDY}), or be a proxy without a live server`,
     ],
     [
       lastError('Error: read ECONNRESET'),
-      ' closed the connection: it may require TLS, or be a proxy without a live server',
+      ` closed the connection: it may require TLS (${TLS_REMEDY}), or be a proxy without a live server`,
     ],
   ])('maps %j to %j', (details, text) => {
     expect(noConnectionText({ code: status.UNAVAILABLE, details }, false)).toBe(text);
