@@ -15,14 +15,12 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 const PEM_REMEDY = 'save it as PEM in UTF-8, not in UTF-16 or DER';
 
 /**
- * The weakest protocol and keys that a connection may use. From Node 24, OpenSSL's security level is 2
- * by default, which rejects RSA keys below 2048 bits. Nothing stops the client on an older Node.
+ * The weakest protocol and keys that a connection may use, whatever the defaults of the application's
+ * Node are. OpenSSL's security level 2 rejects RSA keys below 2048 bits.
  */
 export const TLS_MINIMUMS = {
   minVersion: 'TLSv1.2',
-  ...(Number.parseInt(process.versions.node, 10) < 24 && {
-    ciphers: `${DEFAULT_CIPHERS}:@SECLEVEL=2`,
-  }),
+  ciphers: `${DEFAULT_CIPHERS}:@SECLEVEL=2`,
 } as const;
 
 /** The certificate, private key and trusted CAs of one side of a connection. */
