@@ -1,6 +1,5 @@
 import { status, type ServiceError } from '@grpc/grpc-js';
 import { CUT_OFF_REMEDY, type Failure } from '../../common/counters/failure.ts';
-import { isMemoryFull } from '../../common/counters/status-table.ts';
 import { AtomicError, type AtomicErrorCode } from './atomic-error.ts';
 
 /** A failure that may have arisen in the client itself, which then knows its error code. */
@@ -27,20 +26,20 @@ export function clientFailure(errorCode: AtomicErrorCode, message: string): Clie
 }
 
 /** A member that cannot forward calls advises trying another, which the client has done by itself. */
-export function withClientAdvice(message: string): string {
-  if (!message.endsWith(CUT_OFF_REMEDY)) return message;
-  return `${message.slice(0, -CUT_OFF_REMEDY.length)}; check the network between the members`;
+export function withClientAdvice({ cause, message }: Failure): string {
+  if (cause !== 'cutOff') return message;
+  return `${message.replace(CUT_OFF_REMEDY, '')}; check the network between the members`;
 }
 
 /** Converts the final failure of a call. */
 export function errorOf(failure: ClientFailure): AtomicError {
-  const { outcome, code, message, errorCode } = failure;
+  const { outcome, code, cause, errorCode } = failure;
   const reason =
     errorCode !== undefined && failure.reason === 'ECANCELED' ? undefined : failure.reason;
   const otherwise = code === 'unknown' ? 'lostLeadership' : 'rejected';
   const known =
-    errorCode ?? (isMemoryFull(failure) ? 'memoryFull' : CODES_BY_REASON[failure.reason]);
-  return new AtomicError(known ?? otherwise, withClientAdvice(message), { outcome, reason });
+    errorCode ?? (cause === 'memoryFull' ? 'memoryFull' : CODES_BY_REASON[failure.reason]);
+  return new AtomicError(known ?? otherwise, withClientAdvice(failure), { outcome, reason });
 }
 
 /**

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -126,8 +125,7 @@ func failureOfDetail(detail *atomicv1.OutcomeDetail) *Error {
 		Message:      detail.Message,
 		status:       codes.Code(detail.Status),
 	}
-	// Only the text tells the memory budget from a full disk or a full table of request IDs.
-	if detail.Reason == "ENOSPC" && strings.Contains(detail.Message, "not fit in the group's memory budget") {
+	if detail.GetCause() == "memoryFull" {
 		failure.Code = ErrMemoryFull
 	} else if code, ok := codesByReason[detail.Reason]; ok {
 		failure.Code = code

@@ -183,8 +183,7 @@ func blamesMember(failure *Error) bool {
 	if isRejection(failure) {
 		return true
 	}
-	isOfGroup := failure.status == codes.ResourceExhausted || failure.Reason == "SEQUENCES_UNDECIDED"
-	return !isOfGroup && isTransient(failure, numbered)
+	return failure.status != codes.ResourceExhausted && isTransient(failure, numbered)
 }
 
 // isRejection reports whether a failure is final if all members agree. They differ during an upgrade,

@@ -117,3 +117,11 @@ func TestTimeoutNamesTheFailureOfAMemberThatResponds(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryIsFullByCauseAlone(t *testing.T) {
+	named := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Cause: new("memoryFull"), Message: "a reworded text"})
+	unnamed := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Message: "it does not fit in the group's memory budget"})
+	if named.Code != ErrMemoryFull || isTransient(named, numbered) || unnamed.Code != ErrBusy {
+		t.Errorf("got %s with the cause and %s without it", named.Code, unnamed.Code)
+	}
+}

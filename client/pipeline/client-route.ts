@@ -6,7 +6,7 @@ import type { Route, RoutedBatch } from '../../common/session/route.ts';
 import { Sender } from '../../common/session/sender.ts';
 import { MESSAGE_BYTES } from '../../common/session/stream.ts';
 import { CLIENT_WINDOW } from '../../common/session/window.ts';
-import { clientFailure } from '../errors/failure.ts';
+import { clientFailure, withClientAdvice } from '../errors/failure.ts';
 import type { Server } from '../routing/server-query.ts';
 import { ServerLink, type LinkOptions } from './server-link.ts';
 import { TurnClock } from './turn-clock.ts';
@@ -142,8 +142,6 @@ export class ClientRoute implements Route {
     this.#lastFailureAt = this.#clock.now();
     if (this.#isClosed) this.sender.close(CLOSED);
     if (this.#isClosed || failure.code === 'exhausted') return false;
-    // A leader of 0.6.0 reports this through every member, so another server would not help.
-    if (failure.reason === 'SEQUENCES_UNDECIDED') return false;
     this.#link.leave(link, failure.leader);
     // The search for a server has its own backoff, so it starts at once after a broken stream.
     return failure.leader !== undefined || failure.reason === 'EHOSTUNREACH';
@@ -156,7 +154,7 @@ export class ClientRoute implements Route {
     const { server } = this.#link;
     const tlsFault = server === undefined ? this.#options.tlsFaults.cause : undefined;
     if (tlsFault !== undefined) return clientFailure('tlsFailed', tlsFault);
-    const message = lastFailure?.message ?? '';
+    const message = lastFailure === undefined ? '' : withClientAdvice(lastFailure);
     const { mismatch, lastError } = this.#options.finder;
     const where =
       server === undefined

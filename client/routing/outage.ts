@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CUT_OFF_REMEDY, type Failure } from '../../common/counters/failure.ts';
+import type { Failure } from '../../common/counters/failure.ts';
 import { ElapsedClock } from '../elapsed-clock.ts';
 import { OutageError } from '../errors/atomic-error.ts';
 import { withClientAdvice } from '../errors/failure.ts';
@@ -66,9 +66,9 @@ export class Outage implements Disposable {
 
   /** Records how an attempt of a call has ended. */
   recordResult(failure: Failure | undefined): void {
-    if (failure?.message.endsWith(CUT_OFF_REMEDY) === true) {
+    if (failure?.cause === 'cutOff') {
       this.#cutOffAt = this.#clock.now();
-      this.recordMiss(withClientAdvice(failure.message));
+      this.recordMiss(withClientAdvice(failure));
     } else if (failure === undefined || !INCONCLUSIVE.has(failure.code)) this.end();
   }
 

@@ -20,7 +20,6 @@ export const SERVICE_REASONS = [
   'REQUEST_ID_REUSED',
   'UPGRADE_PENDING',
   'RANGE_EXHAUSTED',
-  'SEQUENCES_UNDECIDED', // Only from a leader of 0.6.0.
   'NOT_FOR_SEQUENCE',
   'NOT_A_COUNTER',
   'USED_BY_LOCKS',
@@ -31,12 +30,26 @@ export const SERVICE_REASONS = [
   'INTERNAL',
 ] as const;
 
+/**
+ * Tells apart failures with the same reason. A member of 0.7.0 drops it, so the handling of the
+ * reason alone must be correct too.
+ */
+export const FAILURE_CAUSES = [
+  'callsFull', // EBUSY: a member has too many operations or bytes in flight.
+  'cutOff', // EAGAIN: a member cannot forward calls to the leader.
+  'memoryFull', // ENOSPC: the memory budget or the keyspace's limit is reached.
+  'requestTableFull', // ENOSPC: the table of request IDs has no room.
+] as const;
+
+export type FailureCause = (typeof FAILURE_CAUSES)[number];
+
 /** Describes why a request failed and whether it may have been executed. */
 export type Failure = {
   readonly outcome: 'notProposed' | 'unknown';
   readonly code: FailureCode;
   readonly reason: RaftErrorCode | (typeof SERVICE_REASONS)[number];
-  /** The cause and the remedy. */
+  readonly cause?: FailureCause | undefined;
+  /** The cause and the remedy, for people. */
   readonly message: string;
   /** Peer ID of the leader, if it is known and is not the member that reports the failure. */
   readonly leader?: string | undefined;
@@ -60,24 +73,25 @@ export function invalid(message: string): Failure {
 }
 
 /** Returns the failure of a request that exceeded a server limit; a later retry may succeed. */
-export function exhausted(reason: 'EBUSY' | 'ENOSPC', message: string): Failure {
-  return notProposed({ code: 'exhausted', reason, message });
+export function exhausted(
+  reason: 'EBUSY' | 'ENOSPC',
+  message: string,
+  cause?: FailureCause,
+): Failure {
+  return notProposed({ code: 'exhausted', reason, message, ...(cause && { cause }) });
 }
 
 export const TOO_MANY_OPERATIONS: Failure = exhausted(
   'EBUSY',
   'too many operations are in flight; try again later',
+  'callsFull',
 );
 
 export const TOO_MANY_BYTES: Failure = exhausted(
   'EBUSY',
   'too many bytes are in flight; try again later',
+  'callsFull',
 );
-
-/** Tells these two from other failures with their reason, such as a short lack of disk space. */
-export function isFullOfCalls({ message }: Failure): boolean {
-  return message === TOO_MANY_OPERATIONS.message || message === TOO_MANY_BYTES.message;
-}
 
 export const DEADLINE_PASSED: Failure = notProposed({
   code: 'timeout',
@@ -99,5 +113,5 @@ export const STOPPING: Failure = notProposed({
   message: 'the server is stopping',
 });
 
-/** Ends the message of a member that is cut off from the leader. Clients recognize the text. */
+/** Ends the message of a member that is cut off from the leader. Clients of 0.7.0 recognize the text. */
 export const CUT_OFF_REMEDY = '; connect to another member';

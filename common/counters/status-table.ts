@@ -63,6 +63,7 @@ const STATUSES: Readonly<Record<Status, StatusRow>> = {
       'ENOSPC',
       "the new key, text or reservation does not fit in the group's memory budget or the keyspace's limit; " +
         'delete keys, give them a TTL, or raise the memory budget or the limit',
+      'memoryFull',
     ),
   },
   [results.RANGE_EXHAUSTED]: {
@@ -158,12 +159,4 @@ export function isRejection(status: number): boolean {
 export function statusInFormat(status: number, format: number): number {
   const added = ROWS.get(status)?.added;
   return added === undefined || supports(format, added.by) ? status : added.nearest;
-}
-
-/**
- * Returns whether a whole call has failed because the memory is full, as a keyspace's first lock can.
- * A full disk and a full table of request IDs have the same reason, so only the message tells.
- */
-export function isMemoryFull({ message }: Pick<Failure, 'message'>): boolean {
-  return message === REJECTIONS.get(results.MEMORY_FULL)?.message;
 }

@@ -1,7 +1,12 @@
 // Translates between `Failure` and gRPC's statuses and outcome details.
 import { Buffer } from 'node:buffer';
 import { Metadata, status, type StatusObject } from '@grpc/grpc-js';
-import { SERVICE_REASONS, type Failure, type FailureCode } from '../counters/failure.ts';
+import {
+  FAILURE_CAUSES,
+  SERVICE_REASONS,
+  type Failure,
+  type FailureCode,
+} from '../counters/failure.ts';
 import { OutcomeDetail, OutcomeDetail_Outcome } from '../../proto/gen/atomic/v1/atomic.ts';
 import { RAFT_ERROR_NUMBERS } from '../model/rejection.ts';
 import { shortened } from '../text/shortened.ts';
@@ -42,7 +47,7 @@ const DENIAL_REASONS = new Map<number, Failure['reason']>([
 
 /** Converts a failure to the message used in batch results and in the outcome trailer. */
 export function detailOf(failure: Failure): OutcomeDetail {
-  const { outcome, message, reason, leader } = failure;
+  const { outcome, message, reason, cause, leader } = failure;
   return {
     outcome:
       outcome === 'unknown'
@@ -51,6 +56,7 @@ export function detailOf(failure: Failure): OutcomeDetail {
     status: statusOf(failure),
     message: shortened(message, MESSAGE_LENGTH_MAX),
     reason,
+    cause,
     leader,
   };
 }
@@ -62,6 +68,7 @@ export function failureOfDetail(detail: OutcomeDetail): Failure {
     outcome: outcome === OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED ? 'notProposed' : 'unknown',
     code: CODES.get(detail.status) ?? 'unknown',
     reason: isReason(reason) ? reason : 'INTERNAL',
+    cause: FAILURE_CAUSES.find((known) => known === detail.cause),
     message,
     leader,
   };

@@ -1,6 +1,6 @@
 import type { Arrival, SharedArrival } from '../counters/arrivals.ts';
 import type { EntryId } from '../model/ids.ts';
-import { isFullOfCalls, type Failure } from '../counters/failure.ts';
+import type { Failure } from '../counters/failure.ts';
 import type { Payload } from '../counters/procedures.ts';
 import { encodeRows, joinRows, type RowWriter } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
@@ -158,7 +158,7 @@ export class Batch {
   }
 
   recordFailure(failure: Failure, now: number): void {
-    if (isFullOfCalls(failure)) this.busySince ??= now;
+    if (failure.cause === 'callsFull') this.busySince ??= now;
     this.failures++;
     this.lastFailure = failure;
     this.#hadUnknownOutcome ||= failure.outcome === 'unknown';

@@ -294,7 +294,7 @@ describe('a backup whose Job fails', () => {
     ['runs out of memory', { exitCode: 137, reason: 'OOMKilled' }, /limits.memory/],
     [
       'has an old image',
-      { exitCode: 2, message: 'a\nno --to; see --help\n' },
+      { exitCode: 2, message: 'a\nno --to; a reworded hint\n' },
       /2, no --to.*spec.image/,
     ],
     ['exits without a result', { exitCode: 0, message: '{"ok":true' }, /without a result/],

@@ -4924,7 +4924,10 @@ type OutcomeDetail struct {
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The peer ID of the leader, if it is known and is not the responding server. Its form is
 	// host:port:index:role; remove the last two fields to get the address to connect to.
-	Leader        *string `protobuf:"bytes,5,opt,name=leader,proto3,oneof" json:"leader,omitempty"`
+	Leader *string `protobuf:"bytes,5,opt,name=leader,proto3,oneof" json:"leader,omitempty"`
+	// Tells apart some failures with the same reason: callsFull (EBUSY), cutOff (EAGAIN), memoryFull and
+	// requestTableFull (ENOSPC). Ignore other values. Members of 0.7.0 neither send nor forward it.
+	Cause         *string `protobuf:"bytes,6,opt,name=cause,proto3,oneof" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4990,6 +4993,13 @@ func (x *OutcomeDetail) GetReason() string {
 func (x *OutcomeDetail) GetLeader() string {
 	if x != nil && x.Leader != nil {
 		return *x.Leader
+	}
+	return ""
+}
+
+func (x *OutcomeDetail) GetCause() string {
+	if x != nil && x.Cause != nil {
+		return *x.Cause
 	}
 	return ""
 }
@@ -8101,18 +8111,20 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\n" +
 	"\b_outputsB\x0f\n" +
 	"\r_packed_textsJ\x04\b\t\x10\n" +
-	"R\x0eexact_statuses\"\x90\x02\n" +
+	"R\x0eexact_statuses\"\xb5\x02\n" +
 	"\rOutcomeDetail\x12:\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2 .atomic.v1.OutcomeDetail.OutcomeR\aoutcome\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\rR\x06status\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1b\n" +
-	"\x06leader\x18\x05 \x01(\tH\x00R\x06leader\x88\x01\x01\"Q\n" +
+	"\x06leader\x18\x05 \x01(\tH\x00R\x06leader\x88\x01\x01\x12\x19\n" +
+	"\x05cause\x18\x06 \x01(\tH\x01R\x05cause\x88\x01\x01\"Q\n" +
 	"\aOutcome\x12\x17\n" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14OUTCOME_NOT_PROPOSED\x10\x01\x12\x13\n" +
 	"\x0fOUTCOME_UNKNOWN\x10\x02B\t\n" +
-	"\a_leader\"E\n" +
+	"\a_leaderB\b\n" +
+	"\x06_cause\"E\n" +
 	"\x13GetStateHashRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\x05index\x18\x02 \x01(\x03B\x020\x02R\x05index\"i\n" +

@@ -191,7 +191,7 @@ export function cutOffMs({ electionTimeoutMs }: NodeStatus): number {
 
 function unavailable(cause: string): Failure {
   const message = cause + CUT_OFF_REMEDY;
-  return notProposed({ code: 'unavailable', reason: 'EAGAIN', message });
+  return notProposed({ code: 'unavailable', reason: 'EAGAIN', cause: 'cutOff', message });
 }
 
 /** Returns why the node has left the group, which no election or network repair changes. */

@@ -8,7 +8,6 @@ import {
   SLOW_GROUP,
   STOPPING,
   TOO_MANY_OPERATIONS,
-  isFullOfCalls,
   isSlowness,
   notProposed,
   type Failure,
@@ -212,7 +211,7 @@ export class ForwardingRouter {
         },
         redirect: (link, failure, batch) => {
           route.isRetrying = !isSlowness(failure);
-          if (isFullOfCalls(failure)) this.#observeBusy(route, batch);
+          if (failure.cause === 'callsFull') this.#observeBusy(route, batch);
           return this.#redirect(route, link, batch);
         },
         timeout: (batch) => timeoutOf(batch, this.#link.leader === undefined || route.isRetrying),

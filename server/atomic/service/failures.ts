@@ -20,7 +20,6 @@ export function notLeader(leader: string | undefined): Failure {
   return notProposed({ code: 'precondition', reason: 'EPERM', message, leader });
 }
 
-/** The reason is not SEQUENCES_UNDECIDED, after which a sender of 0.6.0 would renumber its batch. */
 export const CONTINUITY_UNKNOWN: Failure = notProposed({
   code: 'unavailable',
   reason: 'EAGAIN',
@@ -77,6 +76,7 @@ const REQUEST_TABLE_FULL: Failure = exhausted(
   'ENOSPC',
   'request_id: the request table is full; retry later, or lower request_window_s at the ' +
     "servers, or raise the keyspace's memory limit (request_capacity_mib if it has none)",
+  'requestTableFull',
 );
 
 export const RELEASE_PENDING: Failure = notProposed({

@@ -22,11 +22,10 @@ export function outcomeOfStatus(status: number | undefined, type: RowType): Call
   return status === RANGE_EXHAUSTED ? 'sequence_stopped' : 'invalid';
 }
 
-export function outcomeOfFailure({ code, reason, message }: Failure): ErrorKind {
+export function outcomeOfFailure({ code, reason, cause }: Failure): ErrorKind {
   if (reason === 'EBUSY' || reason === 'TOO_MANY_WAITERS') return 'overload';
   if (reason === 'RANGE_EXHAUSTED') return 'sequence_stopped';
-  // A full disk has the same reason as a full request table.
-  if (reason === 'ENOSPC' && message.startsWith('request_id:')) return 'memory_full';
+  if (cause === 'requestTableFull' || cause === 'memoryFull') return 'memory_full';
   if (code === 'denied') return 'permission';
   return code === 'invalid' || code === 'outOfRange' ? 'invalid' : 'unavailable';
 }

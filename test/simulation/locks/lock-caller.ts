@@ -7,7 +7,6 @@ import {
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import { DONE, MEMORY_FULL, NOT_APPLIED, STILL_WAITING } from '../../../common/counters/results.ts';
 import type { LockCall } from '../../../common/counters/service.ts';
-import { isMemoryFull } from '../../../common/counters/status-table.ts';
 import { acquireLock } from '../../../common/session/acquire-lock.ts';
 import { check } from '../checkers/violation.ts';
 import { spanOf, type OperationStart } from '../clients/client-recorder.ts';
@@ -128,7 +127,7 @@ export class LockCaller extends Contender {
       waitMs,
       signal,
     });
-    if (body.type === 'failed' && isMemoryFull(body.detail)) {
+    if (body.type === 'failed' && body.detail.cause === 'memoryFull') {
       call.succeeded({ status: MEMORY_FULL, value: 0n });
       return;
     }

@@ -1,6 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import { connect, type AtomicClient } from '../../../client/index.ts';
+import { MEMORY_FULL } from '../../../common/counters/results.ts';
+import { REJECTIONS } from '../../../common/counters/status-table.ts';
 import { INT64_MAX } from '../../../common/counters/operation.ts';
 import { notProposed } from '../../support/client/fake-atomic-server.ts';
 import { errorOf, fakeServers, script } from '../../support/client/fake-servers.ts';
@@ -141,6 +143,23 @@ describe('request IDs', () => {
     const error = errorOf(client.add('a', 1, { requestId: 'one' }));
     expect(await client.add('a')).toMatchObject({ value: 1n });
     expect(await error).toMatchObject({ code, outcome: 'notProposed' });
+  });
+});
+
+describe('a call that fails for lack of space', () => {
+  const full = { status: status.RESOURCE_EXHAUSTED, reason: 'ENOSPC' };
+
+  it('is memoryFull by its cause, whatever the text is', async () => {
+    const reply = notProposed({ ...full, cause: 'memoryFull', message: 'a reworded text' });
+    const client = clientOf([await serve({ script: script(reply) })]);
+    expect(await errorOf(client.add('a'))).toMatchObject({ code: 'memoryFull' });
+  });
+
+  it.each([undefined, 'ofALaterRelease'])('is retried if its cause is %s', async (cause) => {
+    const message = REJECTIONS.get(MEMORY_FULL)?.message ?? '';
+    const reply = notProposed({ ...full, cause, message });
+    const client = clientOf([await serve({ script: script(reply) })]);
+    expect(await client.add('a')).toMatchObject({ value: 1n });
   });
 });
 

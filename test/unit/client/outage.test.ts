@@ -21,7 +21,8 @@ const NOT_SENT = {
 const CUT_OFF = notProposed({
   status: status.UNAVAILABLE,
   reason: 'EAGAIN',
-  message: 'this member cannot forward calls (no response); connect to another member',
+  cause: 'cutOff',
+  message: 'a reworded text; connect to another member, please',
 });
 
 const { serve, clientOf } = fakeServers({ timeoutMs: TIMEOUT_MS });

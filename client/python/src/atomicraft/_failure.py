@@ -81,15 +81,13 @@ def failure_of_detail(detail: pb.OutcomeDetail) -> Failure:
     if detail.outcome != pb.OutcomeDetail.OUTCOME_NOT_PROPOSED:
         return _unknown(message, reason, is_silence=reason == "ETIMEDOUT")
     if reason == "ENOSPC":
-        # Only the text tells the memory budget from a full disk or a full table of request IDs.
-        return Failure("memoryFull" if "does not fit" in message else "busy", message, reason)
+        return Failure("memoryFull" if detail.cause == "memoryFull" else "busy", message, reason)
     code = _FINAL_REASONS.get(reason) or _FINAL_STATUSES.get(status)
     if code is not None:
         return Failure(code, message, reason)
     if status in (*_NO_LEADER, StatusCode.RESOURCE_EXHAUSTED, StatusCode.FAILED_PRECONDITION):
         is_local = status in _NO_LEADER or reason in ("EPERM", "ESTALE")
-        blames_member = is_local and reason != "SEQUENCES_UNDECIDED"
-        return Failure("timeout", message, reason, is_transient=True, blames_member=blames_member)
+        return Failure("timeout", message, reason, is_transient=True, blames_member=is_local)
     return Failure("rejected", message, reason)
 
 

@@ -1,11 +1,16 @@
 import { expect, it } from '@jest/globals';
 import { Metadata, status } from '@grpc/grpc-js';
-import { invalid } from '../../../../common/counters/failure.ts';
+import { FAILURE_CAUSES, exhausted, invalid } from '../../../../common/counters/failure.ts';
 import { failureOfCall, grpcErrorOf } from '../../../../common/grpc/failure.ts';
 
 it("keeps the server's own message, which may quote a key", () => {
   const failure = invalid('the key "report (2026-01)" holds a text');
   expect(failureOfCall(grpcErrorOf(failure), true).message).toBe(failure.message);
+});
+
+it.each(FAILURE_CAUSES)('passes on the cause %s', (cause) => {
+  const failure = exhausted('ENOSPC', 'any text', cause);
+  expect(failureOfCall(grpcErrorOf(failure), true)).toEqual(failure);
 });
 
 it('reports a connection error without the additions of grpc-js', () => {

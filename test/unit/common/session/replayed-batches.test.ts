@@ -10,9 +10,6 @@ import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { increment } from '../../../support/counters/state-log.ts';
 
-/** What a leader of 0.6.0 reports instead. The second means that it has applied an earlier copy. */
-const UNDECIDED: Failure = { ...CONTINUITY_UNKNOWN, reason: 'SEQUENCES_UNDECIDED' };
-const WITHHELD: Failure = { ...UNDECIDED, outcome: 'unknown' };
 const ignore = (): void => undefined;
 
 /** A client's sender and a real service. The test receives the first write in place of the service. */
@@ -75,49 +72,48 @@ async function start() {
 
 const KEYS = ['views', 'orders'];
 
-describe.each([CONTINUITY_UNKNOWN, UNDECIDED, WITHHELD])(
-  'after $reason ($outcome)',
-  (rejection) => {
-    it.each(['before', 'after', 'never'])('applies a batch once (replayed: %s)', async (when) => {
-      const { sender, leader, ended, add, sent, pass, valuesOf } = await start();
-      for (const key of KEYS) add(key);
-      const { reject, replay } = await sent();
-      if (when === 'before') await replay();
-      leader.rejection = rejection;
-      reject(rejection);
-      await pass();
-      expect(ended).toEqual([]);
-      if (when === 'after') await replay();
-      leader.rejection = undefined;
-      await pass();
-      expect(valuesOf(KEYS)).toEqual([1n, 1n]);
-      expect([ended, sender.isIdle, sender.bytes]).toEqual([KEYS, true, 0]);
-    });
+describe('after a rejection by a new leader', () => {
+  const rejection = CONTINUITY_UNKNOWN;
 
-    it('resends more than a window of writes in order', async () => {
-      const { leader, ended, add, sent, pass } = await start();
-      add('a');
-      leader.rejection = rejection;
-      (await sent()).reject(rejection);
-      for (const key of 'bcdefg') {
-        add(key);
-        await pass();
-      }
-      leader.rejection = undefined;
-      await pass();
-      expect(ended.join('')).toBe('abcdefg');
-    });
+  it.each(['before', 'after', 'never'])('applies a batch once (replayed: %s)', async (when) => {
+    const { sender, leader, ended, add, sent, pass, valuesOf } = await start();
+    for (const key of KEYS) add(key);
+    const { reject, replay } = await sent();
+    if (when === 'before') await replay();
+    leader.rejection = rejection;
+    reject(rejection);
+    await pass();
+    expect(ended).toEqual([]);
+    if (when === 'after') await replay();
+    leader.rejection = undefined;
+    await pass();
+    expect(valuesOf(KEYS)).toEqual([1n, 1n]);
+    expect([ended, sender.isIdle, sender.bytes]).toEqual([KEYS, true, 0]);
+  });
 
-    it('fails a call that is still rejected at its deadline', async () => {
-      const { sender, leader, ended, add, sent, pass } = await start();
-      add('orders');
-      leader.rejection = rejection;
-      (await sent()).reject(rejection);
-      while (!sender.isIdle) await pass();
-      expect(ended).toEqual([`orders ${rejection.outcome}`]);
-    });
-  },
-);
+  it('resends more than a window of writes in order', async () => {
+    const { leader, ended, add, sent, pass } = await start();
+    add('a');
+    leader.rejection = rejection;
+    (await sent()).reject(rejection);
+    for (const key of 'bcdefg') {
+      add(key);
+      await pass();
+    }
+    leader.rejection = undefined;
+    await pass();
+    expect(ended.join('')).toBe('abcdefg');
+  });
+
+  it('fails a call that is still rejected at its deadline', async () => {
+    const { sender, leader, ended, add, sent, pass } = await start();
+    add('orders');
+    leader.rejection = rejection;
+    (await sent()).reject(rejection);
+    while (!sender.isIdle) await pass();
+    expect(ended).toEqual([`orders ${rejection.outcome}`]);
+  });
+});
 
 it.each([
   [true, 'patient unknown'],

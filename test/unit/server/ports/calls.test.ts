@@ -1,10 +1,14 @@
 import { expect, it } from '@jest/globals';
-import { TOO_MANY_OPERATIONS } from '../../../../common/counters/failure.ts';
+import { exhausted, TOO_MANY_OPERATIONS } from '../../../../common/counters/failure.ts';
 import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import type { Call } from '../../../../common/counters/service.ts';
 import { KEYSPACES_MAX } from '../../../../common/model/keyspace.ts';
+import { MEMORY_FULL, REQUEST_TABLE_FULL } from '../../../../common/counters/results.ts';
+import { REJECTIONS } from '../../../../common/counters/status-table.ts';
+import { BATCH_FAILURES } from '../../../../server/atomic/service/failures.ts';
 import { Identity } from '../../../../server/ports/access/identity.ts';
 import { Calls, type FinishedCall } from '../../../../server/ports/calls/calls.ts';
+import { outcomeOfFailure } from '../../../../server/ports/calls/outcome.ts';
 import { reportRefusedLogin } from '../../../../server/ports/calls/refused-login.ts';
 import { PermittedService } from '../../../../server/ports/grpc/counters/permitted-service.ts';
 import { ReportedService } from '../../../../server/ports/grpc/counters/reported-service.ts';
@@ -126,4 +130,13 @@ it('bounds the keyspaces, and keeps those that exist', () => {
   for (let at = 0; at < 3 * KEYSPACES_MAX; at++) calls.of(`absent-${at}`);
   expect(calls.list().length).toBeLessThanOrEqual(2 * KEYSPACES_MAX);
   expect(calls.of('shop')).toBe(shop);
+});
+
+it('tells full memory from a full disk by the cause, whatever the text is', () => {
+  const disk = exhausted('ENOSPC', '');
+  const failures = [BATCH_FAILURES.get(REQUEST_TABLE_FULL), REJECTIONS.get(MEMORY_FULL), disk];
+  const kinds = failures.map(
+    (one) => one && outcomeOfFailure({ ...one, message: 'request_id: a' }),
+  );
+  expect(kinds).toEqual(['memory_full', 'memory_full', 'unavailable']);
 });

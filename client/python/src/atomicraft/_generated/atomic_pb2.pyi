@@ -840,7 +840,7 @@ class BatchResult(_message.Message):
     def __init__(self, number: _Optional[int] = ..., statuses: _Optional[bytes] = ..., values: _Optional[bytes] = ..., failure: _Optional[_Union[OutcomeDetail, _Mapping]] = ..., ttls: _Optional[bytes] = ..., session_id: _Optional[int] = ..., page: _Optional[_Union[ListResponse, _Mapping]] = ..., outputs: _Optional[bytes] = ..., reservations: _Optional[_Union[ListReservationsResponse, _Mapping]] = ..., packed_texts: _Optional[bytes] = ..., description: _Optional[_Union[DescribeResponse, _Mapping]] = ...) -> None: ...
 
 class OutcomeDetail(_message.Message):
-    __slots__ = ("outcome", "status", "message", "reason", "leader")
+    __slots__ = ("outcome", "status", "message", "reason", "leader", "cause")
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OUTCOME_UNSPECIFIED: _ClassVar[OutcomeDetail.Outcome]
@@ -854,12 +854,14 @@ class OutcomeDetail(_message.Message):
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
     outcome: OutcomeDetail.Outcome
     status: int
     message: str
     reason: str
     leader: str
-    def __init__(self, outcome: _Optional[_Union[OutcomeDetail.Outcome, str]] = ..., status: _Optional[int] = ..., message: _Optional[str] = ..., reason: _Optional[str] = ..., leader: _Optional[str] = ...) -> None: ...
+    cause: str
+    def __init__(self, outcome: _Optional[_Union[OutcomeDetail.Outcome, str]] = ..., status: _Optional[int] = ..., message: _Optional[str] = ..., reason: _Optional[str] = ..., leader: _Optional[str] = ..., cause: _Optional[str] = ...) -> None: ...
 
 class GetStateHashRequest(_message.Message):
     __slots__ = ("group", "index")

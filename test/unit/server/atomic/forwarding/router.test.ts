@@ -758,7 +758,7 @@ describe('several keyspaces', () => {
 });
 
 describe("the leader's overload", () => {
-  const BUSY = TOO_MANY_OPERATIONS;
+  const BUSY = { ...TOO_MANY_OPERATIONS, message: 'a reworded text' };
 
   /** Fails each attempt for a while. Returns whether the leader counted as overloaded at any time. */
   async function failFor(member: Member, forMs: number, failure: Failure): Promise<boolean> {
