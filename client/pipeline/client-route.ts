@@ -149,11 +149,9 @@ export class ClientRoute implements Route {
 
   timeout(batch: RoutedBatch): Failure {
     const { lastFailure = this.#lastFailure } = batch;
-    const rejection = lastFailure && this.#rejectionUntilTimeout(batch, lastFailure);
+    const rejection = this.#tlsFailure() ?? this.#rejectionUntilTimeout(batch, lastFailure);
     if (rejection !== undefined) return rejection;
     const { server } = this.#link;
-    const tlsFault = server === undefined ? this.#options.tlsFaults.cause : undefined;
-    if (tlsFault !== undefined) return clientFailure('tlsFailed', tlsFault);
     const message = lastFailure === undefined ? '' : withClientAdvice(lastFailure);
     const { mismatch, lastError } = this.#options.finder;
     const where =
@@ -180,12 +178,18 @@ export class ClientRoute implements Route {
     this.#lastFailure = undefined;
   }
 
+  #tlsFailure(): Failure | undefined {
+    const cause = this.#link.server === undefined ? this.#options.tlsFaults.cause : undefined;
+    return cause === undefined ? undefined : clientFailure('tlsFailed', cause);
+  }
+
   /** Returns the failure of a batch that has timed out because the group accepts no writes. */
   #rejectionUntilTimeout(
     { state, isRead }: RoutedBatch,
-    { reason, message }: Failure,
+    lastFailure: Failure | undefined,
   ): Failure | undefined {
-    if (state === 'sent') return undefined;
+    if (state === 'sent' || lastFailure === undefined) return undefined;
+    const { reason, message } = lastFailure;
     if (reason === 'ENOSPC' && this.#link.server !== undefined) {
       const text = `writes were rejected with RESOURCE_EXHAUSTED until the timeout: ${message}`;
       return { ...clientFailure('timeout', text), reason };
