@@ -6,12 +6,16 @@
 // A call ends at the deadline of its context, or after 10 s if that has none. Once the client has reached
 // no leader for longer than that, and for 5 s, the call fails at once. Settlements, releases, renewals and
 // waits for locks keep trying. A lost lock and a settlement in trouble are logged with [log/slog].
+// A client keeps up to 65,536 postponed settlements, and drops further ones.
 //
 // Every error is an [*Error]: use [errors.Is] with a [Code] for the cause, and with [ErrMayBeApplied]
 // for the outcome.
 //
 // A key has 1 to 512 bytes of UTF-8, and an absent key reads as 0. The group rounds durations up to
 // whole milliseconds.
+//
+// [Client.List] and [Client.Describe] return Protobuf messages of the package atomicv1, whose optional
+// fields are pointers. Read them with getters such as GetValue.
 package atomicraft
 
 //go:generate ./generate.sh

@@ -21,7 +21,12 @@ const INCONCLUSIVE: ReadonlySet<Failure['code']> = new Set(['unavailable', 'unkn
 
 /**
  * Tracks for how long a client has tried to reach a leader without success, and rejects the calls
- * that would probably wait in vain. See "Calls during an outage" in docs/reference/counters.md.
+ * that would probably wait in vain. See docs/guides/clients.md#errors.
+ *
+ * An outage begins with the first query that finds the servers unreachable, without a leader, or
+ * unable to forward. Slow replies do not count, nor do rejections because of credentials, limits,
+ * overload or a read-only group. A client that pauses for seconds between its calls may not detect
+ * an outage, so each of its calls waits for its timeout.
  */
 export class Outage implements Disposable {
   readonly #probe: () => Promise<unknown>;

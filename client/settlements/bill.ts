@@ -63,7 +63,19 @@ const ABANDONMENTS: Partial<Record<AtomicError['code'], string>> = {
 
 /**
  * The usage of one reservation, and its way to the group. It is charged at most once, and otherwise
- * reported. See "How a client settles" in docs/reference/counters.md.
+ * reported. The Go and Python clients follow the same rules:
+ *
+ * 1. The bill has the amounts of `settle`, or else the sum of `spend`, or else 0.
+ * 2. It is resent under its first write ID until the servers answer, in a session that carries no
+ *    new work. Only a lost session or lineage leaves doubt.
+ * 3. After `spend`, a late charge follows if the servers definitely report that the settlement
+ *    charged nothing, the TTL can have ended by the client's clock, and the lineage is unchanged. In
+ *    any other doubt the client adds nothing, and warns.
+ * 4. The late charge is one transaction of adds, without the maximum and with the TTLs of the holds.
+ *    With `keepOnExpiry`, it adds only what exceeds the estimate. It is resent as the settlement is.
+ *
+ * An ID that the caller has chosen may be reserved again, and a late settlement would end the new
+ * reservation. Such a settlement therefore continues in the background only after `spend`.
  */
 export class Bill {
   readonly #deps: BillDependencies;
