@@ -157,8 +157,6 @@ export class AtomicClient implements AsyncDisposable {
   readonly #members: ClientRoute;
   /** Renews and ends reservations and locks, with a queue and a session of its own. */
   readonly #upkeep: ClientRoute;
-  /** Carries the waits for locks that have long queues. */
-  readonly #crowd: ClientRoute;
   readonly #settlements: Settlements;
   readonly #guard: LineageGuard;
   readonly #outage: Outage;
@@ -215,7 +213,6 @@ export class AtomicClient implements AsyncDisposable {
       exactlyOnce: true,
       isBackground: true,
     });
-    this.#crowd = new ClientRoute({ ...rest, ...shared, finder, preference: 'leader' });
     this.#settlements = new Settlements(guard, rest.operationsWaitingMax);
     this.#allocators = new AllocatorCache({
       waitingMax: rest.operationsWaitingMax,
@@ -241,12 +238,11 @@ export class AtomicClient implements AsyncDisposable {
     });
     this.#locks = new Locks({
       route: this.#route,
-      crowd: this.#crowd.sender,
       outage,
       clock: this.#clock,
       timeoutMs: rest.timeoutMs,
       reservationOf: (terms) => this.#reservationOf(terms),
-      unlock: (token, sender) => this.#settleInBackground(token, 0n, rest.timeoutMs, sender),
+      unlock: (token) => this.#settleInBackground(token, 0n, rest.timeoutMs),
     });
   }
 
@@ -535,6 +531,8 @@ export class AtomicClient implements AsyncDisposable {
   /**
    * Waits for a lock in order of arrival, and renews it until it is released. It is not reentrant.
    * The wait outlasts failovers and outages, unless the client has never reached a server.
+   * A client's first 256 waiters for a lock are in the group's queue. The others join it in order as
+   * those leave, so later waiters of other clients can pass them.
    *
    * @throws AtomicError `lockNotGranted` if it is still taken after `waitMs`, `timeout` if the group is
    * unreachable then, `busy` if too many callers wait, or `invalidArgument` if the name holds other
@@ -776,7 +774,7 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   #routes(): ClientRoute[] {
-    return [this.#route, this.#members, this.#upkeep, this.#crowd];
+    return [this.#route, this.#members, this.#upkeep];
   }
 
   readonly #notifyReservations = (): void => {
@@ -815,17 +813,12 @@ export class AtomicClient implements AsyncDisposable {
    * Returns whether the group has answered. It is sent even if the queue is full, because earlier
    * calls bound the number of these.
    */
-  #settleInBackground(
-    id: string,
-    amount: Int64,
-    timeoutMs: number,
-    sender = this.#route.sender,
-  ): Promise<boolean> {
+  #settleInBackground(id: string, amount: Int64, timeoutMs: number): Promise<boolean> {
     return new Promise((done) => {
       const rows = encodeRows(settleOperations(id, [amount], DIALECT));
       const deadline = performance.now() + timeoutMs;
       const [succeeded, failed] = [done.bind(undefined, true), done.bind(undefined, false)];
-      sender.enqueue({ path: 'write', rows, deadline, succeeded, failed });
+      this.#route.sender.enqueue({ path: 'write', rows, deadline, succeeded, failed });
     });
   }
 

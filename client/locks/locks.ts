@@ -1,6 +1,5 @@
 import { checkWaitMs, lockRequestOf, type LockRequest } from '../../common/counters/locks.ts';
 import { messageOf } from '../../common/model/error.ts';
-import type { Sender } from '../../common/session/sender.ts';
 import { checkCallOptions, checkType, DIALECT, OPTION_NAMES } from '../api/arguments.ts';
 import type { LockOptions } from '../api/call-types.ts';
 import { checkNames } from '../api/option-names.ts';
@@ -10,24 +9,20 @@ import { warn } from '../errors/warning.ts';
 import type { Reservation, ReservationTerms } from '../reservation.ts';
 import type { Outage } from '../routing/outage.ts';
 import { briefly } from '../waiting/briefly.ts';
+import { LockQueue } from './lock-queue.ts';
 import { LockWait, type Grant, type WaitDependencies } from './lock-wait.ts';
 import { Lock, lockLost } from './lock.ts';
 import { newToken } from './token.ts';
 
 type Dependencies = WaitDependencies & {
-  /** Sends the waits at the back of long queues, which would otherwise delay the client's other calls. */
-  readonly crowd: Sender;
   readonly outage: Outage;
   readonly reservationOf: (terms: ReservationTerms) => Reservation;
   /** Ends a token's grant or rank. It never rejects. */
-  readonly unlock: (token: string, sender: Sender) => Promise<unknown>;
+  readonly unlock: (token: string) => Promise<unknown>;
 };
 
 export const DEFAULT_LOCK_TTL_MS = 30_000;
 
-/** So many waits for one lock share the stream of the other calls. */
-const SHORT_QUEUE = 64;
-/** The group has room for no more. */
 const WAITS_PER_LOCK_MAX = 4_096;
 
 const CLOSED = 'the client was closed';
@@ -37,8 +32,7 @@ export class Locks {
   readonly #deps: Dependencies;
   /** Each promise resolves when the caller has the lock, or the wait has left nothing behind. */
   readonly #waits = new Map<LockWait, Promise<unknown>>();
-  /** The number of waits for each name. */
-  readonly #counts = new Map<string, number>();
+  readonly #queues = new Map<string, LockQueue>();
   #isClosed = false;
 
   constructor(deps: Dependencies) {
@@ -57,18 +51,16 @@ export class Locks {
       wait.stop('cancelled', 'the caller cancelled the wait for the lock');
     };
     signal?.addEventListener('abort', cancel);
-    const granted = wait.run();
+    const queue = this.#queues.getOrInsertComputed(name, () => new LockQueue());
+    const granted = queue.run(wait);
     const ended = granted
-      .catch(() =>
-        wait.needsUnlock ? this.#deps.unlock(wait.request.token, wait.sender) : undefined,
-      )
+      .catch(() => (wait.needsUnlock ? this.#deps.unlock(wait.request.token) : undefined))
       .finally(() => this.#waits.delete(wait));
     this.#waits.set(wait, ended);
-    this.#count(name, 1);
     try {
       return this.#lockOf(wait.request, await granted, renew);
     } finally {
-      this.#count(name, -1);
+      if (this.#queues.get(name)?.size === 0) this.#queues.delete(name);
       signal?.removeEventListener('abort', cancel);
     }
   }
@@ -92,20 +84,13 @@ export class Locks {
     if (this.#isClosed) throw new AtomicError('closed', CLOSED);
     const rejection = this.#deps.route.check(signal);
     if (rejection !== undefined) throw errorOf(rejection);
-    const count = this.#counts.get(name) ?? 0;
+    const count = this.#queues.get(name)?.size ?? 0;
     // Shared callers, and as many as there are permits, may not have to wait.
     if (count >= WAITS_PER_LOCK_MAX + request.permits && waitMs > 0) {
       const cause = `${count} calls of this client wait for the lock ${JSON.stringify(name)}`;
       throw new AtomicError('busy', `${cause}; let fewer callers wait at a time`);
     }
-    const sender = count < SHORT_QUEUE ? this.#deps.route.sender : this.#deps.crowd;
-    return new LockWait(this.#deps, sender, request, waitMs);
-  }
-
-  #count(name: string, change: 1 | -1): void {
-    const count = (this.#counts.get(name) ?? 0) + change;
-    if (count === 0) this.#counts.delete(name);
-    else this.#counts.set(name, count);
+    return new LockWait(this.#deps, request, waitMs);
   }
 
   #lockOf({ name, token, ttlMs }: LockRequest, { fence, sentAt }: Grant, renew: boolean): Lock {

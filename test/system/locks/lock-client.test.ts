@@ -1,6 +1,6 @@
 // Locks through the client, on real servers.
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { once, setMaxListeners } from 'node:events';
+import { once } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Lock } from '../../../client/index.ts';
 import { SenderStream } from '../../../common/session/stream.ts';
@@ -108,29 +108,43 @@ describe('waiters', () => {
     expect(new Set(await Promise.all(waits)).size).toBe(100);
   });
 
-  it('at the back of a long queue let other calls pass', async () => {
-    await using narrow = newClient();
-    await using held = await narrow.lock('long', LONG);
-    const sent = jest.spyOn(SenderStream.prototype, 'lock');
-    const stop = new AbortController();
-    setMaxListeners(0, stop.signal);
-    const waits = Array.from({ length: 200 }, () => narrow.lock('long', { signal: stop.signal }));
-    const ended = Promise.allSettled(waits);
-    await narrow.withLock('free', fenceOf);
-    const names = sent.mock.calls.map(([{ request }]) => request.name);
-    sent.mockRestore();
-    expect(names.indexOf('free')).toBe(64);
-    await cluster.until(
-      'all wait',
-      async () => (await client.describe('long')).waiterCount === 200,
+  it('at the back of a long queue cost the group nothing, and keep their order', async () => {
+    await using crowded = newClient();
+    const held = await crowded.lock('long', LONG);
+    using sent = jest.spyOn(SenderStream.prototype, 'lock');
+    const waits = Array.from({ length: 300 }, () =>
+      crowded.withLock('long', { shared: true }, fenceOf),
     );
-    stop.abort();
-    await ended;
+    await crowded.withLock('free', fenceOf);
+    await cluster.until(
+      'the first ones wait',
+      async () => (await client.describe('long')).waiterCount === 256,
+    );
+    const tokens = new Set(sent.mock.calls.map(([{ request }]) => request.token));
+    expect(tokens.size).toBe(256 + 1);
     await held.release();
-    await narrow.withLock('long', fenceOf);
+    const fences = await Promise.all(waits);
+    expect(fences).toEqual(fences.toSorted((a, b) => Number(a - b)));
   });
 
-  it("beyond the group's limit are rejected without asking it", async () => {
+  it('at the back of a long queue end in time, and when they are cancelled or closed', async () => {
+    const crowded = newClient();
+    await using held = await client.lock('longer', LONG);
+    const waits = Promise.allSettled(Array.from({ length: 300 }, () => crowded.lock(held.name)));
+    for (const waitMs of [0, 50]) {
+      await expect(crowded.lock(held.name, { waitMs })).rejects.toMatchObject(NOT_GRANTED);
+    }
+    const signal = AbortSignal.timeout(50);
+    await expect(crowded.lock(held.name, { signal })).rejects.toMatchObject({ code: 'cancelled' });
+    await crowded.close();
+    expect(await waits).toMatchObject(Array(300).fill({ reason: { code: 'closed' } }));
+    await cluster.until(
+      'none waits',
+      async () => (await client.describe(held.name)).waiterCount === 0,
+    );
+  });
+
+  it('beyond the limit are rejected without asking the group', async () => {
     await using lonely = newClient({ servers: `127.0.0.1:${leasePort()}` });
     void Promise.allSettled(Array.from({ length: 4_097 }, () => lonely.lock('crowded')));
     await expect(lonely.lock('crowded')).rejects.toMatchObject({ code: 'busy' });
