@@ -200,6 +200,23 @@ class Interruptions(ClientTest):
             self.client.get(self.key)
         self.assertEqual(values, list(range(1, 31)))
 
+    def test_hold_up_no_other_thread_while_a_handler_waits_for_it(self) -> None:
+        def work() -> None:
+            for _ in range(20):
+                self.client.add(self.key)
+
+        def handle(*_: object) -> None:
+            for each in workers:
+                each.result(timeout=60)
+
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, handle))
+        self.addCleanup(signal.setitimer, signal.ITIMER_REAL, 0)
+        with ThreadPoolExecutor(8) as threads:
+            workers = [threads.submit(work) for _ in range(8)]
+            signal.setitimer(signal.ITIMER_REAL, 0.005)
+            work()
+        self.assertEqual(self.client.get(self.key), 9 * 20)
+
     def test_may_call_the_client_from_the_garbage_collector(self) -> None:
         client, key, outcomes = self.client, self.key, []
 

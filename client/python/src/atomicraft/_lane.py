@@ -12,6 +12,7 @@ from ._errors import AtomicError, busy_error, without_position
 from ._failure import Failure, failure_of_detail
 from ._generated import atomic_pb2 as pb
 from ._link import Link
+from ._process import uses_gevent
 from ._scheduler import Pending, until
 from ._transport import Pace, Transport
 
@@ -57,7 +58,7 @@ class Lane:
         self._is_in_flight = False
         self._sweep_at = math.inf
         self._sweep_timer = -1
-        self._has_backlog = False
+        self._may_linger = True
 
     def submit(self, call: Call) -> Call:
         """Any thread may submit. Raises AtomicError "busy" if the queue is full."""
@@ -94,7 +95,7 @@ class Lane:
             self._scheduler.cancel(self._sweep_timer)
             self._sweep_timer = self._scheduler.call_later(deadline - time.monotonic(), self.sweep)
         if not self._is_sending:
-            self._is_sending = True
+            self._is_sending = self._may_linger = True
             self._scheduler.spawn(self._send_all())
 
     def _live(self, calls: list[Call]) -> list[Call]:
@@ -119,12 +120,13 @@ class Lane:
         # The tasks of settlements and locks pass their results on first.
         await until(seconds=0)
         # Callers that have just got results may join. Otherwise each call takes two round trips.
-        if len(self._scheduler.waking) > 1 and not self._has_backlog:
+        if len(self._scheduler.waking) > 1 and self._may_linger:
             await self._scheduler.until_callers_run()
         if self.session_id and self._epoch != self._transport.origin.epoch:
             self._end_session(_RECOVERED)
         self._gather()
-        self._has_backlog = bool(self._queue)
+        # The next message is full already, or the callers of this one go on to other lanes.
+        self._may_linger = not self._queue and self._method != "SessionFollowUps"
         if not self._batches:
             return None
         link = self._transport.connection()
@@ -205,7 +207,10 @@ class Lane:
         return message
 
     async def _send(self, link: Link, pace: Pace) -> Failure | None:
-        attempt = link.send(self._method, self._message(), pace.patience, takes_worker=True)
+        # Unlike a worker's call, a future starts before the last message's callers take the
+        # interpreter. With a backlog, the group then works while they do.
+        takes_worker = not self._queue or uses_gevent()
+        attempt = link.send(self._method, self._message(), pace.patience, takes_worker=takes_worker)
         calls = [call for batch in self._batches for call in batch.calls]
         for call in calls:
             call.attempt = attempt

@@ -63,7 +63,7 @@ def until(*events: Pending[Any], seconds: float = math.inf) -> Generator[Any]:
 
 
 class Scheduler:
-    """Only `post`, `spawn` and `has_woken` are for other threads."""
+    """Only `post`, `spawn`, `wake_next` and `has_woken` are for other threads."""
 
     def __init__(self) -> None:
         self.clock = ElapsedClock()
@@ -72,6 +72,8 @@ class Scheduler:
         self.jobs_running = 0
         #: The callers that have their results, and have not run yet.
         self.waking: set[object] = set()
+        #: Each of these wakes a thread that has its result, and returns False if that has left.
+        self.line: deque[Callable[[], bool]] = deque()
         self._all_awake: Pending[None] | None = None
         self._inbox: deque[Action] = deque()
         self._mutex = new_lock()
@@ -107,6 +109,15 @@ class Scheduler:
         run = _Run(self, task, set() if among is None else among)
         self.post(run.step, can_wait)
         return run
+
+    def wake_next(self) -> None:
+        """Each thread wakes the next, because a crowd would only fight for the interpreter.
+
+        If a signal handler holds one up, the others see their results within `CHECK_SECONDS`.
+        """
+        with suppress(IndexError):
+            while self.line and not self.line.popleft()():
+                pass
 
     def has_woken(self, caller: object) -> None:
         self.waking.discard(caller)
@@ -198,6 +209,7 @@ class Scheduler:
                     break
             jobs, self._jobs = self._jobs, []
             notices, self._notices = self._notices, defaultdict(list)
+        self.wake_next()
         for other in jobs[1:]:
             self._for_workers.put(other)
         for call_in_loop, actions in notices.items():

@@ -34,6 +34,12 @@ async def wait_in_loop(scheduler: Scheduler, event: Pending[Any], seconds: float
 
 def wait_in_thread(scheduler: Scheduler, event: Pending[Any], seconds: float) -> None:
     """Under gevent, this blocks only the calling greenlet."""
+
+    def resume() -> bool:
+        lock.release()
+        return is_waiting
+
+    is_waiting = True
     wake: Action
     gevent = sys.modules["gevent"] if uses_gevent() else None
     # A destructor or a signal handler may run in the hub, which cannot switch.
@@ -44,7 +50,7 @@ def wait_in_thread(scheduler: Scheduler, event: Pending[Any], seconds: float) ->
     else:
         lock = new_lock()
         lock.acquire()
-        wake, block = lock.release, lock.acquire
+        wake, block = partial(scheduler.line.append, resume), lock.acquire
 
     def waiter() -> None:
         scheduler.waking.add(event)
@@ -57,6 +63,8 @@ def wait_in_thread(scheduler: Scheduler, event: Pending[Any], seconds: float) ->
             block(timeout=min(seconds, CHECK_SECONDS))
             seconds = deadline - time.monotonic()
     finally:
+        is_waiting = False
+        scheduler.wake_next()
         event.waiters.pop(waiter, None)
         scheduler.has_woken(event)
 
