@@ -88,6 +88,7 @@ export class FactMemory {
 function groupFacts(observed: Observed): readonly string[] {
   const { group, fence, spec } = observed;
   if (group === undefined) {
+    if (observed.skipsRelease === true) return [];
     // Members that the operator cannot contact without a valid certificate are not lost.
     if (spec.hibernate || tlsOutage(observed) !== undefined) return [];
     if (isStoppedByUpdate(observed)) return fewVoters(observed);

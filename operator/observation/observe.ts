@@ -11,7 +11,7 @@ import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, serverContainerOf, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './group/lineage.ts';
 import { smallestBudgetBytes } from './template/memory-budget.ts';
-import { releaseRejection } from './template/skipped-release.ts';
+import { releaseRejection, skipsRelease } from './template/skipped-release.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
 import { isSingleZone, placementOf } from './pods/placement.ts';
 import {
@@ -91,9 +91,11 @@ export async function observe(
     tlsChoice.rejection ??
     imageDisagreement(objects, spec) ??
     releaseRejection({ name, pods }, source.image, operatorImage);
+  const skips = skipsRelease(objects, status, { desired: source.image, own: operatorImage });
   const desired = await checkedTemplate(source, objects, {
     rejection,
     recordedImage: recordedReference(status),
+    skipsRelease: skips,
     readUsage: () => usedBytes(servers, replicas),
   });
   const claims = objects.claims
@@ -106,6 +108,7 @@ export async function observe(
     status,
     fence,
     ...desired,
+    skipsRelease: skips,
     transport: transportOf(objects, desired.template.spec),
     offersTls: spec.tls !== undefined && offersTls(objects, desired.template.spec),
     memoryBudgetBytes: smallestBudgetBytes(objects, desired.template.spec),

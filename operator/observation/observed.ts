@@ -36,6 +36,8 @@ export type Observed = {
   readonly specRejection?: string | undefined;
   /** What the operator waits for before it can judge the spec. The template stays as it is. */
   readonly templateWait?: string | undefined;
+  /** True if the members are stopped, and wake with a release that cannot run beside their last one. */
+  readonly skipsRelease?: boolean;
   /** Set if someone has changed what the StatefulSet's pods run. */
   readonly templateEdit?: TemplateEdit | undefined;
   /** What the members' gRPC ports accept. Default: plaintext. */

@@ -36,7 +36,9 @@ export class RollSlots {
       if (nowMs - sinceMs >= HOLD_MAX_MS) this.#holders.delete(holder);
     }
     const begins = next.operation?.type === 'Roll' && next.action?.type === 'applyTemplate';
-    if (!begins || !isInherited || this.#holders.has(key)) return next;
+    // A cluster that skips a release is down until it has its template.
+    if (!begins || !isInherited || observed.skipsRelease === true || this.#holders.has(key))
+      return next;
     if (this.#holders.size >= this.#max) return this.#without(observed);
     this.#holders.set(key, nowMs);
     return next;

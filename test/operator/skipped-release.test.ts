@@ -1,16 +1,20 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { OLDEST_PEER_RELEASE } from '../../common/model/oldest-release.ts';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { ApiError } from '../../operator/controller/api-error.ts';
 import {
   serverContainerOf,
   type PodObject,
+  type StatefulSetObject,
 } from '../../operator/observation/kubernetes-objects.ts';
 import { imageName } from '../../operator/resources/image.ts';
-import { PODS } from '../../operator/resources/resource-types.ts';
+import { PODS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { SimulationRandom } from '../simulation/random.ts';
 import { BackupRig } from '../support/operator/backup-rig.ts';
 import { FakeRestoreJobs } from '../support/operator/fake-restore-jobs.ts';
 import { listed, ORDERS } from '../support/operator/sequence-rules.ts';
 
+const KEY = { namespace: 'demo', name: 'c0' };
 const MEMBERS = ['c0-0', 'c0-1', 'c0-2'];
 const DIGEST = `sha256:${'5'.repeat(64)}`;
 const OPERATOR_TAG = '1.0.0';
@@ -42,13 +46,15 @@ afterEach(() => rig.stop());
 const podOf = (name: string) => rig.api.peek<PodObject>(PODS, { namespace: 'demo', name });
 const uids = () => MEMBERS.map((name) => podOf(name)?.metadata.uid);
 const versions = () => [...new Set(MEMBERS.filter(podOf).map(versionOf))].join();
+const statefulSet = () => rig.api.peek<StatefulSetObject>(STATEFUL_SETS, KEY);
+const templateImage = () => serverContainerOf(statefulSet()?.spec?.template.spec)?.image;
 const stalled = () => rig.kubernetes.condition('Stalled');
 
 function versionOf(name: string): string {
   const { metadata, spec } = podOf(name) ?? {};
   const { tag = '', digest = tag } = imageName(serverContainerOf(spec)?.image ?? '');
   const version = started.get(metadata?.uid) ?? releases[digest] ?? tag;
-  started.set(metadata?.uid, version);
+  if (metadata !== undefined) started.set(metadata.uid, version);
   return version;
 }
 
@@ -111,16 +117,6 @@ describe('a cluster that is older than the required release', () => {
     expect(versions()).toBe(EARLIER);
     await reach({ version: PATCHED }, PATCHED);
     await reach({ version }, version);
-  });
-
-  // The later release may not read its data.
-  it('does not skip that release by hibernating', async () => {
-    await startEarlier();
-    await reach({ version: LATER, hibernate: true }, '');
-    apply({ version: LATER });
-    await until(() => rig.kubernetes.condition('Available')?.status === 'True');
-    await expectRefusal('SpecInvalid');
-    expect(versions()).toBe(EARLIER);
   });
 
   it('does not skip that release with only one member', async () => {
@@ -211,4 +207,155 @@ describe('a cluster that is older than the required release', () => {
     await finishJob('backup');
     expect(rig.backup('manual')?.status?.phase).toBe('Complete');
   });
+});
+
+describe('a cluster that hibernates in order to skip the required release', () => {
+  const stopped = async (spec: object): Promise<void> => {
+    apply({ ...spec, hibernate: true });
+    await until(() => rig.kubernetes.condition('Ready')?.reason === 'Hibernated' && !versions());
+  };
+  const startedReleases = () => [...new Set(started.values())];
+
+  async function wait(seconds: number): Promise<void> {
+    let steps = 0;
+    await until(() => {
+      // Records the release of each new pod.
+      versions();
+      return ++steps === seconds;
+    });
+  }
+
+  /** Wakes the cluster, and checks that no pod starts with another release. */
+  async function wake(spec: object, version: string): Promise<void> {
+    started.clear();
+    apply(spec);
+    await until(() => versions() !== '' && rig.kubernetes.settled() === 1);
+    expect(startedReleases()).toEqual([version]);
+  }
+
+  it.each([
+    [{ version: LATER }, LATER],
+    [{ version: OPERATOR_TAG }, OPERATOR_TAG],
+    [{ version: 'new' }, LATER],
+    [{ version: REQUIRED, image: { digest: DIGEST } }, LATER],
+    [{ version: LATER, updateStrategy: { type: 'OnDelete' } }, LATER],
+  ])('wakes all members with %j', async (spec, version) => {
+    await startEarlier();
+    await stopped(spec);
+    await wake(spec, version);
+    expect(rig.kubernetes.cluster(0)?.status?.version).toBe(spec.version);
+  });
+
+  it('does so with an image whose rolling update was rolled back', async () => {
+    await startEarlier();
+    apply({ version: 'new' });
+    await expectRefusal('RolloutFailed');
+    await stopped({ version: 'new' });
+    await wake({ version: 'new' }, LATER);
+  });
+
+  it('does so if only its tag tells the earlier release', async () => {
+    await startEarlier({ version: EARLIER });
+    await stopped({ version: EARLIER });
+    const body = { status: { members: null } };
+    await rig.api.patch(ATOMIC_CLUSTER, KEY, { body, subresource: 'status' });
+    await wait(5);
+    await wake({ version: LATER }, LATER);
+  });
+
+  it('waits for the last pod of the earlier release', async () => {
+    await startEarlier();
+    const last = { ...KEY, name: 'c0-0' };
+    const keep = (finalizers: readonly string[]) =>
+      rig.api.patch(PODS, last, { body: { metadata: { finalizers } } });
+    await keep(['example.com/slow']);
+    apply({ version: LATER, hibernate: true });
+    await wait(10);
+    apply({ version: LATER });
+    await wait(30);
+    expect(MEMBERS.filter(podOf)).toEqual(['c0-0']);
+    expect(templateImage()).toMatch(/:old$/);
+    await keep([]);
+    await reach({ version: LATER }, LATER);
+  });
+
+  it.each([1, 3])('is not rolled back if its %i members fail', async (replicas) => {
+    await startEarlier({ replicas });
+    await stopped({ version: LATER, replicas });
+    started.clear();
+    for (const name of MEMBERS) rig.kubernetes.members.silent.add(name);
+    apply({ version: LATER, replicas });
+    await wait(400);
+    expect([startedReleases(), rig.kubernetes.events('RollBack')]).toEqual([[LATER], []]);
+    expect(stalled()?.status).toBe('True');
+    rig.kubernetes.members.silent.clear();
+    await reach({ version: LATER, replicas }, LATER);
+  });
+
+  it('stays stopped with a memory limit that nobody can check, and needs no recovery', async () => {
+    await startEarlier();
+    const spec = { version: LATER, pod: { resources: { limits: { memory: '300Mi' } } } };
+    await stopped(spec);
+    apply(spec);
+    await wait(400);
+    expect(versions()).toBe('');
+    expect(stalled()).toMatchObject({
+      reason: 'SpecInvalid',
+      message: expect.stringContaining('keep the previous limit'),
+    });
+    expect(rig.kubernetes.condition('RecoveryRequired')?.status).not.toBe('True');
+    await wake({ version: LATER }, LATER);
+  });
+
+  it('wakes with its own release if the spec goes back before any pod has started', async () => {
+    await startEarlier();
+    await stopped({ version: LATER });
+    started.clear();
+    rig.kubernetes.beforeRequest = ({ type }) =>
+      type === STATEFUL_SETS && templateImage()?.endsWith(LATER) === true
+        ? new ApiError('unavailable', { code: 503, reason: 'ServiceUnavailable' })
+        : undefined;
+    apply({ version: LATER });
+    await wait(10);
+    expect([templateImage()?.endsWith(LATER), versions()]).toEqual([true, '']);
+    apply({ version: 'old' });
+    await wait(1);
+    rig.kubernetes.beforeRequest = () => undefined;
+    await until(() => stalled()?.reason === 'ActionRequired' && versions() !== '');
+    expect(startedReleases()).toEqual([EARLIER]);
+  });
+
+  it.each([
+    ['old', REQUIRED],
+    [REQUIRED, LATER],
+  ])('is rolled from %s to %s only after it has woken', async (from, to) => {
+    await startEarlier();
+    if (from === REQUIRED) await reach({ version: from }, from);
+    await stopped({ version: to });
+    started.clear();
+    apply({ version: to });
+    await until(() => versions() === to && rig.kubernetes.settled() === 1);
+    expect(startedReleases()).toEqual([releases[from] ?? from, to]);
+  });
+
+  it.each([1, 2, 3, 4, 5, 6])(
+    'never mixes the releases, whenever it is woken and the operator restarts (seed %i)',
+    async (seed) => {
+      const random = new SimulationRandom(seed);
+      await startEarlier();
+      apply({ version: LATER, hibernate: true });
+      await until(() => statefulSet()?.spec?.replicas === 0);
+      await wait(random.integer(1, 3));
+      apply({ version: LATER });
+      for (let round = 0; round < 12; round++) {
+        await rig.clock.advance(random.integer(0, 700));
+        await rig.stop();
+        rig.start();
+        rig.kubernetes.replacePods();
+        expect([EARLIER, '', LATER]).toContain(versions());
+      }
+      await reach({ version: LATER }, LATER);
+      expect([...started.values()].filter((one) => one === EARLIER)).toHaveLength(3);
+    },
+  );
 });

@@ -16,7 +16,13 @@ import {
   withTimeForNewSpec,
 } from './obstacles.ts';
 import { planPodRepair, planRules, planTemplateFix } from './pod-repair.ts';
-import { planHibernation, planLineage, planPods, planWithoutLeader } from './presence.ts';
+import {
+  planHibernation,
+  planLineage,
+  planPods,
+  planSkippedRelease,
+  planWithoutLeader,
+} from './presence.ts';
 import { planReplacement } from './replacement.ts';
 import { planRestore } from './restore/restore.ts';
 import { planRoll, planRollBack } from './roll.ts';
@@ -32,6 +38,7 @@ import { EXCLUSIVE_STATES } from '../../api/atomic-cluster-recovery.ts';
 const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planNothing,
   planHibernation,
+  planSkippedRelease,
   planBlankClaims,
   planRestore,
   planCopiedVolumes,

@@ -24,6 +24,22 @@ export function planHibernation(observed: Observed): Plan | undefined {
 }
 
 /**
+ * Keeps a cluster that skips a release from waking until its StatefulSet has the new template. Any
+ * other template is rolled out after waking, where one member tries it first.
+ */
+export function planSkippedRelease(observed: Observed): Plan | undefined {
+  const { skipsRelease, statefulSet, templateHash, pods, status } = observed;
+  if (skipsRelease !== true) return undefined;
+  if (pods.length > 0) return gate('Roll', 'waiting for the pods of the earlier release to stop');
+  if ((observed.specRejection ?? observed.templateRejection) !== undefined)
+    return gate('Roll', 'the members stay stopped until the spec is corrected');
+  if ((status.lastGoodRevision ?? status.failedTemplate) !== undefined)
+    return gate('Roll', 'recording that the upgrade cannot be rolled back');
+  if (statefulSet?.templateHash === templateHash) return undefined;
+  return act('Roll', 'applying the new release to all members at once', { type: 'applyTemplate' });
+}
+
+/**
  * Ensures that every member has a pod, undoing a manual scale-down or deletion of the StatefulSet.
  */
 export function planPods(observed: Observed): Plan | undefined {

@@ -200,6 +200,8 @@ function watermarkAt(group: GroupView, now: string): NonNullable<AtomicClusterSt
 }
 
 function revisionsOf(observed: Observed): Partial<AtomicClusterStatus> {
+  // The earlier release may be unable to read what the later one writes, so no rollback may find it.
+  if (observed.skipsRelease === true) return {};
   const { status, statefulSet } = observed;
   const [lastGoodRevision, lastGoodTemplate] = isRevisionHealthy(observed)
     ? [

@@ -13,17 +13,22 @@ export async function checkedTemplate(
   known: {
     readonly rejection: string | undefined;
     readonly recordedImage: string | undefined;
+    readonly skipsRelease: boolean;
     readonly readUsage: ReadUsage;
   },
 ): Promise<CheckedTemplate> {
   const desired = desiredTemplate(source, objects, known.rejection, known.recordedImage);
   if (desired.specRejection !== undefined) return desired;
-  const goal = { spec: source.spec, desired: desired.template.spec };
+  const goal = {
+    spec: source.spec,
+    desired: desired.template.spec,
+    skipsRelease: known.skipsRelease,
+  };
   const obstacle = await limitObstacle(objects, goal, known.readUsage);
   if (obstacle === undefined) return desired;
   const rejected = desiredTemplate(source, objects, obstacle.message);
   // Only a rejection keeps a missing StatefulSet from being created with that limit.
-  if (obstacle.type === 'tooSmall' || objects.statefulSet === undefined) return rejected;
+  if (obstacle.type === 'rejected' || objects.statefulSet === undefined) return rejected;
   const { template, templateHash } = rejected;
   return { template, templateHash, templateWait: obstacle.message };
 }

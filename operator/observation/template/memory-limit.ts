@@ -18,15 +18,22 @@ const MIB = 1 << 20;
 export type ReadUsage = () => Promise<number | undefined>;
 
 /** Why a memory limit is not applied. `usageUnknown` ends by itself once a member responds. */
-type LimitObstacle = { readonly type: 'tooSmall' | 'usageUnknown'; readonly message: string };
+type LimitObstacle = { readonly type: 'rejected' | 'usageUnknown'; readonly message: string };
+
+type Goal = {
+  readonly spec: AtomicClusterSpec;
+  readonly desired: PodSpec;
+  /** True if all members get `desired` before any of them can report its memory use. */
+  readonly skipsRelease: boolean;
+};
 
 /** Checks the limit of pods with `desired`, if it is a first one or below that of every present pod. */
 export async function limitObstacle(
   objects: ClusterObjects,
-  { spec, desired }: { readonly spec: AtomicClusterSpec; readonly desired: PodSpec },
+  { spec, desired, skipsRelease }: Goal,
   readUsage: ReadUsage,
 ): Promise<LimitObstacle | undefined> {
-  const { cluster, statefulSet, pods } = objects;
+  const { statefulSet, pods } = objects;
   const limitBytes = limitBytesOf(desired);
   const present = [statefulSet?.spec?.template, ...pods].map((one) => limitBytesOf(one?.spec));
   if (limitBytes >= Math.min(...present)) return undefined;
@@ -37,13 +44,20 @@ export async function limitObstacle(
   if (limitBytes < neededMib * MIB) {
     const what = usedBytes ? `${Math.ceil(usedBytes / MIB)} MiB of keys` : 'a server';
     const message = `${field}: ${limit} is too little for ${what}: set at least ${neededMib}Mi`;
-    return { type: 'tooSmall', message };
+    return { type: 'rejected', message };
   }
-  // If no server runs, a lower limit stops none, and may be what lets the pods find a node.
-  const mayServe = cluster.status?.lineage !== undefined && pods.some(mayRunServer);
-  if (usedBytes !== undefined || !mayServe) return undefined;
+  if (skipsRelease) {
+    const message = `${field}: no member runs that could tell whether ${limit} holds the keys: keep the previous limit until the cluster runs the new release`;
+    return { type: 'rejected', message };
+  }
+  if (usedBytes !== undefined || !mayServe(objects)) return undefined;
   const message = `waiting for a member to report its memory use before ${field} becomes ${limit}`;
   return { type: 'usageUnknown', message };
+}
+
+/** If no server runs, a lower limit stops none, and may be what lets the pods find a node. */
+function mayServe({ cluster, pods }: ClusterObjects): boolean {
+  return cluster.status?.lineage !== undefined && pods.some(mayRunServer);
 }
 
 /** Returns the smallest limit with which a server holds the keys, and its budget covers them. */

@@ -1,15 +1,19 @@
-// A cluster must pass through OLDEST_PEER_RELEASE: later releases do not run beside earlier ones, and
-// may not read their data.
+// Releases after OLDEST_PEER_RELEASE do not run beside those before it. A cluster must either pass
+// through that release, or skip it while hibernation has stopped all its members.
 import { OLDEST_PEER_RELEASE } from '../../../common/model/oldest-release.ts';
 import { podName } from '../../api/names.ts';
 import { quorumOf } from '../../api/cluster/voters.ts';
-import { imageName, type ImageName } from '../../resources/image.ts';
+import { imageName, recordedReference, type ImageName } from '../../resources/image.ts';
+import { serverContainerOf, type ClusterObjects } from '../kubernetes-objects.ts';
 import type { Observed, PodView } from '../observed.ts';
 
 type Members = Pick<Observed, 'name' | 'pods'>;
 
 const REQUIRED = OLDEST_PEER_RELEASE.version;
-const REMEDY = `first set spec.version or spec.image to release ${REQUIRED}, and wait until the cluster is Ready`;
+const REMEDY =
+  `first set spec.version or spec.image to release ${REQUIRED}, and wait until the cluster is Ready. ` +
+  'Or take a backup, and change the version while the cluster hibernates ' +
+  '(docs/guides/upgrades.md#skip-releases)';
 /** Other tags, such as dates and build numbers, say nothing about the release in an image. */
 const RELEASE_TAG = /^v?0\.\d+\.\d+$/;
 
@@ -30,6 +34,25 @@ export function releaseRejection(
   );
   if (isHarmless || !namesLaterRelease(imageName(image), own)) return undefined;
   return `spec.version: the image ${image} cannot run beside ${older}: ${REMEDY}`;
+}
+
+/**
+ * Returns whether hibernation has stopped members of an earlier release, and they may wake with a later
+ * one. An image that does not name its release counts as later, because it has no other way to them.
+ */
+export function skipsRelease(
+  { statefulSet }: ClusterObjects,
+  status: Observed['status'],
+  images: { readonly desired: string; readonly own: ImageName },
+): boolean {
+  if (statefulSet?.spec?.replicas !== 0) return false;
+  const present = serverContainerOf(statefulSet.spec.template.spec)?.image ?? '';
+  const last = recordedReference(status) ?? present;
+  if (!lastVersions(status, last).some(isEarlier)) return false;
+  const release = releaseOf(imageName(images.desired));
+  const mayBeLater = images.desired !== last && (release === undefined || isLater(release));
+  // The spec may have gone back after the template was applied, which must then be undone too.
+  return mayBeLater || namesLaterRelease(imageName(present), images.own);
 }
 
 /** Returns the cause and the remedy if the server in `pod` reports that it has skipped a release. */
@@ -67,6 +90,16 @@ function namesLaterRelease({ repository, tag = '', digest }: ImageName, own: Ima
   if (digest !== undefined) return digest === own.digest;
   const isOwn = repository === own.repository && tag === own.tag;
   return isOwn || (RELEASE_TAG.test(tag) && isLater(tag));
+}
+
+/** The status keeps what the members have reported before they stopped, which outweighs their image. */
+function lastVersions({ members = [] }: Observed['status'], image: string): readonly string[] {
+  const reported = members.flatMap(({ version }) => version ?? []);
+  return reported.length > 0 ? reported : [releaseOf(imageName(image)) ?? ''];
+}
+
+function releaseOf({ tag = '', digest }: ImageName): string | undefined {
+  return digest === undefined && RELEASE_TAG.test(tag) ? tag : undefined;
 }
 
 function isEarlier(version: string): boolean {
