@@ -235,6 +235,18 @@ describe('a restore from copied volumes', () => {
     },
   );
 
+  // The restore Job has written the data with the operator's image.
+  it('does not inherit what the operator chose for the copied cluster', async () => {
+    const { api } = run.kubernetes;
+    run.copyVolumes('c0', [copiedDisk(0), copiedDisk(1), copiedDisk(2)]);
+    const annotations = { [ANNOTATIONS.image]: 'other.example/atomicraft:earlier' };
+    for (const { metadata } of api.peekAll(CLAIMS))
+      await api.patch(CLAIMS, metadata, { body: { metadata: { annotations } } });
+    run.create({ volumes: {} });
+    await run.untilReady();
+    expect(run.kubernetes.cluster(0)?.status?.version).toBe('1.0.0');
+  });
+
   it('keeps a surplus claim with moved data until its annotation is removed', async () => {
     const { api } = run.kubernetes;
     const surplus = { namespace: 'demo', name: 'data-c0-2' };
