@@ -40,8 +40,17 @@ export async function prepareMachine(): Promise<void> {
   if (!(await succeeds('unshare', ['--net', '--mount', 'true']))) {
     throw new Error('cannot create namespaces; if this is a container, run it with --privileged');
   }
-  // Without it, a Service's replies between the pods of one node bypass iptables.
-  if (!existsSync('/proc/sys/net/bridge') && !(await succeeds('modprobe', ['br_netfilter']))) {
+  await loadBridgeFilter('/proc/sys/net/bridge');
+}
+
+/**
+ * Loads br_netfilter unless the folder of its `settings` exists. Without it, a Service's replies between
+ * the pods of one node bypass iptables.
+ *
+ * @throws Error if it cannot be loaded.
+ */
+export async function loadBridgeFilter(settings: string): Promise<void> {
+  if (!existsSync(settings) && !(await succeeds('modprobe', ['br_netfilter']))) {
     throw new Error('cannot load the module br_netfilter; run modprobe br_netfilter on the host');
   }
 }

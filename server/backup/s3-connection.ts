@@ -8,7 +8,7 @@ import { adaptWrites } from './s3-dialect.ts';
 import { failureText, httpStatusOf, isNotImplemented, s3ErrorCode } from './s3-response.ts';
 
 export type S3Options = {
-  /** URL of an S3-compatible service. Default: AWS_ENDPOINT_URL, or Amazon S3. */
+  /** URL of an S3-compatible service. Default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon S3. */
   readonly endpoint?: string | undefined;
   /** Default: AWS_REGION, or us-east-1. */
   readonly region?: string | undefined;

@@ -231,7 +231,7 @@ function destinationGuard(): Guard {
         messageExpression:
           `'the sequences record their ranges in ' + variables.before + ', and can repeat numbers if ` +
           `a cluster ever uses it again after this change: retire it first ` +
-          `(docs/reference/sequences.md#retiring-a-destination), then confirm with kubectl annotate ac/' ` +
+          `(docs/guides/sequences.md#retiring-a-destination), then confirm with kubectl annotate ac/' ` +
           `+ request.name + ' -n ' + request.namespace + ' --field-manager=${ADMIN_MANAGER} --overwrite ` +
           `"${ANNOTATIONS.leaveDestination}=' + variables.before + '"'`,
         reason: 'Forbidden',

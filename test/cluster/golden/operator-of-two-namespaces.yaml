@@ -689,7 +689,7 @@ spec:
       expression: "object.?spec.?backup.?destination.?s3.optMap(s3, (s3.url.endsWith('/') ? s3.url.substring(0, size(s3.url) - 1) : s3.url) + (has(s3.endpoint) ? ' at ' + s3.endpoint : '')).orValue('')"
   validations:
     - expression: variables.before in [variables.after, object.metadata.?annotations[?'atomicraft.dev/leave-destination'].orValue('')]
-      messageExpression: "'the sequences record their ranges in ' + variables.before + ', and can repeat numbers if a cluster ever uses it again after this change: retire it first (docs/reference/sequences.md#retiring-a-destination), then confirm with kubectl annotate ac/' + request.name + ' -n ' + request.namespace + ' --field-manager=atomicraft-admin --overwrite \"atomicraft.dev/leave-destination=' + variables.before + '\"'"
+      messageExpression: "'the sequences record their ranges in ' + variables.before + ', and can repeat numbers if a cluster ever uses it again after this change: retire it first (docs/guides/sequences.md#retiring-a-destination), then confirm with kubectl annotate ac/' + request.name + ' -n ' + request.namespace + ' --field-manager=atomicraft-admin --overwrite \"atomicraft.dev/leave-destination=' + variables.before + '\"'"
       reason: Forbidden
 ---
 # Source: atomic-operator/templates/guard-policies.yaml

@@ -14,7 +14,10 @@ export type StorageFlags = {
 export function withStorageFlags(command: Command): Command {
   const encryption = new Option('--s3-encryption <kind>', 'server-side encryption of each write');
   return command
-    .option('--s3-endpoint <url>', 'S3-compatible service; default: AWS_ENDPOINT_URL, or Amazon S3')
+    .option(
+      '--s3-endpoint <url>',
+      'S3-compatible service; default: AWS_ENDPOINT_URL_S3, or Amazon S3',
+    )
     .option('--s3-region <name>', 'region of the bucket; default: AWS_REGION, or us-east-1')
     .addOption(encryption.choices(['AES256', 'aws:kms']))
     .option(
