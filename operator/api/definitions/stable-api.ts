@@ -30,6 +30,7 @@ export const STABLE_API = {
       'readyReplicas',
       'replicas',
       'selector',
+      'sequences.destination',
       'term',
       'tlsMode',
       'updatedReplicas',

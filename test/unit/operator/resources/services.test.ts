@@ -61,7 +61,7 @@ describe('the Services of a cluster', () => {
     const service = { type: 'LoadBalancer', annotations: { pool: 'inner' } };
     for (const [name, { metadata, spec: of }] of servicesOf({ service })) {
       const isForClients = name === 'c';
-      expect(of['type']).toBe(isForClients ? 'LoadBalancer' : undefined);
+      expect(of['type']).toBe(isForClients ? 'LoadBalancer' : 'ClusterIP');
       expect(metadata.annotations).toEqual(isForClients ? { pool: 'inner' } : undefined);
     }
   });
