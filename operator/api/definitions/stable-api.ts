@@ -42,6 +42,8 @@ export const STABLE_API = {
       ANNOTATIONS.adoptClusterId,
       ANNOTATIONS.acceptHistory,
       ANNOTATIONS.leaveDestination,
+      ANNOTATIONS.renewCa,
+      ANNOTATIONS.renewPasswords,
     ],
   } satisfies StableParts<typeof CONDITIONS>,
   AtomicClusterRecovery: {
