@@ -424,8 +424,8 @@ describe('the files of the release', () => {
     project.write('main.js', APPLICATION);
     await cluster.usersApplied();
     await using forwarded = await forwardPort(cluster, 'counters-0');
-    const password = await cluster.credential('default', 'password');
-    const url = `atomicraft://default:${password}@${forwarded.address}`;
+    const published = await cluster.credential('default', 'url');
+    const url = published.replace(`counters.${NAMESPACE}.svc:8100`, forwarded.address);
 
     const application = [process.execPath, join(project.folder, 'main.js'), url];
     expect(await runInCluster(application)).toBe('2 function');

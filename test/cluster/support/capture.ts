@@ -45,14 +45,7 @@ async function record(
   recorders: AsyncDisposableStack,
 ): Promise<void> {
   // Debian's tcpdump would otherwise change to a user that cannot write the file.
-  const tcpdump = [
-    'tcpdump',
-    '--interface=any',
-    '--relinquish-privileges=root',
-    '-w',
-    file,
-    filter,
-  ];
+  const tcpdump = ['tcpdump', '-i', 'any', '-Z', 'root', '-w', file, filter];
   const [program = '', ...args] = inNamespace(namespace, tcpdump);
   const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });
   const closed = once(child, 'close');
