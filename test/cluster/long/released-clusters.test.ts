@@ -2,10 +2,9 @@
 // operator, whose default is TLS. The steps depend on their order.
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { join } from 'node:path';
-import { run } from '../../../scripts/local-kubernetes/command.ts';
 import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { requires } from '../../support/requires.ts';
-import { sourcesOf } from '../../support/releases/commit-build.ts';
+import { buildImageContext } from '../../support/releases/commit-build.ts';
 import { releaseOf } from '../../support/releases/releases.ts';
 import { MINUTES, plugin } from '../support/backup-fixture.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
@@ -21,7 +20,6 @@ const { version, commit } = releaseOf('0.7.0');
 const RELEASED_IMAGE = `registry.local/atomicraft-released:${version}`;
 const SYSTEM = 'atomicraft-system';
 const APPLICATION = 'application';
-const BUILD = `await (await import('./scripts/image-files.ts')).buildImageFiles();`;
 
 const step = stepsOf(requires('expendableNodes'));
 
@@ -145,8 +143,7 @@ async function uninstall(): Promise<void> {
 // The image is loaded directly into the nodes, which only the test cluster allows.
 if (externalKubeconfig === undefined) {
   beforeAll(async () => {
-    sources = await sourcesOf(commit);
-    await run(process.execPath, ['--input-type=module', '--eval', BUILD], { cwd: sources });
+    sources = await buildImageContext(commit);
     await buildAndLoadImage(RELEASED_IMAGE, sources);
     // Helm does not adopt the CRDs that other tests have applied.
     await uninstall();

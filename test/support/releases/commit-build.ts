@@ -21,6 +21,7 @@ const BUNDLE = `
   const { bundleProgram } = await import('./scripts/bundle-programs.ts');
   await bundleProgram('atomic-server');
   await bundleProgram('atomic');`;
+const IMAGE_FILES = `await (await import('./scripts/image-files.ts')).buildImageFiles();`;
 
 /** The programs and the client of a commit. */
 export type Build = {
@@ -89,6 +90,23 @@ export async function buildRelease(
   await buildOnce(folder, async (cwd) => {
     await extract(commit, [], cwd);
     await run('scripts/build-release.sh', [tag, repository], { cwd, env: { PATH: path } });
+    rmSync(join(cwd, 'node_modules'), { recursive: true });
+  });
+  return folder;
+}
+
+/**
+ * Like `buildRelease`, but builds only the files of the image, which is much quicker.
+ *
+ * @throws Error as `buildCommit` does.
+ */
+export async function buildImageContext(revision: string): Promise<string> {
+  const commit = await commitOf(revision);
+  const folder = join(CACHE, `${commit}-image`);
+  await buildOnce(folder, async (cwd) => {
+    await extract(commit, [], cwd);
+    await installDependencies(cwd);
+    await run(process.execPath, ['--input-type=module', '--eval', IMAGE_FILES], { cwd });
     rmSync(join(cwd, 'node_modules'), { recursive: true });
   });
   return folder;
