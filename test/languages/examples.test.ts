@@ -188,7 +188,7 @@ describe('the Python code in the guides', () => {
   });
 
   requires('python3')('counts with redis-py', async () => {
-    const code = codeBlock('from redis import Redis');
+    const code = codeBlock('Redis.from_url("redis://127.0.0.1');
     // The examples count page views in database 0.
     const onTestPort = code.replace(':6379', `:${cluster.server(0).respPort}/1`);
     expect(await outputOf([await djangoInterpreter(), '-c', onTestPort])).toBe('1\n');
