@@ -148,6 +148,21 @@ export function connect(
  * fails on its own. A failed call rejects with an `AtomicError`, whose `outcome` says whether the
  * call may have taken effect. A write that would create a key rejects with `memoryFull` if the
  * keyspace's memory is used up.
+ *
+ * If the application registers a tracer with `@opentelemetry/api` 1.x, each call becomes a span in its
+ * caller's trace. That needs no setup, also in a bundle, and the client works without that package.
+ *
+ * - A span has the name of its operation, such as `atomicraft.add`; `lookup` is a `get`, and `create`
+ *   an `exchange`. Its attributes include `db.system.name` and `db.operation.name`, but never keys or
+ *   values.
+ * - A write, `throttle`, `reserve`, `lock` or `take` has `atomicraft.decision`. It is `denied` if a
+ *   bound, a rate, a condition or a taken lock has stopped the call, and otherwise `allowed`.
+ * - A failed call sets the error status, `error.type` (its `code`) and `atomicraft.outcome`. Unless it
+ *   was denied, it has no decision.
+ * - `take` and `next` have a span only if they wait for the group. A list has one for each page. A lock
+ *   has one for its whole wait, and a `settle` for its release.
+ * - Connections, retries, refills and automatic renewals have no spans, even with
+ *   `@opentelemetry/instrumentation-grpc`. The servers report none either.
  */
 export class AtomicClient implements AsyncDisposable {
   readonly #pool: ConnectionPool;
@@ -420,7 +435,10 @@ export class AtomicClient implements AsyncDisposable {
    * The used tokens stay used if the rate changes. The key accepts no other write than `delete`.
    *
    * With `waitMs`, this client's calls on the key wait for their tokens in order. The result has
-   * `applied: false` if they do not arrive in time. If a call gives up in flight, it is refunded.
+   * `applied: false` if they do not arrive in time, and its other fields are then estimates. Other
+   * clients, and calls without `waitMs`, compete with the first call in the queue. A read, a refund, a
+   * debt and a cost above the burst do not wait. If a call gives up in flight, it is refunded, unless
+   * the bucket may have refilled. An outage can prevent that, so its error has the outcome `unknown`.
    *
    * @throws AtomicError `invalidArgument` if the key holds another counter, which stays unchanged.
    */
