@@ -5,7 +5,10 @@ import { memoryPlan } from '../../../common/model/memory-plan.ts';
 /** The high-water mark of a socket. Node.js buffers this much before `CallerMemory` sees it. */
 export const SOCKET_BUFFER_BYTES = 4_096;
 
-/** The measured memory of a connection's own buffers and state, which `CallerMemory` omits. */
+/**
+ * The measured memory of a connection's own buffers and state, which `CallerMemory` omits. A TLS
+ * connection starts with 48 KiB, and keeps the rest after one long pipeline.
+ */
 export const CONNECTION_BYTES = { http2: 96 * 1_024, tls: 128 * 1_024, tcp: 32 * 1_024 } as const;
 
 /** The limit on a port's connections, and what an administrator must raise to allow more. */

@@ -2,7 +2,7 @@ import { createHook } from 'node:async_hooks';
 import { Buffer } from 'node:buffer';
 import { Duplex } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { ClientSocket } from '../../../../../server/ports/resp/client-socket.ts';
 
 describe('ClientSocket', () => {
@@ -46,5 +46,51 @@ describe('ClientSocket', () => {
     stream.push(null);
     await setImmediate();
     expect(received.join('')).toBe('abcend');
+  });
+});
+
+describe('the replies of a ClientSocket', () => {
+  /** Like a TLS socket, it joins its buffered writes, and completes each in a later turn. */
+  function connect() {
+    const writes: string[] = [];
+    const stream = new Duplex({
+      read: () => undefined,
+      writableHighWaterMark: 4_096,
+      decodeStrings: false,
+      writev: (chunks, done) => {
+        writes.push(chunks.map(({ chunk }) => String(chunk)).join(''));
+        void setImmediate().then(() => {
+          done();
+        });
+      },
+    });
+    const drained = jest.fn();
+    return { writes, drained, client: new ClientSocket(stream, { receive: jest.fn(), drained }) };
+  }
+
+  const REPLIES = [1, 900_000, 5, 16_384, ...Array<number>(3_000).fill(70), 16_385, 3].map(
+    (length, at) => `${at},`.repeat(length).slice(0, length),
+  );
+
+  it('reach the socket in order, in writes of little more than a TLS record', async () => {
+    const { client, writes, drained } = connect();
+    for (const reply of REPLIES) client.write(reply);
+    expect(client.unsentBytes).toBeGreaterThanOrEqual(REPLIES.join('').length);
+    while (client.unsentBytes > 0) await setImmediate();
+    await setImmediate();
+    expect(writes.join('') === REPLIES.join('')).toBe(true);
+    expect(Math.max(...writes.map(({ length }) => length))).toBeLessThanOrEqual(16_384 + 4_096);
+    expect(drained).toHaveBeenCalledTimes(1);
+  });
+
+  it('are all sent before the end, and none after it', async () => {
+    const { client, writes } = connect();
+    for (const reply of REPLIES) client.write(reply);
+    const ended = new Promise<void>((resolve) => {
+      client.end(resolve);
+    });
+    expect(client.write('late')).toBe(0);
+    await ended;
+    expect(writes.join('') === REPLIES.join('')).toBe(true);
   });
 });

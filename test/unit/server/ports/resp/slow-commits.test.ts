@@ -60,10 +60,13 @@ class Group {
     };
     for (let id = 0; id < connections; id++) {
       const waiting: Call[] = [];
+      let partialLine = '';
       const socket = new Duplex({
         read: () => undefined,
         write: (chunk: Buffer, _encoding, done) => {
-          for (const line of chunk.toString().split('\r\n')) this.#receive(waiting, line);
+          const lines = (partialLine + chunk.toString()).split('\r\n');
+          partialLine = lines.pop() ?? '';
+          for (const line of lines) this.#receive(waiting, line);
           done();
         },
       });
