@@ -4,6 +4,7 @@
     PORT=3000 python main.py
 
 Only the cache's LOCATION refers to Atomicraft.
+To a rediss:// REDIS_URL, append ?ssl_ca_certs=FILE, with the file ca.crt of the user's Secret.
 """
 
 import os

@@ -32,6 +32,19 @@ static_resources:
           '@type': type.googleapis.com/envoy.extensions.filters.network.redis_proxy.v3.RedisProtocolOptions
           auth_username: { inline_string: limiter }
           auth_password: { environment_variable: LIMITER_PASSWORD }
+      # ca.crt joins the key ca.crt of both clusters' Secrets. For plaintext clusters, remove this setting.
+      transport_socket:
+        name: envoy.transport_sockets.tls
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
+          common_tls_context:
+            # By default, Envoy offers its backends only TLS 1.2.
+            tls_params: { tls_maximum_protocol_version: TLSv1_3 }
+            validation_context:
+              trusted_ca: { filename: /config/ca.crt }
+              match_typed_subject_alt_names:
+                - { san_type: DNS, matcher: { exact: limits-a } }
+                - { san_type: DNS, matcher: { exact: limits-b } }
       load_assignment:
         cluster_name: limits
         endpoints:

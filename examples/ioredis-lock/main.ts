@@ -1,6 +1,8 @@
 // Waits for a lock with ioredis, renews it, and stops if it is lost; see docs/guides/locks.md.
 //
 //   TASKS=20 WORK_MS=50 npm run example -- ioredis-lock
+//
+// For a rediss:// REDIS_URL, set NODE_EXTRA_CA_CERTS to the file ca.crt of the user's Secret.
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -4,6 +4,7 @@
     python main.py
 
 A request reserves its estimate in both budgets, and settles the real cost.
+To a rediss:// REDIS_URL, append ?ssl_ca_certs=FILE, with the file ca.crt of the user's Secret.
 """
 
 import os

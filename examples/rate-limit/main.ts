@@ -1,5 +1,6 @@
 // A web server that allows each address five requests a minute, summed over all its instances.
 // Start it with PORT=3000 and with PORT=3001, and send requests to both.
+// For a rediss:// REDIS_URL, set NODE_EXTRA_CA_CERTS to the file ca.crt of the user's Secret.
 import type { AddressInfo } from 'node:net';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';

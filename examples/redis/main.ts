@@ -1,4 +1,5 @@
 // Counts and applies a rate limit with ioredis. The limit needs no Lua script.
+// For a rediss:// REDIS_URL, set NODE_EXTRA_CA_CERTS to the file ca.crt of the user's Secret.
 import { Redis } from 'ioredis';
 
 const LOGINS_MAX = 2;

@@ -1,6 +1,8 @@
 // The recipe of docs/guides/rates.md, with a real Envoy and two real groups.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { leasePort } from '../support/network/port-lease.ts';
 import type { ServerProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
@@ -13,16 +15,21 @@ const KEYS = 32;
 const CALLERS = 8;
 const UPSTREAM_FAILURE = '-upstream failure\r\n';
 
-const a = new ServiceGroup(USER);
-const b = new ServiceGroup(USER);
+const a = new ServiceGroup('limits-a', USER);
+const b = new ServiceGroup('limits-b', USER);
 const test = requires('envoy');
+const caFile = join(a.cluster.folder, 'both.crt');
 
-beforeAll(() => Promise.all([a.start(), b.start()]));
+beforeAll(async () => {
+  await Promise.all([a.start(), b.start()]);
+  writeFileSync(caFile, a.ca + b.ca);
+});
 afterAll(() => Promise.all([a[Symbol.asyncDispose](), b[Symbol.asyncDispose]()]));
 
 function startEnvoy(options: Partial<EnvoyOptions> = {}): Promise<EnvoyProxy> {
   const backendPorts = [a.servicePort, b.servicePort] as const;
-  return EnvoyProxy.start({ port: leasePort(), backendPorts, password: USER.password, ...options });
+  const { password } = USER;
+  return EnvoyProxy.start({ port: leasePort(), backendPorts, password, caFile, ...options });
 }
 
 const keysWith = (prefix: string) => Array.from({ length: KEYS }, (_, at) => `${prefix}:${at}`);
@@ -203,6 +210,15 @@ describe('the documented limits', () => {
     await using envoy = await startEnvoy({ password: 'wrong' });
     using client = await envoy.connect();
     expect(await client.call('INCR', 'denied')).toMatch(/^-NOAUTH/);
+  });
+
+  test('a group whose CA is missing gets no command', async () => {
+    const onlyB = join(b.cluster.folder, 'tls/ca.crt');
+    const backendPorts = [a.servicePort, a.servicePort] as const;
+    await using envoy = await startEnvoy({ caFile: onlyB, backendPorts });
+    using client = await envoy.connect();
+    expect(await client.call('INCR', 'untrusted')).toBe(UPSTREAM_FAILURE);
+    expect(await a.valueOf('untrusted')).toBeUndefined();
   });
 
   test('the listener rejects RESP3', async () => {

@@ -24,7 +24,7 @@ spec:
           image: shop:tutorial
           env:
             - name: ATOMIC_URL # The operator creates this Secret.
-              valueFrom: { secretKeyRef: { name: counters-user-default, key: grpc-uri } }
+              valueFrom: { secretKeyRef: { name: counters-user-default, key: url } }
             - name: DATABASE
               value: postgres://postgres@postgres/postgres
             - name: PGPASSWORD

@@ -2,12 +2,10 @@
 import { expect } from '@jest/globals';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { memberCertificate } from '../../../operator/certificates/member-certificate.ts';
-import { validityOf } from '../../../operator/certificates/validity.ts';
-import { createAuthority } from '../../../operator/certificates/x509.ts';
 import { strictFaults } from '../../../common/security/certificate-faults.ts';
 import { identityOf, type TlsParts } from '../../../common/security/tls-identity.ts';
 import { writeTlsFolder } from '../../../scripts/certificate-authority.ts';
+import { issuedByOperator } from '../../support/network/issued-certificate.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 import { writeUsersFile } from '../../support/processes/users.ts';
 import { requires, type Facility } from '../../support/requires.ts';
@@ -19,11 +17,9 @@ import {
   type Command,
 } from '../programs.ts';
 import { guideBlock, runOpenSsl } from './guide-recipes.ts';
-import { X509Certificate } from 'node:crypto';
 
 const HERE = 'test/languages/certificates';
 const HOST = 'counters.demo.svc';
-const DAY_MS = 86_400_000;
 
 /** A program that takes a port, a host name, a CA file and a password, and prints the reply to INCR. */
 type StockClient = {
@@ -60,7 +56,7 @@ type Source = {
 };
 
 const SOURCES: readonly Source[] = [
-  { name: "the operator's certificate", create: issuedByOperator },
+  { name: "the operator's certificate", create: () => issuedByOperator('counters') },
   {
     name: "the guide's OpenSSL recipe",
     create: (folder) => runOpenSsl(folder, guideBlock('sh', 'openssl req')),
@@ -116,14 +112,4 @@ async function increment(source: Source, [program, ...args]: Command): Promise<s
   } finally {
     await cluster.stop();
   }
-}
-
-async function issuedByOperator(): Promise<TlsParts> {
-  const ca = await createAuthority({
-    subject: 'CN=counters CA',
-    ...validityOf(DAY_MS, Date.now()),
-  });
-  const goal = { namespace: 'demo', name: 'counters', additionalNames: [], lifetimeMs: DAY_MS };
-  const signer = { ...ca, certificate: new X509Certificate(ca.cert) };
-  return { ...(await memberCertificate(goal, signer, undefined, Date.now())), ca: ca.cert };
 }

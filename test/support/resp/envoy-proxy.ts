@@ -11,6 +11,8 @@ export type EnvoyOptions = {
   /** The ports of 127.0.0.1 that stand for the Services limits-a and limits-b. */
   readonly backendPorts: readonly [number, number];
   readonly password: string;
+  /** The CAs of both backends. Without it, Envoy uses plaintext. */
+  readonly caFile?: string;
   /** Text to remove from the example. */
   readonly without?: string;
 };
@@ -60,7 +62,7 @@ export class EnvoyProxy implements AsyncDisposable {
   }
 }
 
-function configurationOf({ port, backendPorts: [a, b], without }: EnvoyOptions): string {
+function configurationOf({ port, backendPorts: [a, b], caFile, without }: EnvoyOptions): string {
   const edits = new Map([
     ['127.0.0.1, port_value: 6379', `127.0.0.1, port_value: ${port}`],
     ['LIMITS_A_IP, port_value: 6379', `127.0.0.1, port_value: ${a}`],
@@ -72,5 +74,6 @@ function configurationOf({ port, backendPorts: [a, b], without }: EnvoyOptions):
     if (!text.includes(old)) throw new Error(`${EXAMPLE} lacks "${old}"; update the test`);
     text = text.replace(old, replacement);
   }
-  return text;
+  if (caFile !== undefined) return text.replace('/config/ca.crt', caFile);
+  return text.replace(/transport_socket:[^]*(?=load_assignment:)/, '');
 }

@@ -1,5 +1,7 @@
-import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { connect } from 'node:tls';
+import { writeTlsFolder } from '../../../scripts/certificate-authority.ts';
+import { issuedByOperator } from '../network/issued-certificate.ts';
 import { leasePort } from '../network/port-lease.ts';
 import { ClusterProcess, type ServerProcess } from '../processes/cluster-process.ts';
 import { TcpProxy } from '../network/tcp-proxy.ts';
@@ -8,22 +10,27 @@ import { RawClient } from './raw-client.ts';
 
 export type Credentials = { readonly name: string; readonly password: string };
 
-/** Three servers with one user, behind a TCP proxy that stands for their Kubernetes Service. */
+/** Three servers with TLS and one user, behind a TCP proxy that stands for their Kubernetes Service. */
 export class ServiceGroup implements AsyncDisposable {
   readonly cluster: ClusterProcess;
   readonly servicePort = leasePort();
   /** The member to which the Service sends new connections. */
   endpoint = 0;
+  /** The certificate of its CA, once it has started. */
+  ca = '';
+  readonly #name: string;
   readonly #user: Credentials;
   #service: TcpProxy | undefined;
 
-  constructor(user: Credentials) {
+  constructor(name: string, user: Credentials) {
+    this.#name = name;
     this.#user = user;
     this.cluster = new ClusterProcess({
       size: 3,
       resp: true,
       flagsOf: () => [
-        `--auth_secret_file=${this.#file('secret')}`,
+        `--tls_path=${this.#file('tls')}`,
+        `--tls_peer_names=*.${name}-peer.demo.svc`,
         `--users_file=${this.#file('users.json')}`,
       ],
     });
@@ -41,7 +48,9 @@ export class ServiceGroup implements AsyncDisposable {
 
   /** Waits until the group accepts the user's writes. */
   async start(): Promise<void> {
-    writeFileSync(this.#file('secret'), 'the secret of this group');
+    const parts = await issuedByOperator(this.#name);
+    writeTlsFolder(this.#file('tls'), parts);
+    this.ca = parts.ca;
     await writeUsersFile(this.#file('users.json'), [this.#user]);
     await this.cluster.start();
     this.#service = await TcpProxy.listen(this.servicePort, () => this.memberPort);
@@ -68,7 +77,9 @@ export class ServiceGroup implements AsyncDisposable {
   }
 
   async #call(...request: readonly string[]): Promise<string> {
-    using client = await RawClient.connect(this.memberPort);
+    using client = new RawClient(
+      connect(this.memberPort, '127.0.0.1', { ca: this.ca, servername: this.#name }),
+    );
     await client.call('AUTH', this.#user.name, this.#user.password);
     return await client.call(...request);
   }
