@@ -131,6 +131,7 @@ async function measureShape(
     }
   }
   await checkTotal(title);
+  print(`${title}: peak memory in MiB, the leader's first: ${(await group.peaksMib()).join(', ')}`);
 }
 
 async function hangOf({ durationMs }: Plan): Promise<never> {

@@ -5,6 +5,7 @@ import { connect, type AtomicClient } from '../../../client/index.ts';
 import { TestAuthority, writeTlsFolder } from '../../../scripts/certificate-authority.ts';
 import { writeUsersFile } from '../../support/processes/users.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
+import { memoryOf } from '../systems/process-usage.ts';
 import { HANG_GUARD_MS } from '../systems/target.ts';
 
 const HOST = '127.0.0.1';
@@ -20,6 +21,8 @@ export type Group = {
   readonly redisUrl: string;
   /** Reads the sum of the counters. */
   readonly total: () => Promise<bigint>;
+  /** Returns the peak resident memory of each member in MiB, the leader's first. */
+  readonly peaksMib: () => Promise<number[]>;
 };
 
 /** Starts a group, and sets its counters `key:0` to `key:<keys - 1>` to 1. */
@@ -43,7 +46,12 @@ export async function startGroup(
   };
   await Promise.all(Array.from({ length: FILL_IN_FLIGHT }, fill));
   const { respPort } = await servers.cluster.leader();
-  return { url, redisUrl: urlOf('redis', `${HOST}:${respPort}`), total: () => totalOf(client) };
+  const peaksMib = async (): Promise<number[]> => {
+    const { leader, followers } = await servers.pids();
+    return [leader, ...followers].map((pid) => memoryOf(pid).residentPeak);
+  };
+  const redisUrl = urlOf('redis', `${HOST}:${respPort}`);
+  return { url, redisUrl, total: () => totalOf(client), peaksMib };
 }
 
 /** The clients log in with a password, because Python's cannot present a certificate. */
