@@ -5,13 +5,16 @@ import { connect } from '../../client/index.ts';
 import { installCommit } from '../../scripts/commit-sources.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { programFile } from '../support/processes/programs.ts';
+import { releaseOf } from '../support/releases/releases.ts';
 
 const RATE = { count: 1, periodMs: 86_400_000, burst: 10 };
 
 it.each([
   { version: '0.2.0', commit: 'cc0cb2e2' },
   { version: '0.3.0', commit: '3d74bb8d' },
+  { version: '0.4.0', commit: 'ce6477d4' },
   { version: '0.5.0', commit: '3075cc10' },
+  releaseOf('0.6.0'),
 ])('a stopped group of $version continues, with a member that is behind', async ({ commit }) => {
   const sources = await installCommit(commit);
   const old = (await import(join(sources, 'client/index.ts'))) as { connect: typeof connect };

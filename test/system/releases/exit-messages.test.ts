@@ -1,6 +1,5 @@
 // The operator recognizes these messages in the termination message of a container, whose version
-// may differ from its own. docs/reference/compatibility.md lists them: change the program, not the
-// pattern, if a test fails.
+// may differ from its own. Change the program, not the pattern, if a test fails.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, existsSync, mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

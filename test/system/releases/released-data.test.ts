@@ -71,6 +71,14 @@ it.each([
   expect(rate).toMatchObject({ applied: true, remaining: 3n });
 });
 
+it(`starts on a restore that ${OLDEST_PEER.version} has prepared`, async () => {
+  const { backup, contents } = fixturesOf(OLDEST_PEER.version);
+  await using server = new FixtureServer();
+  await restore(builds.old.cli, `--from=${backup}`, server.dataPath);
+  await server.start();
+  expect(await server.contents()).toEqual(JSON.parse(readFileSync(contents, 'utf8')));
+});
+
 describe.each(CASES)('$name', ({ build, format, ...fixtures }) => {
   describe.each(['data directory', 'backup'])('a server on its %s', (source) => {
     let server: FixtureServer;

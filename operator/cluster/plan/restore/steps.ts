@@ -19,7 +19,7 @@ const AWAITS_NODE = /^Failed(AttachVolume|CreatePodSandBox)/;
 const NAME_HASH_LENGTH = 8;
 const RETRIES = 'The operator keeps retrying';
 
-/** The error of a restore whose target has no space left. It is stable; see compatibility.md. */
+/** The error of a restore whose target has no space left. Every release keeps this wording. */
 export const VOLUME_FULL = /the volume is full/;
 
 /** The failures that a Job reports and that are reasons of the condition Restored. */

@@ -47,7 +47,7 @@ export function inspectCommand(terminal: Terminal, inspect = inspectDataPath): C
       terminal.print(json ? jsonOf(groups) : groups.map(textOf).join('\n\n'));
     } catch (error) {
       if (terminationLog === undefined) throw error;
-      // Operators of every version recognize this wording (docs/reference/compatibility.md).
+      // Operators of every version recognize this wording.
       throw new Error(`Fail to inspect : ${messageOf(error)}`, { cause: error });
     }
   });

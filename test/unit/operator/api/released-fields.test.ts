@@ -6,7 +6,7 @@ import { fixturesOf, linesOf, releasedVersions } from '../../../support/releases
 /** Later releases list only stable fields, so a field cannot become internal after their release. */
 const LIST_INTERNAL_FIELDS = ['0.6.0'];
 
-/** The one break, which docs/reference/compatibility.md#limits lists. */
+/** The one break, whose upgrade step is in the changelog of 0.7.0. */
 const REMOVED_DEFAULT = 'v1alpha1 AtomicCluster.spec.networkPolicy.enabled defaults to true';
 
 it.each(releasedVersions())(
