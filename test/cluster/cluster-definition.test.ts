@@ -1,5 +1,6 @@
 // Tests the AtomicCluster CRD on a real API server. Pods and claims are the reference for quantities.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { V1Service } from '@kubernetes/client-node';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parse, parseAllDocuments } from 'yaml';
@@ -17,13 +18,14 @@ import { systemClock } from '../../operator/controller/clock.ts';
 import { EVENTS, type EventObject } from '../../operator/controller/event-recorder.ts';
 import type {
   KubernetesObject,
+  Resource,
   ResourceType,
 } from '../../operator/controller/kubernetes-object.ts';
 import type {
   AtomicClusterObject,
   ClaimObject,
 } from '../../operator/observation/kubernetes-objects.ts';
-import { CLAIMS } from '../../operator/resources/resource-types.ts';
+import { CLAIMS, SERVICES } from '../../operator/resources/resource-types.ts';
 import { SEQUENCE_RULES_MAX, SEQUENCE_PREFIX_BYTES_MAX } from '../../common/counters/sequences.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { FakeMembers } from '../support/operator/fake-members.ts';
@@ -436,6 +438,34 @@ describe('the operator', () => {
     });
     return statusOf();
   }
+
+  it(
+    'reverts the edited type of each Service, and follows that of the spec',
+    async () => {
+      const ranges = { type: 'LoadBalancer', loadBalancerSourceRanges: ['10.0.0.0/8'] };
+      const { metadata } = await create(ATOMIC_CLUSTER, { spec: { service: ranges } });
+      const keyOf = (suffix: string) => ({ namespace: 'default', name: metadata.name + suffix });
+      const hasType = (suffix: string, type: string) =>
+        eventually(`${keyOf(suffix).name} is a ${type}`, async () => {
+          return (await api.get<Resource<V1Service>>(SERVICES, keyOf(suffix)))?.spec?.type === type;
+        });
+      for (const [suffix, spec] of [
+        ['-leader', { type: 'LoadBalancer' }],
+        ['-leader', { ...ranges, externalTrafficPolicy: 'Local' }],
+        ['-0', { type: 'NodePort' }],
+        ['-0', { type: 'ExternalName', externalName: 'example.com' }],
+      ] as const) {
+        await hasType(suffix, 'ClusterIP');
+        await api.patch(SERVICES, keyOf(suffix), { body: { spec }, fieldManager: 'kubectl-edit' });
+        await hasType(suffix, 'ClusterIP');
+      }
+      await hasType('', 'LoadBalancer');
+      await api.patch(ATOMIC_CLUSTER, metadata, { body: { spec: { service: null } } });
+      await hasType('', 'ClusterIP');
+      await api.delete(ATOMIC_CLUSTER, metadata);
+    },
+    5 * MINUTES,
+  );
 
   it(
     'writes its status and events when Kubernetes rejects a spec with a very long message',
