@@ -109,7 +109,7 @@ const REQUIRED_BY_FLAG = {
   shapes: 'clients',
   peer: 'openLoad',
   operation: 'openLoad',
-  callersAt: 'openLoad',
+  callersAt: ['openLoad', 'clients'],
   connections: 'openLoad',
   quotaPercent: 'openLoad',
   quotaPeriodMs: 'openLoad',
@@ -197,7 +197,10 @@ function openLoadOptions(): readonly Option[] {
     new Option('--operation <name>', 'the calls of --open-load')
       .choices(OPEN_OPERATIONS)
       .default('add'),
-    new Option('--callers-at <members>', 'the members that --open-load calls')
+    new Option(
+      '--callers-at <members>',
+      'the members that --open-load calls, or Go and Python with --clients',
+    )
       .choices(['leader', 'followers'])
       .default('leader'),
     new Option('--connections <n>', 'the connections of --open-load')
@@ -303,8 +306,9 @@ export function readFlags(): Flags {
   const flagOf = (name: string): string =>
     command.options.find((option) => option.attributeName() === name)?.long ?? name;
   for (const [name, other] of Object.entries(REQUIRED_BY_FLAG)) {
-    if (!isSet(name) || isSet(other)) continue;
-    const required = flagOf(other);
+    const others = [other].flat();
+    if (!isSet(name) || others.some(isSet)) continue;
+    const required = others.map(flagOf).join(' or ');
     command.error(
       `error: ${flagOf(name)} requires ${required}; add that or remove ${flagOf(name)}`,
     );

@@ -55,7 +55,8 @@ async function measure(flags: Flags, stop: AbortSignal): Promise<Outcome> {
     durationMs: Math.round(flags.slotSeconds * MILLISECONDS),
   };
   const options = { servers, length, rounds, stop, print, ...(peer && { peer }) };
-  if (clients !== undefined) return measureClients(options, { clients, features, shapes });
+  if (clients !== undefined)
+    return measureClients(options, { clients, features, shapes }, flags.callersAt);
   return measureServers(flags, options);
 }
 

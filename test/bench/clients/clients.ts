@@ -28,7 +28,7 @@ import {
   type Shape,
   type Slot,
 } from './cells.ts';
-import { startGroup } from './group.ts';
+import { startGroup, type CallersAt } from './group.ts';
 import { prepareDrivers, type Launcher } from './programs.ts';
 import { reportOf } from './report.ts';
 import { slowerCells, targetsOf } from './targets.ts';
@@ -37,13 +37,18 @@ import { slowerCells, targetsOf } from './targets.ts';
 const KEYS_SUMMED_AFTER_EACH_SLOT_MAX = 1_000;
 
 type Run = ModeOptions & {
+  readonly callersAt: CallersAt;
   readonly launchers: ReadonlyMap<Caller, Launcher>;
   /** Collects the failed cells and the wrong totals. */
   readonly faults: string[];
 };
 
 /** @throws Error if the selection has no cell, or a driver cannot be built. */
-export async function measureClients(options: ModeOptions, selection: Selection): Promise<Outcome> {
+export async function measureClients(
+  options: ModeOptions,
+  selection: Selection,
+  callersAt: CallersAt,
+): Promise<Outcome> {
   const cells = cellsOf(selection);
   if (cells.length === 0) {
     throw new Error('these clients are not measured with these features and shapes; select others');
@@ -55,7 +60,7 @@ export async function measureClients(options: ModeOptions, selection: Selection)
   const faults: string[] = [];
   for (const [shape, ofShape] of Map.groupBy(cells, (cell) => cell.shape)) {
     try {
-      await measureShape(shape, ofShape, { ...options, launchers, faults });
+      await measureShape(shape, ofShape, { ...options, callersAt, launchers, faults });
     } catch (error) {
       // What has been measured is reported even so.
       faults.push(`${SHAPE_TERMS[shape].title}: ${messageOf(error)}`);
@@ -66,6 +71,7 @@ export async function measureClients(options: ModeOptions, selection: Selection)
   const missed = targets.filter(({ must }) => must?.verdict === 'MISSED');
   const source = describeRun(
     `${options.rounds} rounds of ${options.length.durationMs / 1_000} s`,
+    `Go and Python call ${callersAt === 'leader' ? 'the leader' : 'a follower'}`,
     '± is a 95 % confidence interval',
   );
   return {
@@ -79,12 +85,16 @@ export async function measureClients(options: ModeOptions, selection: Selection)
 async function measureShape(
   shape: Shape,
   cells: readonly Cell[],
-  { servers: size, rounds: allRounds, length, stop, print, launchers, faults }: Run,
+  { servers: size, rounds: allRounds, length, stop, print, callersAt, launchers, faults }: Run,
 ): Promise<void> {
   const { title, callers, keys, isBrief } = SHAPE_TERMS[shape];
   await using running = new AsyncDisposableStack();
   print(`${title}: starting`);
-  const group = await startGroup(running, { size, keys, usesTls: shape === 'tls' }, stop);
+  const group = await startGroup(
+    running,
+    { size, keys, usesTls: shape === 'tls', callersAt },
+    stop,
+  );
   const drivers = new Map<Caller, DriverProcess>();
   const failed = new Set<Cell>();
   let expected = BigInt(keys);

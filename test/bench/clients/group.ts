@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { connect, type AtomicClient } from '../../../client/index.ts';
 import { TestAuthority, writeTlsFolder } from '../../../scripts/certificate-authority.ts';
 import { writeUsersFile } from '../../support/processes/users.ts';
+import type { OpenLoadSettings } from '../modes/open-load.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
 import { memoryOf } from '../systems/process-usage.ts';
 import { HANG_GUARD_MS } from '../systems/target.ts';
@@ -13,9 +14,13 @@ const MEMBER_NAME = 'member.test';
 const USER = { name: 'bench', password: 'the-password-of-the-benchmark' };
 const FILL_IN_FLIGHT = 2_048;
 
+export type CallersAt = OpenLoadSettings['callersAt'];
+
+type Terms = Readonly<{ size: number; keys: number; usesTls: boolean; callersAt: CallersAt }>;
+
 /** A group that has the counters of a plan. */
 export type Group = {
-  /** It lists all members. */
+  /** It lists all members. Go and Python call the first, and JavaScript finds the leader. */
   readonly url: string;
   /** The leader's Redis port. With TLS, its parameter `ca` is the file of the authority. */
   readonly redisUrl: string;
@@ -28,7 +33,7 @@ export type Group = {
 /** Starts a group, and sets its counters `key:0` to `key:<keys - 1>` to 1. */
 export async function startGroup(
   running: AsyncDisposableStack,
-  { size, keys, usesTls }: Readonly<{ size: number; keys: number; usesTls: boolean }>,
+  { size, keys, usesTls, callersAt }: Terms,
   stop: AbortSignal,
 ): Promise<Group> {
   const security = usesTls ? await secure(running) : undefined;
@@ -38,7 +43,10 @@ export async function startGroup(
     security === undefined
       ? `${scheme}://${hosts}`
       : `${scheme}s://${USER.name}:${USER.password}@${hosts}?ca=${encodeURIComponent(security.ca)}`;
-  const url = urlOf('atomicraft', servers.cluster.conf);
+  const leader = await servers.cluster.leader();
+  const followers = servers.cluster.servers.filter((one) => one !== leader);
+  const members = callersAt === 'leader' ? [leader, ...followers] : [...followers, leader];
+  const url = urlOf('atomicraft', members.map(({ port }) => `${HOST}:${port}`).join(','));
   const client = running.use(connect({ url, timeoutMs: HANG_GUARD_MS }));
   let next = 0;
   const fill = async (): Promise<void> => {
