@@ -79,10 +79,25 @@ describe('a new cluster without spec.tls', () => {
     },
   );
 
-  it('gets TLS if it is restored from copies of plaintext volumes', async () => {
+  it('gets TLS if it is restored from copies of plaintext volumes, and loses its status', async () => {
     run.copyVolumes('c0', [copiedDisk(0), copiedDisk(1), copiedDisk(2)]);
     for (const at of [0, 1, 2]) await annotateClaim(at, { [ANNOTATIONS.tlsMode]: 'Disable' });
-    await run.apply({ bootstrap: { restoreFrom: { volumes: {} } } });
+    const spec = { bootstrap: { restoreFrom: { volumes: {} } } };
+    const { api } = run.kubernetes;
+    const isTaken = () =>
+      api
+        .peekAll(CLAIMS)
+        .some(
+          ({ metadata }) => metadata.annotations?.[ANNOTATIONS.clusterId] === status().clusterID,
+        );
+    run.isFatal = () => run.kills === 0 && isTaken();
+    run.edit(spec);
+    await run.until(() => run.kills === 1);
+    await run.replaceOperator(undefined, () => {
+      expect(api.peekAll(STATEFUL_SETS)).toEqual([]);
+      api.put(ATOMIC_CLUSTER, { metadata: CLUSTER, ...run.kubernetes.cluster(0), status: {} });
+    });
+    await run.apply(spec);
     expectMode('Require');
   });
 
