@@ -18,7 +18,6 @@ trap 'rm -rf "$work"' EXIT
 
 for language in go python; do
   cp -R "$root/client/$language" "$work/atomicraft-$language-$1"
-  cp "$root/LICENSE" "$work/atomicraft-$language-$1"
 done
 
 tar -czf "$output/atomicraft-go-$1.tar.gz" -C "$work" --exclude='.*' "atomicraft-go-$1"

@@ -13,6 +13,7 @@ const RECORD = join(modules, '.package-lock.json');
 // the result, as in `npm pack --dry-run`.
 const NPM_FLAGS = [
   '--dry-run=false',
+  '--global=false',
   '--package-lock=true',
   '--no-save',
   '--ignore-scripts',

@@ -32,6 +32,8 @@ from ._results import (
     TransactionResult,
 )
 
+__version__ = "0.8.0"
+
 __all__ = [
     "Add",
     "AddResult",

@@ -1,0 +1,116 @@
+// Installs each package from a Git URL, as the READMEs show, into projects outside the checkout.
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { packageVersion } from '../../common/process/version.ts';
+import { GO } from '../languages/programs.ts';
+import { Project, run } from '../packages/project.ts';
+import { codeBlock } from '../support/documents/readme-commands.ts';
+import { leasePorts } from '../support/network/port-lease.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { copySources } from '../support/releases/published-checkout.ts';
+import { requires } from '../support/requires.ts';
+
+const projects = new DisposableStack();
+const newProject = () =>
+  projects.adopt(new Project(), (project) => {
+    project.remove();
+  });
+const repository = newProject();
+const LICENSE = readFileSync('LICENSE', 'utf8');
+
+/** Runs commands in a project. Git uses the local repository in the place of the READMEs' URL. */
+async function shell(project: Project, commands: string, env = {}) {
+  const settings = {
+    GIT_CONFIG_COUNT: '1',
+    GIT_CONFIG_KEY_0: `url.file://${repository.folder}.insteadOf`,
+    GIT_CONFIG_VALUE_0: 'https://github.com/owner/repository',
+    npm_config_prefer_offline: 'true',
+  };
+  const local = commands
+    .replaceAll('git+https://github.com/OWNER/REPOSITORY', `git+file://${repository.folder}`)
+    .replaceAll('OWNER/REPOSITORY', 'owner/repository');
+  const options = { cwd: project.folder, env: { ...settings, ...env } };
+  return (await run('bash', ['-ec', local], options)).stdout;
+}
+
+beforeAll(async () => {
+  copySources(repository.folder);
+  await shell(
+    repository,
+    'git init -q -b main && git add -A && git -c user.name=a -c user.email=a@example.com commit -qm a',
+  );
+});
+
+afterAll(() => {
+  projects.dispose();
+});
+
+it('installs a server, the command and the client with npm', async () => {
+  const project = newProject();
+  await shell(project, codeBlock('npm install atomicraft-client@git+'));
+  const program = project.bin('atomic-server');
+  const cluster = new ClusterProcess({ size: 1, ports: leasePorts(), program });
+  try {
+    await cluster.start();
+    await cluster.leader();
+    await project.run(project.bin('atomic'), 'add', 'visits', '2', `--conf=${cluster.conf}`);
+    project.write(
+      'count.js',
+      `import { connect } from 'atomicraft-client';
+      import 'atomicraft-client/admin';
+      const client = connect({ servers: process.argv[2] });
+      console.log(String((await client.add('visits')).value));
+      await client.close();`,
+    );
+    expect((await project.run('node', 'count.js', cluster.conf)).stdout).toBe('3\n');
+  } finally {
+    await cluster.stop();
+  }
+});
+
+it('refuses a global installation with npm, and names a command that works', async () => {
+  const project = newProject();
+  const env = { npm_config_prefix: project.folder };
+  const url = `git+file://${repository.folder}`;
+  const refusal = await shell(project, `npm install --global ${url}`, env).catch(String);
+  const [, remedy = ''] = /Pack it first: (.*)/.exec(refusal) ?? [];
+  await shell(project, remedy.replace('git+URL', url), env);
+  expect(await shell(project, 'bin/atomic --version')).toContain(packageVersion());
+});
+
+requires('python3')('installs the Python package with its licence and version', async () => {
+  const project = newProject();
+  const venv = 'python3 -m venv venv && . venv/bin/activate';
+  await expect(
+    shell(project, `${venv} && pip install git+file://${repository.folder}`),
+  ).rejects.toThrow('#subdirectory=client/python');
+  await shell(project, `${venv}\n${codeBlock('#subdirectory=client/python')}`);
+  const version = "venv/bin/python -c 'import atomicraft; print(atomicraft.__version__)'";
+  expect(await shell(project, version)).toBe(`${packageVersion()}\n`);
+  const licence = 'cat venv/lib/*/site-packages/atomicraft-*/licenses/LICENSE';
+  expect(await shell(project, licence)).toBe(LICENSE);
+});
+
+requires('go')('installs the Go module with its licence', async () => {
+  const project = newProject();
+  const [cache, proxy] = (await shell(project, 'go env GOMODCACHE GOPROXY')).split('\n');
+  const env = {
+    ...GO,
+    GOFLAGS: `${GO.GOFLAGS} -modcacherw`,
+    GOMODCACHE: join(newProject().folder, 'modules'),
+    GOPROXY: `file://${String(cache)}/cache/download,${String(proxy)}`,
+    GOPRIVATE: 'github.com/owner',
+    GOSUMDB: 'off',
+  };
+  project.write(
+    'main.go',
+    `package main
+import ("fmt"; atomicraft "atomicraft.dev/client/go")
+func main() { _, err := atomicraft.Connect("atomicraft://127.0.0.1:1"); fmt.Println(err) }`,
+  );
+  await shell(project, `go mod init application\n${codeBlock('go mod edit -replace')}`, env);
+  expect(await shell(project, 'go run .', env)).toBe('<nil>\n');
+  const licence = 'cat "$(go list -m -f {{.Dir}} atomicraft.dev/client/go)/LICENSE"';
+  expect(await shell(project, licence, env)).toBe(LICENSE);
+});
