@@ -12,8 +12,9 @@ source scripts/stages.sh
 export TEST_BUDGET=long
 
 readonly REPORTS=.cache/long
-readonly STAGES=(local cluster kubernetes namespaced jest budgets faults coverage fuzz soak simulation mutants quiet)
+readonly STAGES=(local cluster kubernetes namespaced jest cgroup budgets faults coverage fuzz soak simulation mutants quiet)
 readonly LOCAL_TEST=test/long/local-deploy.test.ts
+readonly CGROUP_TEST=test/long/cgroup-v2.test.ts
 readonly NAMESPACED_TESTS=test/cluster/long/namespaced/
 readonly QUIET_TESTS=(
   test/system/counters/reservation-expiry.test.ts test/long/envoy-redis.test.ts test/long/diagnosis.test.ts
@@ -120,7 +121,12 @@ stage_jest() {
   install_suite_tools && scripts/install-packages.sh iproute2=ip "${LIBRARY_PACKAGES[@]}" &&
     install_envoy && install_program kvrocks 2.14.0 && install_program trivy 0.70.0 &&
     run_tests long system_jest --selectProjects=long "$TIMEOUT" \
-      --testPathIgnorePatterns "$LOCAL_TEST" "${QUIET_TESTS[@]}"
+      --testPathIgnorePatterns "$LOCAL_TEST" "$CGROUP_TEST" "${QUIET_TESTS[@]}"
+}
+
+stage_cgroup() {
+  scripts/install-packages.sh qemu-system-x86=qemu-system-x86_64 e2fsprogs=mkfs.ext4 iproute2=ip &&
+    run_by_suite "$CGROUP_TEST"
 }
 
 stage_budgets() {

@@ -28,6 +28,7 @@ export type Facility =
   | 'php'
   | 'promtool'
   | 'python3'
+  | 'qemu'
   | 'redis'
   | 'root'
   | 'ruby'
@@ -101,6 +102,10 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
   },
   python3: { isMet: () => isOnPath('python3'), remedy: 'install Python 3.15 or newer' },
   redis: referenceRequirement('redis'),
+  qemu: {
+    isMet: () => process.arch === 'x64' && isOnPath('qemu-system-x86_64') && isOnPath('apt-get'),
+    remedy: 'on Debian for x64: apt-get install qemu-system-x86',
+  },
   root: { isMet: () => process.getuid?.() === 0, remedy: 'run it as root' },
   ruby: { isMet: () => isOnPath('ruby'), remedy: LIBRARIES_REMEDY },
   strace: { isMet: () => isOnPath('strace'), remedy: 'apt-get install strace' },
