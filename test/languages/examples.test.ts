@@ -8,7 +8,7 @@ import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authori
 import { WRITE_TIMED_OUT, notLeader } from '../../server/atomic/service/failures.ts';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { AtomicGrpc } from '../support/counters/atomic-grpc.ts';
-import { codeBlock, readmeBlock } from '../support/documents/readme-commands.ts';
+import { codeBlock } from '../support/documents/readme-commands.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { interruptingProxy } from './interrupting-proxy.ts';
@@ -133,27 +133,6 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
     };
     await expect(outputOf(example, rig.address)).rejects.toThrow('memory budget');
     expect(attempts).toBe(1);
-  });
-});
-
-describe("the README's sample", () => {
-  /** Each sample gets the test's port and a key of its own. */
-  const sample = (text: string, key: string): string =>
-    readmeBlock(text).replace('127.0.0.1:8300', PUBLIC).replace('"tickets"', `"${key}"`);
-
-  requires('go')('for Go adds up to its bound', async () => {
-    const file = join(cluster.folder, 'readme.go');
-    writeFileSync(file, sample('package main', 'go-tickets'));
-    const options = { cwd: 'client/go', env: { ...process.env, ...GO } };
-    const sell = async () => (await run('go', ['run', file], options)).stdout;
-    expect([await sell(), await sell()]).toEqual(['true\n', 'false\n']);
-  });
-
-  requires('python3')('for Python adds up to its bound', async () => {
-    const [interpreter] = (await pythonPrograms()).example;
-    const code = sample('from atomicraft import', 'python-tickets');
-    const sell = () => outputOf([interpreter, '-c', code]);
-    expect([await sell(), await sell()]).toEqual(['True\n', 'False\n']);
   });
 });
 

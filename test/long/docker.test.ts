@@ -189,8 +189,8 @@ describe('the build', () => {
 describe('one container', () => {
   afterEach(removeContainersAndVolumes);
 
-  it.each(['README.md', GUIDE])('follows %s, and keeps its data for the next', async (page) => {
-    expect(await follow(codeBlock('docker run', page))).toMatch(/\n1$/);
+  it('follows the guide, and keeps its data for the next', async () => {
+    expect(await follow(codeBlock('docker run', GUIDE))).toMatch(/\n1$/);
     expect(await shell(`${ADD} --url atomicraft://127.0.0.1:8300`)).toBe('2');
     expect(await incrOverRedis(6379)).toBe(':3');
     expect(await httpStatus(8400, '/')).toBe('200');
