@@ -105,8 +105,8 @@ describe('a restore from a location', () => {
   });
 
   it('names the setting that enlarges a full volume', async () => {
-    const message = 'cannot write /data/atomic/restore/counters.bin: the volume is full';
-    run.jobs.fault = exitWith({ ok: false, reason: 'StorageUnavailable', message });
+    const cause = { message: 'a reworded text', isVolumeFull: true } as const;
+    run.jobs.fault = exitWith({ ok: false, reason: 'StorageUnavailable', ...cause });
     run.create({ location });
     await run.untilStalled();
     expect(restored()?.message).toContain('Increase spec.storage.size');

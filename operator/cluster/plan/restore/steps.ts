@@ -19,9 +19,6 @@ const AWAITS_NODE = /^Failed(AttachVolume|CreatePodSandBox)/;
 const NAME_HASH_LENGTH = 8;
 const RETRIES = 'The operator keeps retrying';
 
-/** The error of a restore whose target has no space left. Every release keeps this wording. */
-export const VOLUME_FULL = /the volume is full/;
-
 /** The failures that a Job reports and that are reasons of the condition Restored. */
 const JOB_FAILURES: readonly RestoreFailure[] = [
   'AccessDenied',
@@ -148,7 +145,7 @@ function planFailedJob(observed: Restoring, job: DesiredJob, failed: Reported): 
 function mayRetryFirst(observed: Restoring, failed: Reported): boolean {
   const { spec, status, uid, now } = observed;
   if (!['StorageUnavailable', 'Failed'].includes(failed.reason)) return false;
-  if (VOLUME_FULL.test(failed.message) || spec.bootstrap?.ignoreBackupsFor === uid) return false;
+  if (failed.isVolumeFull || spec.bootstrap?.ignoreBackupsFor === uid) return false;
   const sinceStartMs = Date.parse(now) - Date.parse(status.operation?.startedAt ?? now);
   const elapsedMs = Math.min(sinceStartMs, sinceSpecChangeMs(observed));
   return elapsedMs < FIRST_RETRIES_MS && conditionOf(status, 'Stalled')?.status !== 'True';
@@ -160,12 +157,12 @@ type Reported = Omit<JobFailure, 'reason'> & { readonly reason: RestoreFailure }
 function remediesOf(
   { name }: Restoring,
   { task, choices = [] }: DesiredJob,
-  { reason, message }: Reported,
+  { reason, isVolumeFull }: Reported,
 ): readonly string[] {
   // None of the usual choices gets past another owner.
   if (reason === 'DestinationOwned') return [`To add restoreFrom, ${RECREATE}`];
   if (task.type !== 'restore') return choices;
-  if (VOLUME_FULL.test(message)) return ['Increase spec.storage.size', ...choices];
+  if (isVolumeFull) return ['Increase spec.storage.size', ...choices];
   if (reason !== 'TargetNotEmpty') return choices;
   const claim = claimName(name, task.ordinal);
   return [
@@ -174,10 +171,10 @@ function remediesOf(
   ];
 }
 
-function failureOf(task: RestoreTask, { reason, message }: JobFailure): Reported {
+function failureOf(task: RestoreTask, { reason, ...rest }: JobFailure): Reported {
   if (task.type === 'check' && reason === 'TargetNotEmpty')
-    return { reason: 'BackupsExist', message };
-  return { reason: JOB_FAILURES.find((known) => known === reason) ?? 'Failed', message };
+    return { reason: 'BackupsExist', ...rest };
+  return { reason: JOB_FAILURES.find((known) => known === reason) ?? 'Failed', ...rest };
 }
 
 export function deletion({ metadata: { name, uid = '' } }: ObservedJob): Action {

@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import { RESULT_BYTES_MAX, type JobResult } from '../../../../common/backup/job-result.ts';
 import type { BackupManifest } from '../../../../common/backup/manifest.ts';
 import { packKept, type Kept } from '../../../../common/backup/retention.ts';
-import { messageOf } from '../../../../common/model/error.ts';
+import { messageOf, systemErrorCode } from '../../../../common/model/error.ts';
 import { shortened } from '../../../../common/text/shortened.ts';
 import { DestinationInUseError, reasonOf } from '../../../backup/backup-error.ts';
 import { sizeOf } from '../../../backup/backup.ts';
@@ -53,12 +53,17 @@ export async function withTerminationLog<T extends Outcome>(
   } catch (error) {
     const reason = reasonOf(error) ?? 'Failed';
     const newest = error instanceof DestinationInUseError ? error.newest : undefined;
-    const text = resultText({ ok: false, reason, message: messageOf(error), newest });
+    const isVolumeFull = lacksSpace(error) || undefined;
+    const text = resultText({ ok: false, reason, message: messageOf(error), isVolumeFull, newest });
     await writeFile(path, text).catch(() => undefined);
     throw error;
   }
   await writeFile(path, resultText(successOf(outcome)));
   return outcome;
+}
+
+function lacksSpace(error: unknown): boolean {
+  return error instanceof Error && (systemErrorCode(error) === 'ENOSPC' || lacksSpace(error.cause));
 }
 
 function successOf(outcome: Outcome): JobResult {
