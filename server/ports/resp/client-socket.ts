@@ -6,10 +6,10 @@ import type { Reply } from './protocol/reply.ts';
 const WRITE_OVERHEAD_BYTES = 128;
 
 /**
- * The size of a TLS record. A TLS socket of Node.js 26 keeps a buffer as large as its largest write
- * for as long as it is open, and it joins the writes that it has buffered into one.
+ * A TLS socket of Node.js 26 keeps a buffer as large as its largest write for as long as it is open,
+ * and it joins the writes that it has buffered into one. With those, this fits in one TLS record.
  */
-const WRITE_BYTES_MAX = 16 * 1_024;
+const WRITE_BYTES_MAX = 12 * 1_024;
 
 export type SocketListener = {
   receive(chunk: Buffer): void;

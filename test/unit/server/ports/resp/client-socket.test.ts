@@ -68,18 +68,18 @@ describe('the replies of a ClientSocket', () => {
     return { writes, drained, client: new ClientSocket(stream, { receive: jest.fn(), drained }) };
   }
 
-  const REPLIES = [1, 900_000, 5, 16_384, ...Array<number>(3_000).fill(70), 16_385, 3].map(
+  const REPLIES = [1, 900_000, 5, 12_288, ...Array<number>(3_000).fill(70), 12_289, 3].map(
     (length, at) => `${at},`.repeat(length).slice(0, length),
   );
 
-  it('reach the socket in order, in writes of little more than a TLS record', async () => {
+  it('reach the socket in order, in writes that fit in a TLS record', async () => {
     const { client, writes, drained } = connect();
     for (const reply of REPLIES) client.write(reply);
     expect(client.unsentBytes).toBeGreaterThanOrEqual(REPLIES.join('').length);
     while (client.unsentBytes > 0) await setImmediate();
     await setImmediate();
     expect(writes.join('') === REPLIES.join('')).toBe(true);
-    expect(Math.max(...writes.map(({ length }) => length))).toBeLessThanOrEqual(16_384 + 4_096);
+    expect(Math.max(...writes.map(({ length }) => length))).toBeLessThanOrEqual(16_384);
     expect(drained).toHaveBeenCalledTimes(1);
   });
 
