@@ -11,8 +11,10 @@ import { codeBlock, PAGES } from '../support/documents/readme-commands.ts';
 import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
 import { reflect } from '../support/network/reflection.ts';
 import { chainOf } from '../support/network/certificate-chains.ts';
+import { sourcesOf } from '../support/releases/commit-build.ts';
+import { LATEST_RELEASE } from '../support/releases/releases.ts';
 import { requires } from '../support/requires.ts';
-import { followRaftReadme } from './raft-readme.ts';
+import { followRaftReadme, RAFT_README } from './raft-readme.ts';
 import { oldestNodeVersion, Project, type Output } from './project.ts';
 import { Registry } from './registry.ts';
 import { snippetsOf } from './snippets.ts';
@@ -323,6 +325,11 @@ describe.each([
   test("the program in the Raft library's README counts, restarts and changes its members", async () => {
     await followRaftReadme(raft, node);
   });
+});
+
+it(`the program in the Raft library's README of ${LATEST_RELEASE.version} still works`, async () => {
+  const page = join(await sourcesOf(LATEST_RELEASE.commit), RAFT_README);
+  await followRaftReadme(raft, process.execPath, page);
 });
 
 // The rest of the tests use the client on the current Node.

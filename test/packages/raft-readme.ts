@@ -9,18 +9,21 @@ import { codeBlock } from '../support/documents/readme-commands.ts';
 import { leasePorts } from '../support/network/port-lease.ts';
 import type { Project } from './project.ts';
 
+export const RAFT_README = 'server/library/README.md';
+
 /** curl's exit code if it cannot connect, as after a redirect to a leader that has just stopped. */
 const NO_CONNECTION = 7;
 
 /** Type-checks the README's program, and runs it with `node` in a project that has the package. */
-export async function followRaftReadme(project: Project, node: string): Promise<void> {
+export async function followRaftReadme(
+  project: Project,
+  node: string,
+  page = RAFT_README,
+): Promise<void> {
   using ports = leasePorts();
   await using members = new AsyncDisposableStack();
   const block = (text: string): string =>
-    codeBlock(text, 'server/library/README.md').replaceAll(
-      /:71(\d\d)\b/g,
-      (_, offset) => `:${ports.at(Number(offset))}`,
-    );
+    codeBlock(text, page).replaceAll(/:71(\d\d)\b/g, (_, offset) => `:${ports.at(Number(offset))}`);
 
   /** Starts a member, and returns a function that presses Ctrl-C. */
   async function start(member: number, ...flags: string[]) {
