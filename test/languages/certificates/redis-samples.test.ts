@@ -31,7 +31,7 @@ beforeAll(async () => {
   await writeUsersFile(users, [{ name: 'default', password: 'secret' }]);
   await cluster.start();
   uri = `rediss://${LOGIN}@${HOST}:${cluster.server(0).respPort}`;
-  for (const [key, value] of Object.entries({ host: HOST, 'ca.crt': parts.ca }))
+  for (const [key, value] of Object.entries({ uri, host: HOST, 'ca.crt': parts.ca }))
     writeFileSync(join(cluster.folder, key), value);
 });
 
@@ -42,7 +42,7 @@ const sampleWith = (text: string): string =>
 
 /** Also checks that the sample verifies the server, by giving it another CA. */
 async function expectToCount(command: Command, refusal: string, cwd = '.'): Promise<void> {
-  const run = () => outputOf(command, cwd, { ...GO, REDIS_URL: uri });
+  const run = () => outputOf(command, cwd, GO);
   expect(await run()).toMatch(/^\d+\n/);
   const ca = readFileSync(caFile);
   writeFileSync(caFile, (await issuedByOperator('counters', [HOST])).ca);
@@ -63,7 +63,7 @@ requires()('the sample for ioredis counts', async () => {
 });
 
 requires('python3')('the sample for redis-py counts', async () => {
-  const code = `import os, redis\n${sampleWith('ssl_ca_certs="/credentials')}print(client.incr("n"))`;
+  const code = sampleWith('ssl_ca_certs="/credentials');
   await expectToCount([await djangoInterpreter(), '-c', code], 'CERTIFICATE_VERIFY_FAILED');
 });
 
@@ -73,18 +73,16 @@ requires('go')('the sample for go-redis counts', async () => {
     file,
     `package main
     import ("context"; "crypto/x509"; "fmt"; "os"; "github.com/redis/go-redis/v9")
+    ${sampleWith('options.TLSConfig.RootCAs')}
     func main() {
-      options, err := redis.ParseURL(os.Getenv("REDIS_URL"))
+      client, err := connect(os.Args[1])
       if err != nil { panic(err) }
-      ca, err := os.ReadFile(${JSON.stringify(caFile)})
-      if err != nil { panic(err) }
-      ${sampleWith('options.TLSConfig.RootCAs')}
-      value, err := redis.NewClient(options).Incr(context.Background(), "page-views").Result()
+      value, err := client.Incr(context.Background(), "page-views").Result()
       if err != nil { panic(err) }
       fmt.Println(value)
     }`,
   );
-  await expectToCount(['go', 'run', file], 'x509', 'test/languages/redis/go-redis');
+  await expectToCount(['go', 'run', file, uri], 'x509', 'test/languages/redis/go-redis');
 });
 
 requires()('the examples for ioredis trust NODE_EXTRA_CA_CERTS', async () => {
