@@ -102,6 +102,8 @@ const pythonWith = (interpreter: () => Promise<string>): Runtime => ({
 });
 const PYTHON = pythonWith(pythonClientInterpreter);
 
+/** The present manual may no longer have the page. */
+const guideOf = (name: string): string => join('docs/guides', `${name}.md`);
 const file = (location: string) => ({ location, code: releasedFile(location) });
 
 function javascriptExamples(): Example[] {
@@ -150,7 +152,7 @@ function transcriptOf(page: string, prefix = '$ ') {
 
 /** The guide starts a server of its own. */
 function usersGuide(): Example {
-  const page = 'docs/guides/users.md';
+  const page = guideOf('users');
   const { script, output } = transcriptOf(page);
   const run = (group: ClusterProcess): Promise<string> => {
     const whole = [
@@ -186,8 +188,8 @@ function commandExamples(): Example[] {
   const [, helpExamples = ''] = help.code.split(/Examples:|Exit codes:/);
   return [
     transcript('README.md', '$ npm run -s atomic'),
-    transcript('docs/guides/counters.md'),
-    transcript('docs/guides/reservations.md'),
+    transcript(guideOf('counters')),
+    transcript(guideOf('reservations')),
     usersGuide(),
     block('# prints 600', '600\n'),
     block('sort -k2', /^quota:a:2027-01\s+9\s/, 'atomic set quota:a:2027-01 9 >/dev/null\n'),

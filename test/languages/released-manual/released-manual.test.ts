@@ -2,6 +2,7 @@
 // code. Only a break from which users gain may become an exception.
 import { describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { packageVersion } from '../../../common/process/version.ts';
 import { LATEST_RELEASE } from '../../support/releases/releases.ts';
 import { requires } from '../../support/requires.ts';
@@ -22,7 +23,7 @@ const MANIFESTS = ['package.json', 'client/package.json', 'server/library/packag
 /** Lists the commands and flags of the programs, and the entry points of the packages. */
 function interfaceOf(read: (path: string) => string): string[] {
   const commands = PROGRAMS.flatMap((program) =>
-    read(`docs/reference/generated/${program}.md`)
+    read(join('docs/reference/generated', `${program}.md`))
       .split(/^(?=#+ (?:kubectl )?atomic )/m)
       .flatMap((section) => {
         const [, command = ''] = /^#+ (.*)/.exec(section) ?? [];
