@@ -65,7 +65,10 @@ export class Certificates {
     }
     if (tls !== undefined) await this.#read(tls, isIssued, run);
     await certificate.compare(objects.pods, replicas);
-    const { view, authority } = certificate;
+    const { view } = certificate;
+    // The issued bundle loses a valid CA only after a leak, and a restarted application would keep it.
+    const issued = isIssued ? certificate.ownAuthority(objects.pods) : undefined;
+    const authority = issued ?? certificate.authority;
     return {
       view: view && isIssued ? this.#issuer.explain(view, paused) : view,
       authority: tls ? authority : { pem: '', isComplete: false },

@@ -89,6 +89,13 @@ export class ClusterCertificate {
     return { pem, isComplete: this.#presented !== undefined };
   }
 
+  /** Returns the CAs of the Secret alone, if it is usable and is that of every pod. */
+  ownAuthority(pods: readonly PodObject[]): ClientTrust | undefined {
+    const isShared = pods.length > 0 && pods.every((pod) => isMounted(this.#secretName, [pod]));
+    if (!isShared || this.#problem !== undefined) return undefined;
+    return this.#identity && { pem: this.#identity.pem.ca, isComplete: true };
+  }
+
   /** Result of the last check; undefined before the first. */
   get view(): CertificateView | undefined {
     return this.#view;

@@ -1,6 +1,8 @@
 // The key `url` of a user's Secret.
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { ANNOTATIONS } from '../../operator/api/names.ts';
 import { SECRETS } from '../../operator/resources/resource-types.ts';
 import { TestAuthority } from '../../scripts/certificate-authority.ts';
 import { RESTORED_CLUSTER as CLUSTER } from '../support/operator/fake-restore-jobs.ts';
@@ -94,3 +96,20 @@ it("stays valid through rotations for a third of the CA's lifetime after it was 
   expect(subjectsOf(authoritiesOf())).toEqual(subjectsOf(issued));
   expect(subjectsOf(authoritiesOf())).not.toContain([...issuers][0]);
 });
+
+it.each([false, true])(
+  'loses a leaked CA as soon as that is replaced (the operator restarts: %s)',
+  async (restarts) => {
+    await run.apply({});
+    const issued = () => run.kubernetes.secret('c0-issued-tls')?.['ca.crt'] ?? '';
+    const leaked = issued();
+    const metadata = { annotations: { [ANNOTATIONS.renewCa]: '1' } };
+    run.isFatal = () => restarts && run.kills === 0 && issued() !== leaked;
+    await run.kubernetes.api.patch(ATOMIC_CLUSTER, CLUSTER, { body: { metadata } });
+    await run.until(() => issued() !== leaked && run.kills === Number(restarts));
+    await run.pass(30);
+    expect(subjectsOf(authoritiesOf())).toEqual(subjectsOf(authoritiesIn(issued())));
+    expect(run.credentials()['ca.crt']).toBe(issued());
+    expect(issued()).not.toContain(leaked);
+  },
+);

@@ -158,7 +158,6 @@ scenario(
     const { issuer } = await certificateIn(cluster, MEMBERS);
     await callers.see('a CA without predecessors', (one) => one.issuer === issuer);
     await callers.finish();
-    // Users keep the old CAs until the operator has seen every member with the new certificate.
     await cluster.eventually('users trust only the new CA', async () => {
       return certificateTexts(await cluster.credential('default', 'ca.crt')).length === 1;
     });
