@@ -38,8 +38,6 @@ static_resources:
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
           common_tls_context:
-            # By default, Envoy offers its backends only TLS 1.2.
-            tls_params: { tls_maximum_protocol_version: TLSv1_3 }
             validation_context:
               trusted_ca: { filename: /config/ca.crt }
               match_typed_subject_alt_names:
