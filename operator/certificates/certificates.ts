@@ -66,14 +66,17 @@ export class Certificates {
     if (tls !== undefined) await this.#read(tls, isIssued, run);
     await certificate.compare(objects.pods, replicas);
     const { view } = certificate;
-    // The issued bundle loses a valid CA only after a leak, and a restarted application would keep it.
-    const issued = isIssued ? certificate.ownAuthority(objects.pods) : undefined;
-    const authority = issued ?? certificate.authority;
     return {
       view: view && isIssued ? this.#issuer.explain(view, paused) : view,
-      authority: tls ? authority : { pem: '', isComplete: false },
+      authority: tls ? this.#authority(isIssued, run) : { pem: '', isComplete: false },
       isForeign: attempts.failures.get(issuing)?.reason === 'ForeignObject',
     };
+  }
+
+  /** An issued bundle loses a valid CA only after a leak, and a restarted application would keep that CA. */
+  #authority(isIssued: boolean, { objects }: Writing): ClientTrust {
+    const issued = isIssued ? this.#certificate.ownAuthority(objects.pods) : undefined;
+    return issued ?? this.#certificate.authority;
   }
 
   async #read(tls: TlsSpec, isIssued: boolean, run: Writing): Promise<void> {
