@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -84,8 +85,9 @@ func parseURL(text string) (*access, error) {
 	for parameter := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' }) {
 		name, encoded, _ := strings.Cut(parameter, "=")
 		if name == "ca-data" && encoded != "" {
-			if a.caData = certificatesOf(encoded); a.caData == nil {
-				return nil, errors.New("its parameter ca-data is cut off or damaged; copy the whole URL again")
+			var err error
+			if a.caData, err = certificatesOf(encoded); err != nil {
+				return nil, err
 			}
 			continue
 		}
@@ -98,18 +100,27 @@ func parseURL(text string) (*access, error) {
 	return a, nil
 }
 
-// certificatesOf decodes the parameter ca-data. It returns nil if that is not valid.
-func certificatesOf(data string) *x509.CertPool {
+// certificatesOf decodes the parameter ca-data. As in a CA file, it skips a whole certificate that Go
+// does not support, such as one with a negative serial number, unless there is no other.
+func certificatesOf(data string) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
+	var unsupported error
 	for encoded := range strings.SplitSeq(data, ".") {
 		der, _ := base64.RawURLEncoding.DecodeString(encoded)
-		certificate, err := x509.ParseCertificate(der)
-		if err != nil || base64.RawURLEncoding.EncodeToString(der) != encoded {
-			return nil
+		rest, err := asn1.Unmarshal(der, new([]asn1.RawValue))
+		if err != nil || len(rest) > 0 || base64.RawURLEncoding.EncodeToString(der) != encoded {
+			return nil, errors.New("its parameter ca-data is cut off or damaged; copy the whole URL again")
 		}
-		pool.AddCert(certificate)
+		if certificate, err := x509.ParseCertificate(der); err != nil {
+			unsupported = err
+		} else {
+			pool.AddCert(certificate)
+		}
 	}
-	return pool
+	if pool.Equal(x509.NewCertPool()) {
+		return nil, fmt.Errorf("its parameter ca-data has no certificate that Go supports (%w); copy the URL again, or replace the CA", unsupported)
+	}
+	return pool, nil
 }
 
 // addEnvironment sets the defaults of the parameters of the URL text. The CA file also selects TLS,

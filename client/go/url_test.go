@@ -1,6 +1,11 @@
 package atomicraft
 
 import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/base64"
+	"math/big"
 	"strings"
 	"testing"
 )
@@ -25,5 +30,29 @@ func TestAddressesNeedNoScheme(t *testing.T) {
 	}
 	if _, err := parseURL("shop:hunter2@first:1"); err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("a password without a scheme gives the error %v", err)
+	}
+}
+
+func TestCADataSkipsACertificateThatOnlyGoRejects(t *testing.T) {
+	public, private, _ := ed25519.GenerateKey(nil)
+	template := &x509.Certificate{SerialNumber: big.NewInt(0x7f)}
+	der, err := x509.CreateCertificate(nil, template, template, public, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	good := base64.RawURLEncoding.EncodeToString(der)
+	negative := base64.RawURLEncoding.EncodeToString(bytes.Replace(der, []byte{2, 1, 0x7f}, []byte{2, 1, 0xff}, 1))
+	if _, err := parseURL("atomicrafts://a:1?ca-data=" + negative + "." + good); err != nil {
+		t.Errorf("a usable CA beside it gives the error %v", err)
+	}
+	for data, want := range map[string]string{
+		negative:                   "negative serial number",
+		good + "." + negative[:40]: "cut off or damaged",
+		good + "." + good + "AAAA": "cut off or damaged",
+		good + ".":                 "cut off or damaged",
+	} {
+		if _, err := parseURL("atomicrafts://a:1?ca-data=" + data); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want %q", err, want)
+		}
 	}
 }
