@@ -1,5 +1,6 @@
 import { status, type ServiceError } from '@grpc/grpc-js';
 import { CUT_OFF_REMEDY, type Failure } from '../../common/counters/failure.ts';
+import { isMemoryFull } from '../../common/counters/status-table.ts';
 import { AtomicError, type AtomicErrorCode } from './atomic-error.ts';
 
 /** A failure that may have arisen in the client itself, which then knows its error code. */
@@ -33,12 +34,12 @@ export function withClientAdvice({ cause, message }: Failure): string {
 
 /** Converts the final failure of a call. */
 export function errorOf(failure: ClientFailure): AtomicError {
-  const { outcome, code, cause, errorCode } = failure;
+  const { outcome, code, errorCode } = failure;
   const reason =
     errorCode !== undefined && failure.reason === 'ECANCELED' ? undefined : failure.reason;
   const otherwise = code === 'unknown' ? 'lostLeadership' : 'rejected';
   const known =
-    errorCode ?? (cause === 'memoryFull' ? 'memoryFull' : CODES_BY_REASON[failure.reason]);
+    errorCode ?? (isMemoryFull(failure) ? 'memoryFull' : CODES_BY_REASON[failure.reason]);
   return new AtomicError(known ?? otherwise, withClientAdvice(failure), { outcome, reason });
 }
 

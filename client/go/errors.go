@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -125,7 +126,8 @@ func failureOfDetail(detail *atomicv1.OutcomeDetail) *Error {
 		Message:      detail.Message,
 		status:       codes.Code(detail.Status),
 	}
-	if detail.GetCause() == "memoryFull" {
+	// Members of 0.7.0 omit the cause, and a lock would then wait for ever, as it does for a full disk.
+	if detail.Reason == "ENOSPC" && strings.Contains(detail.Message, "not fit in the group's memory budget") {
 		failure.Code = ErrMemoryFull
 	} else if code, ok := codesByReason[detail.Reason]; ok {
 		failure.Code = code

@@ -118,10 +118,10 @@ func TestTimeoutNamesTheFailureOfAMemberThatResponds(t *testing.T) {
 	}
 }
 
-func TestMemoryIsFullByCauseAlone(t *testing.T) {
-	named := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Cause: new("memoryFull"), Message: "a reworded text"})
-	unnamed := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Message: "it does not fit in the group's memory budget"})
-	if named.Code != ErrMemoryFull || isTransient(named, numbered) || unnamed.Code != ErrBusy {
-		t.Errorf("got %s with the cause and %s without it", named.Code, unnamed.Code)
+func TestMemoryIsFullAlsoWithoutACause(t *testing.T) {
+	memory := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Message: "it does not fit in the group's memory budget"})
+	disk := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Message: "the disk is full"})
+	if memory.Code != ErrMemoryFull || isTransient(memory, numbered) || !isTransient(disk, numbered) {
+		t.Errorf("got %s for the memory and %s for the disk", memory.Code, disk.Code)
 	}
 }

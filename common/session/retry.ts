@@ -1,4 +1,5 @@
 import type { Failure, FailureCode } from '../counters/failure.ts';
+import { isMemoryFull } from '../counters/status-table.ts';
 import type { Backoff } from '../scheduling/backoff.ts';
 
 /** What determines whether a failed attempt may be repeated. */
@@ -41,7 +42,7 @@ export function decide(attempt: FailedAttempt, failure: Failure): Decision {
 function isTransient({ isPatient, hasRequestId }: FailedAttempt, failure: Failure): boolean {
   const { code, reason } = failure;
   // The memory, the queues of locks and the request table free space slowly, and a backoff would delay other calls.
-  if (reason === 'TOO_MANY_WAITERS' || failure.cause === 'memoryFull') return false;
+  if (reason === 'TOO_MANY_WAITERS' || isMemoryFull(failure)) return false;
   if (code === 'exhausted') return reason !== 'ENOSPC' || (isPatient && !hasRequestId);
   // A member's service also reports a call that its caller has cancelled as timed out.
   if (code === 'timeout') return isPatient;
