@@ -69,6 +69,8 @@ class Failure:
     tls_fault: TlsFault | None = None
     #: gRPC or a proxy has reported it, not a member.
     is_of_connection: bool = False
+    #: gRPC has established no connection.
+    is_unconnected: bool = False
 
     def error(self, in_doubt: bool = False) -> AtomicError:
         return AtomicError(self.code, self.message, in_doubt, self.reason)
@@ -100,7 +102,7 @@ def failure_of_status(status: StatusCode, text: str, address: str, uses_tls: boo
         message = f"this client needs Atomicraft 0.8.0 or newer; upgrade the server at {address}"
         return Failure("upgradePending", message, is_transient=True, blames_member=True)
     failure = _unknown("", "", is_silence=status == StatusCode.DEADLINE_EXCEEDED)
-    failure = replace(failure, is_of_connection=True)
+    failure = replace(failure, is_of_connection=True, is_unconnected="failed to connect" in text)
     for fault, (pattern, cause) in _TLS_FAULTS.items():
         if re.search(pattern, text):
             return replace(failure, message=f"{address}: {cause}", tls_fault=fault)

@@ -230,7 +230,7 @@ class Transport:
             self._tls_faults.record_response()
         elif self._url.uses_tls:
             self._record_tls(target, probe.outcome.tls_fault and probe.outcome.message)
-        elif not probe.outcome.is_silence:
+        elif probe.outcome.is_unconnected:
             self.scheduler.spawn(self._check_for_tls(target))
         if self._is_closed or (self.link is not None and not self.link.is_left):
             link.close()
