@@ -19,7 +19,7 @@ export function compactTable(
 
 /** Converts a help text or a comment to Markdown. Code spans stay, and flags become code spans. */
 export function fromPlainText(text: string): string {
-  return text.trim().replaceAll(/`[^`]+`|--[a-z][\w-]*(=\w+)?|[\\*<[]/g, (match) => {
+  return text.trim().replaceAll(/`[^`]+`|--[a-z][\w-]*(=\w+(?:[.:]\w+)*)?|[\\*<[]/g, (match) => {
     if (match.startsWith('`')) return match;
     return match.startsWith('--') ? `\`${match}\`` : `\\${match}`;
   });
