@@ -381,7 +381,13 @@ module.exports = {
   options: {
     doNotFollow: { path: ['node_modules', '^proto/gen/'] },
     exclude: {
-      path: ['^(client/|server/library/)?dist/', '^runtime/', '^coverage/', '^\\.cache/'],
+      path: [
+        '^(client/|server/library/)?dist/',
+        '^runtime/',
+        '^coverage/',
+        '^\\.cache/',
+        '^scripts/docs/site/',
+      ],
     },
     moduleSystems: ['es6'],
     tsPreCompilationDeps: true,
