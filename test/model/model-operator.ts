@@ -1,10 +1,5 @@
 import { quantityBytes } from '../../operator/api/fields/quantity.ts';
-import {
-  isRestoreAction,
-  type Action,
-  type Plan,
-  type RestoreAction,
-} from '../../operator/cluster/plan/action.ts';
+import type { Action, Plan, RestoreAction } from '../../operator/cluster/plan/action.ts';
 import { stopsPods } from '../../operator/cluster/plan/new-pods.ts';
 import { withPostponedHibernation } from '../../operator/observation/pods/deleted-claims.ts';
 import { FactMemory, observedFacts } from '../../operator/observation/evidence.ts';
@@ -65,6 +60,13 @@ const SERVER_ACTIONS = [
 ] as const;
 const POD_ACTIONS = ['evictPod', 'deletePod'] as const;
 const CLAIM_ACTIONS = ['quarantineClaim', 'releaseClaim', 'deleteClaim', 'growClaim'] as const;
+const RESTORE_ACTIONS = [
+  'createClaim',
+  'startRestoreJob',
+  'deleteRestoreJob',
+  'recordRestore',
+  'takeClaim',
+] as const;
 
 type ServerAction = (typeof SERVER_ACTIONS)[number];
 type PodAction = (typeof POD_ACTIONS)[number];
@@ -311,7 +313,8 @@ export class ModelOperator {
     if (isOneOf(POD_ACTIONS, action)) return this.#terminatePod(action);
     if (isOneOf(CLAIM_ACTIONS, action)) return this.#changeClaim(action, observed.now);
     if (action.type === 'orphanPods') return this.#orphanPods(action);
-    if (isRestoreAction(action)) throw new Error(`${action.type} was planned without restoreFrom`);
+    if (isOneOf(RESTORE_ACTIONS, action))
+      throw new Error(`${action.type} was planned without restoreFrom`);
     return this.#changeSet(action, observed);
   }
 

@@ -77,18 +77,6 @@ export type RestoreAction =
       readonly previousData?: string;
     };
 
-const RESTORE_ACTIONS: readonly Action['type'][] = [
-  'createClaim',
-  'startRestoreJob',
-  'deleteRestoreJob',
-  'recordRestore',
-  'takeClaim',
-] satisfies RestoreAction['type'][];
-
-export function isRestoreAction(action: Action): action is RestoreAction {
-  return RESTORE_ACTIONS.includes(action.type);
-}
-
 /** The reasons of the condition Restored that stall the cluster. */
 export type RestoreFailure = Exclude<
   ReasonOf<'Restored'>,
