@@ -1,3 +1,5 @@
+import { addAbortListener } from 'node:events';
+
 /** Time and timers for controllers. Tests substitute a manual clock. */
 export type Clock = {
   /** Returns monotonic milliseconds since an arbitrary origin. */
@@ -26,14 +28,8 @@ export async function unlessAborted<V>(
   signal: AbortSignal,
 ): Promise<V | undefined> {
   const aborted = Promise.withResolvers<undefined>();
-  const abort = (): void => {
+  using _listener = addAbortListener(signal, () => {
     aborted.resolve(undefined);
-  };
-  signal.addEventListener('abort', abort);
-  if (signal.aborted) abort();
-  try {
-    return await Promise.race([promise, aborted.promise]);
-  } finally {
-    signal.removeEventListener('abort', abort);
-  }
+  });
+  return await Promise.race([promise, aborted.promise]);
 }

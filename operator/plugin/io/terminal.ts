@@ -57,7 +57,7 @@ export function processTerminal(): Terminal {
 }
 
 async function ask(question: string): Promise<string | undefined> {
-  const lines = createInterface({ input: process.stdin, output: process.stderr });
+  using lines = createInterface({ input: process.stdin, output: process.stderr });
   const closed = new AbortController();
   // Ctrl-C and Ctrl-D close the interface.
   lines.once('close', () => {
@@ -68,8 +68,6 @@ async function ask(question: string): Promise<string | undefined> {
   } catch (error) {
     if (!closed.signal.aborted) throw error;
     return undefined;
-  } finally {
-    lines.close();
   }
 }
 

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { performance } from 'node:perf_hooks';
 import type { AtomicClient } from '../../../client/atomic-client.ts';
 import { TIMER_MS_MAX } from '../../../common/scheduling/timer-limit.ts';
@@ -112,16 +113,11 @@ class Load {
 
   async run(): Promise<LoadReport> {
     const { stop } = this.#options;
-    const end = (): void => {
+    if (stop.aborted) this.#finish();
+    using _listener = addAbortListener(stop, () => {
       this.#finish();
-    };
-    if (stop.aborted) end();
-    stop.addEventListener('abort', end);
-    try {
-      return await this.#measure();
-    } finally {
-      stop.removeEventListener('abort', end);
-    }
+    });
+    return await this.#measure();
   }
 
   history(): History {

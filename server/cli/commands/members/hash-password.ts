@@ -64,14 +64,10 @@ async function readPassword(terminal: Terminal): Promise<Buffer> {
 
 async function typedLine(terminal: Terminal): Promise<Buffer> {
   // Without an output, the interface does not echo.
-  const lines = createInterface({ input: process.stdin, terminal: true });
-  try {
-    terminal.warn('Password:');
-    for await (const line of lines) return Buffer.from(line);
-    throw new ExitError('no password was entered', EXIT.interrupted);
-  } finally {
-    lines.close();
-  }
+  using lines = createInterface({ input: process.stdin, terminal: true });
+  terminal.warn('Password:');
+  for await (const line of lines) return Buffer.from(line);
+  throw new ExitError('no password was entered', EXIT.interrupted);
 }
 
 /** Returns the only line of the input that is not blank. */

@@ -1,4 +1,5 @@
 // The stream of calls that `top` and `monitor` read.
+import { addAbortListener } from 'node:events';
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
@@ -139,8 +140,8 @@ async function readFrom(
     .atomic.makeServerStreamRequest(path, requestSerialize, responseDeserialize, request, metadata);
   const responses: AsyncIterable<WatchCallsResponse> = stream;
   const cancel = stream.cancel.bind(stream);
-  const timeout = setTimeout(cancel, FIRST_RESPONSE_TIMEOUT_MS);
-  stop.addEventListener('abort', cancel);
+  using timeout = setTimeout(cancel, FIRST_RESPONSE_TIMEOUT_MS);
+  using _listener = addAbortListener(stop, cancel);
   try {
     for await (const response of responses) {
       clearTimeout(timeout);
@@ -152,9 +153,6 @@ async function readFrom(
   } catch (error) {
     if (!isServiceError(error)) throw error;
     return stop.aborted ? undefined : address + transientFailure(error, pool.usesTls);
-  } finally {
-    clearTimeout(timeout);
-    stop.removeEventListener('abort', cancel);
   }
 }
 

@@ -54,12 +54,8 @@ export function topCommand(terminal: Terminal): Command {
     const receive = (response: WatchCallsResponse): void => {
       period.add(response);
     };
-    const timer = isEndless || redraws ? setInterval(print, REFRESH_MS) : undefined;
-    try {
-      await readCalls(flags, prefix, { stop: terminal.stopSignal(), receive, warn: terminal.warn });
-    } finally {
-      clearInterval(timer);
-    }
+    using _timer = isEndless || redraws ? setInterval(print, REFRESH_MS) : undefined;
+    await readCalls(flags, prefix, { stop: terminal.stopSignal(), receive, warn: terminal.warn });
     if (!isEndless) print();
   });
 }
