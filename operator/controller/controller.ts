@@ -1,8 +1,10 @@
+import { addAbortListener } from 'node:events';
 import { loggerWith, type Logger } from '../../common/logging/logger.ts';
 import type { Clock } from './clock.ts';
 import type { WorkQueue } from './work-queue.ts';
 
 const WORKERS = 1;
+/** Time after which a reconciliation's signal is aborted. */
 const RECONCILE_TIMEOUT_MS = 60_000;
 
 export type ReconcileContext = {
@@ -31,8 +33,6 @@ export type ControllerOptions = {
   readonly reconcile: Reconcile;
   /** Number of keys reconciled concurrently. Default 1. */
   readonly workers?: number;
-  /** Time after which a reconciliation's signal is aborted. Default 60,000. */
-  readonly reconcileTimeoutMs?: number;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Generates the ID that identifies a reconciliation in the log. */
@@ -60,17 +60,12 @@ export class Controller {
    */
   async run(stop: AbortSignal, lost: AbortSignal = new AbortController().signal): Promise<void> {
     const ending = AbortSignal.any([stop, lost]);
-    const shutDown = (): void => {
+    if (ending.aborted) this.#queue.shutDown();
+    using _listener = addAbortListener(ending, () => {
       this.#queue.shutDown();
-    };
-    ending.addEventListener('abort', shutDown);
-    if (ending.aborted) shutDown();
-    try {
-      const { workers = WORKERS } = this.#options;
-      await Promise.all(Array.from({ length: workers }, () => this.#work(lost)));
-    } finally {
-      ending.removeEventListener('abort', shutDown);
-    }
+    });
+    const { workers = WORKERS } = this.#options;
+    await Promise.all(Array.from({ length: workers }, () => this.#work(lost)));
   }
 
   async #work(lost: AbortSignal): Promise<void> {
@@ -114,11 +109,10 @@ export class Controller {
   }
 
   #deadline(logger: Logger): { readonly signal: AbortSignal; readonly cancel: () => void } {
-    const { clock, reconcileTimeoutMs = RECONCILE_TIMEOUT_MS } = this.#options;
     const controller = new AbortController();
-    const cancel = clock.after(reconcileTimeoutMs, () => {
-      logger.warn('reconcile timed out, aborting it', { reconcileTimeoutMs });
-      controller.abort(new Error(`reconcile took longer than ${reconcileTimeoutMs} ms`));
+    const cancel = this.#options.clock.after(RECONCILE_TIMEOUT_MS, () => {
+      logger.warn('reconcile timed out, aborting it', { reconcileTimeoutMs: RECONCILE_TIMEOUT_MS });
+      controller.abort(new Error(`reconcile took longer than ${RECONCILE_TIMEOUT_MS} ms`));
     });
     return { signal: controller.signal, cancel };
   }

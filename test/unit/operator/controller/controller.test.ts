@@ -13,7 +13,7 @@ type Job = { readonly key: string; readonly finish: () => void; readonly signal:
 
 function setUp(
   reconcile: Reconcile,
-  options: { workers?: number; reconcileTimeoutMs?: number; metrics?: ReconcileMetrics } = {},
+  options: { workers?: number; metrics?: ReconcileMetrics } = {},
 ) {
   const clock = new FakeClock();
   const queue = new WorkQueue({ clock });
@@ -122,16 +122,13 @@ describe('Controller', () => {
 
   it('aborts a reconcile at its deadline, and waits for it to end', async () => {
     const { jobs, reconcile } = heldReconcile();
-    const { clock, queue } = setUp(
-      async (key, context) => {
-        await reconcile(key, context);
-        context.signal.throwIfAborted();
-        return {};
-      },
-      { reconcileTimeoutMs: 1_000 },
-    );
+    const { clock, queue } = setUp(async (key, context) => {
+      await reconcile(key, context);
+      context.signal.throwIfAborted();
+      return {};
+    });
     queue.add('a');
-    await clock.advance(999);
+    await clock.advance(59_999);
     expect(jobs[0]?.signal.aborted).toBe(false);
     await clock.advance(1);
     expect(jobs[0]?.signal.aborted).toBe(true);
