@@ -27,6 +27,8 @@ const ITERATIONS_MAX = 1_000_000;
 const SALT_BYTES = 16;
 const KEY_BYTES = 32;
 const HASH_FORM = /^pbkdf2-sha256\$([1-9]\d{0,6})\$([\w-]{22,86})\$([\w-]{43})$/;
+/** In JSON with emptied strings: a place that needs a value and has none, or the rest of a bad escape. */
+const UNEXPECTED = /(?:^|[:,]|\[(?![ \t\r\n]*\]))[ \t\r\n]*(?![ \t\r\n"[{\d-]|true|false|null)|\\/;
 
 /** The fields of `pbkdf2-sha256$ITERATIONS$SALT$HASH`, where salt and hash are unpadded base64url. */
 export type PasswordHash = {
@@ -217,23 +219,9 @@ function jsonOf(text: string): unknown {
 
 /** Returns the line of an unexpected token, whose position the parser omits, or else the last line. */
 function faultyLine(json: string): number {
-  const lines = json.trimEnd().split('\n');
-  let [low, high] = [1, lines.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (hasUnexpectedToken(`${lines.slice(0, middle).join('\n')}\n`)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}
-
-function hasUnexpectedToken(json: string): boolean {
-  try {
-    JSON.parse(json);
-    return false;
-  } catch (error) {
-    return String(error).startsWith('SyntaxError: Unexpected token');
-  }
+  const bare = json.trimEnd().replaceAll(/"(?:[^"\\\n]|\\[ -~])*"?/g, '""');
+  const fault = UNEXPECTED.exec(bare);
+  return bare.slice(0, fault ? fault.index + fault[0].length : undefined).split('\n').length;
 }
 
 function checkUniqueNames(users: readonly User[]): string | undefined {

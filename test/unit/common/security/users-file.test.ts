@@ -64,6 +64,8 @@ describe('a users file', () => {
     ['{"users": [\n{"name": "a"},\n]\n}\n', 3],
     ['{\n"users": hunter2,\n"a": 1,\n"b": 2\n}', 2],
     ['users\n\n[]', 1],
+    ['{"a": "x:,\\"]", "b": [\n],\n"users": ,\n"c": 1}', 3],
+    ['{\n"users": "\\€",\n"a": 1\n}', 2],
     ['{\n"users": [\n', 2],
   ])('is rejected with the line of the fault in %j', (text, line) => {
     expect(() => parseUsersFile(text)).toThrow(`not valid JSON (line ${line});`);
