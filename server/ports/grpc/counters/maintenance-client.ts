@@ -6,7 +6,7 @@ import type { ContinuityReport } from '../../../atomic/service/sequences/continu
 import type { MemberSettings } from '../../../atomic/state/settings.ts';
 import type { MemberChannels } from '../../../raft/transport/member-channels.ts';
 import type { SequenceRule } from '../../../../common/counters/sequences.ts';
-import { asMember } from '../../../../common/grpc/unary-call.ts';
+import { asMember, type UnaryMethod } from '../../../../common/grpc/unary-call.ts';
 
 const TIMEOUT_MS = 2_000;
 /** A running member responds well within this time, unless the connection to it is stale. */
@@ -29,24 +29,14 @@ export class MaintenanceClient {
    */
   async fetchHash(peer: PeerId, index: number): Promise<bigint | undefined> {
     const request = { group: this.#group, index };
-    const { found, hash } = await this.#members.call(
-      peer,
-      asMember(METHODS.getStateHash),
-      request,
-      TIMEOUT_MS,
-    );
+    const { found, hash } = await this.#call(peer, METHODS.getStateHash, request);
     return found ? hash : undefined;
   }
 
   /** Makes the member load Lua if this one has, and resolves to whether it has Lua. Rejects if it does not respond. */
   async exchangeLuaUse(peer: PeerId, hasLua: boolean): Promise<boolean> {
     const request = { group: this.#group, hasLua };
-    const response = await this.#members.call(
-      peer,
-      asMember(METHODS.getDesiredSettings),
-      request,
-      TIMEOUT_MS,
-    );
+    const response = await this.#call(peer, METHODS.getDesiredSettings, request);
     return response.hasLua === true;
   }
 
@@ -75,15 +65,18 @@ export class MaintenanceClient {
   ): Promise<MemberSettings & { readonly sequences: readonly SequenceRule[] }> {
     const sentMs = Date.now();
     const request = { group: this.#group };
-    const response = await this.#members.call(
-      peer,
-      asMember(METHODS.getDesiredSettings),
-      request,
-      TIMEOUT_MS,
-    );
+    const response = await this.#call(peer, METHODS.getDesiredSettings, request);
     const { wallTimeMs: peerMs, ...settings } = response;
     delete settings.hasLua;
     if (peerMs !== undefined) this.#skews.record(peer, { peerMs, sentMs, receivedMs: Date.now() });
     return settings;
+  }
+
+  #call<Request, Response>(
+    peer: PeerId,
+    method: UnaryMethod<Request, Response>,
+    request: NoInfer<Request>,
+  ): Promise<Response> {
+    return this.#members.call(peer, asMember(method), request, TIMEOUT_MS);
   }
 }
