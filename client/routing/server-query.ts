@@ -94,14 +94,9 @@ export class ServerQueries implements Disposable {
 
   /** Queries `address`, or joins the query in progress. */
   query(address: string): Promise<QueryResult> {
-    let query = this.#inProgress.get(address);
-    if (query === undefined) {
-      query = uninstrumented(() => this.#query(address)).finally(() =>
-        this.#inProgress.delete(address),
-      );
-      this.#inProgress.set(address, query);
-    }
-    return query;
+    return this.#inProgress.getOrInsertComputed(address, () =>
+      uninstrumented(() => this.#query(address)).finally(() => this.#inProgress.delete(address)),
+    );
   }
 
   /** Makes `denial` the result of the address for a while, and returns it. */

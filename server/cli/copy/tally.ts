@@ -47,8 +47,7 @@ export class Tally {
     this.counts[isComparable ? result : 'unsupported']++;
     const title = isComparable ? FINDINGS[result] : `Cannot be copied, because ${result.reason}`;
     if (title === undefined) return;
-    const finding = this.#findings.get(title) ?? { count: 0, names: [] };
-    this.#findings.set(title, finding);
+    const finding = this.#findings.getOrInsert(title, { count: 0, names: [] });
     if (finding.count++ < NAMES_MAX)
       finding.names.push(`db${database} ${printableName(keyOf(key))}`);
   }

@@ -46,8 +46,6 @@ export class NamedKeys {
   }
 
   #pairOf(register: number): Pair {
-    const pair = this.#pairs.get(register >> 1) ?? { suffix: '', unknown: 0 };
-    this.#pairs.set(register >> 1, pair);
-    return pair;
+    return this.#pairs.getOrInsert(register >> 1, { suffix: '', unknown: 0 });
   }
 }

@@ -222,8 +222,7 @@ export class CallProblems {
   }
 
   #lasting(kind: ProblemKind, message: string | undefined, isMeasured = true): string | undefined {
-    const symptom = this.#symptoms.get(kind) ?? new Symptom();
-    this.#symptoms.set(kind, symptom);
+    const symptom = this.#symptoms.getOrInsertComputed(kind, () => new Symptom());
     return symptom.observe(message, isMeasured);
   }
 

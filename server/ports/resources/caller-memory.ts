@@ -173,10 +173,9 @@ function trim(holders: MemoryHolder[], bytesMax: number, subject: string): void 
     'connection had the most; read the responses, or send fewer requests at a time';
   const groups = new Map<string, { bytes: number; readonly smallestFirst: MemoryHolder[] }>();
   for (const holder of holders.sort((a, b) => b.heldBytes - a.heldBytes).reverse()) {
-    const group = groups.get(holder.keyspace) ?? { bytes: 0, smallestFirst: [] };
+    const group = groups.getOrInsert(holder.keyspace, { bytes: 0, smallestFirst: [] });
     group.bytes += holder.heldBytes;
     group.smallestFirst.push(holder);
-    groups.set(holder.keyspace, group);
   }
   while (totalBytes > bytesMax) {
     const largest = [...groups.values()].reduce((a, b) => (b.bytes > a.bytes ? b : a));
