@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { stringify } from 'yaml';
-import { customResourceDefinitions, specJsonSchema } from '../operator/api/definitions/crd.ts';
+import { customResourceDefinitions, specJsonSchema } from './crds/crd.ts';
 import {
   approverRole,
   installationGuards,

@@ -8,10 +8,10 @@ import {
   atomicBackupDefinition,
   atomicClusterDefinition,
   atomicClusterRecoveryDefinition,
-} from '../operator/api/definitions/crd.ts';
+} from './crds/crd.ts';
 import { DETAIL_STALL_RULES } from '../operator/api/conditions/detail-stall-rules.ts';
-import { NOT_ALLOWED } from '../operator/api/pod-template/schema.ts';
-import { isStableStatus, type Kind } from '../operator/api/definitions/stable-api.ts';
+import { NOT_ALLOWED } from '../operator/api/cluster/pod-template/schema.ts';
+import { isStableStatus, type Kind } from './crds/stable-api.ts';
 import {
   AFTER_SPEC_CHANGE,
   DEADLINE_MINUTES,

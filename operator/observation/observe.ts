@@ -27,7 +27,7 @@ import { exposesResp } from './template/resp-port.ts';
 import { desiredSize } from './pods/claim-state.ts';
 import { withPostponedHibernation } from './pods/deleted-claims.ts';
 import { imageDisagreement, withRecordedChoices } from './template/recorded-choices.ts';
-import type { TlsChoice } from './template/tls-choice.ts';
+import type { TlsChoice } from './tls-choice.ts';
 import { withVolumeAccess } from './pods/volume-access.ts';
 
 /** Thrown when an object changed after it was observed. No action was taken; reconcile again. */

@@ -23,7 +23,7 @@ import { observe, StaleObservation, type Observation } from '../observation/obse
 import type { Observed } from '../observation/observed.ts';
 import type { OperatorDependencies } from '../observation/reconciliation.ts';
 import { startsEmpty } from '../observation/template/default-memory.ts';
-import { chooseTls, type TlsChoice } from '../observation/template/tls-choice.ts';
+import { chooseTls, type TlsChoice } from '../observation/tls-choice.ts';
 import type { GuardCheck } from '../recovery/guard-check.ts';
 import { currentOf, ownerOf, viewOf } from '../recovery/recovery-object.ts';
 import { STATEFUL_SETS } from '../resources/resource-types.ts';

@@ -1,6 +1,6 @@
 // Converts between a location in the API and the location that a Job's command sees.
 import { backupLocationSchema, type BackupLocation } from '../api/cluster/backup-spec.ts';
-import { MEMBER_CLAIM } from '../api/pod-template/limits.ts';
+import { MEMBER_CLAIM } from '../api/cluster/pod-template/limits.ts';
 import {
   variablesOf,
   type EnvironmentVariable,

@@ -1,7 +1,7 @@
 // Renders the reference of the objects and Jobs that the operator creates for a cluster.
 import prettyMs from 'pretty-ms';
 import * as names from '../../operator/api/names.ts';
-import { MANAGED_VOLUMES, VOLUME_TYPES } from '../../operator/api/pod-template/limits.ts';
+import { MANAGED_VOLUMES, VOLUME_TYPES } from '../../operator/api/cluster/pod-template/limits.ts';
 import { deadlineFactor, JOB_POLICIES } from '../../operator/jobs/policies.ts';
 import { compactTable, pageText } from './markdown.ts';
 

@@ -9,7 +9,7 @@ import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
 import { atomicClusterSpecSchema } from '../../operator/api/cluster/cluster-spec.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
-import { atomicClusterDefinition, specJsonSchema } from '../../operator/api/definitions/crd.ts';
+import { atomicClusterDefinition, specJsonSchema } from '../../scripts/crds/crd.ts';
 import { quantityBytes } from '../../operator/api/fields/quantity.ts';
 import { conditionOf } from '../../operator/api/conditions/condition.ts';
 import type { ApiClient } from '../../operator/controller/api-client.ts';

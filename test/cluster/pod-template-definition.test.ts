@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { V1CustomResourceDefinition } from '@kubernetes/client-node';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
-import { customResourceDefinitions } from '../../operator/api/definitions/crd.ts';
+import { customResourceDefinitions } from '../../scripts/crds/crd.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import type { ApiClient } from '../../operator/controller/api-client.ts';
 import { apiVersionOf, pathOf, type Json } from '../../operator/controller/kubernetes-object.ts';

@@ -7,7 +7,7 @@ import {
   customLabels,
   customMetadata,
   podTemplateSchema,
-} from '../pod-template/schema.ts';
+} from './pod-template/schema.ts';
 import { resourceQuantitySchema, sizeQuantitySchema } from '../fields/quantity.ts';
 import { SEQUENCES_RULE, sequencesSchema } from './sequences.ts';
 import { tlsSchema } from './tls.ts';

@@ -7,7 +7,7 @@ import {
   USERS_MAX,
   type User,
 } from '../../../common/security/users-file.ts';
-import { customMetadata } from '../pod-template/schema.ts';
+import { customMetadata } from './pod-template/schema.ts';
 import { quantityBytes } from '../fields/quantity.ts';
 import { rule } from '../fields/validation-rule.ts';
 import { optionalText } from '../fields/common-fields.ts';

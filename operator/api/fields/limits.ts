@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import { printable } from '../../../common/text/printable.ts';
 import { shortened } from '../../../common/text/shortened.ts';
 import { isMap } from '../../controller/merge-patch.ts';
-import { structuralSchema, type StructuralSchema } from '../definitions/structural-schema.ts';
+import { structuralSchema, type StructuralSchema } from './structural-schema.ts';
 
 /**
  * Returns a function that shortens every string and list of a value to the limits in `schema`. A

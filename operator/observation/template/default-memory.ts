@@ -4,7 +4,10 @@ import { derivedBudgetMib } from '../../../common/model/memory-budget.ts';
 import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
 import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
 import { ANNOTATIONS, claimName } from '../../api/names.ts';
-import { memoryField, overriddenResources } from '../../api/pod-template/repeated-settings.ts';
+import {
+  memoryField,
+  overriddenResources,
+} from '../../api/cluster/pod-template/repeated-settings.ts';
 import { quantityBytes } from '../../api/fields/quantity.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import { CLAIMS } from '../../resources/resource-types.ts';

@@ -1,4 +1,4 @@
-import { overrideRejection } from '../../api/pod-template/check.ts';
+import { overrideRejection } from '../../api/cluster/pod-template/check.ts';
 import { ANNOTATIONS } from '../../api/names.ts';
 import { sequencesRejection } from '../../api/cluster/sequences.ts';
 import {

@@ -2,7 +2,7 @@
 // killed or refuses every new key. It is therefore checked before it enters the pod template.
 import { derivedBudgetMib, memoryNeededMib } from '../../../common/model/memory-budget.ts';
 import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
-import { memoryField } from '../../api/pod-template/repeated-settings.ts';
+import { memoryField } from '../../api/cluster/pod-template/repeated-settings.ts';
 import { bytesOf } from '../../api/fields/quantity.ts';
 import {
   mayRunServer,

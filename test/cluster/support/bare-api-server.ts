@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { ATOMIC_BACKUP } from '../../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../../operator/api/atomic-cluster-recovery.ts';
-import { customResourceDefinitions } from '../../../operator/api/definitions/crd.ts';
+import { customResourceDefinitions } from '../../../scripts/crds/crd.ts';
 import { ApiClient } from '../../../operator/controller/api-client.ts';
 import type { ResourceType } from '../../../operator/controller/kubernetes-object.ts';
 import { findPrograms, type ProgramName } from '../../../scripts/local-kubernetes/programs.ts';

@@ -1,4 +1,4 @@
-import { customResourceDefinitions } from '../../../operator/api/definitions/crd.ts';
+import { customResourceDefinitions } from '../../../scripts/crds/crd.ts';
 import { ANNOTATIONS, LABELS } from '../../../operator/api/names.ts';
 import { applyServerSide, kubectl } from './kubectl.ts';
 

@@ -1,10 +1,6 @@
 import { z } from 'zod';
-import { customResourceDefinitions } from '../../../operator/api/definitions/crd.ts';
-import {
-  isStableStatus,
-  isWithin,
-  STABLE_API,
-} from '../../../operator/api/definitions/stable-api.ts';
+import { customResourceDefinitions } from '../../../scripts/crds/crd.ts';
+import { isStableStatus, isWithin, STABLE_API } from '../../../scripts/crds/stable-api.ts';
 
 const propertySchema = z.object({
   type: z.string().optional(),

@@ -6,7 +6,7 @@ import {
   atomicClusterDefinition,
   atomicClusterRecoveryDefinition,
   specJsonSchema,
-} from '../../../../operator/api/definitions/crd.ts';
+} from '../../../../scripts/crds/crd.ts';
 import { durationMs } from '../../../../operator/api/fields/duration.ts';
 import { quantityBytes } from '../../../../operator/api/fields/quantity.ts';
 

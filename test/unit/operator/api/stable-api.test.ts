@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { globSync, readFileSync } from 'node:fs';
-import { isStableStatus, STABLE_API } from '../../../../operator/api/definitions/stable-api.ts';
+import { isStableStatus, STABLE_API } from '../../../../scripts/crds/stable-api.ts';
 import { crdFields, crdVersions, isInternal } from '../../../support/releases/crd-fields.ts';
 
 const VERSIONS = crdVersions();

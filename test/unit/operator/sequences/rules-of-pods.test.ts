@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { overrideRejection } from '../../../../operator/api/pod-template/check.ts';
+import { overrideRejection } from '../../../../operator/api/cluster/pod-template/check.ts';
 import { plan } from '../../../../operator/cluster/plan/plan.ts';
 import { serverFlagOf } from '../../../../operator/observation/kubernetes-objects.ts';
 import type { Observed, PodView } from '../../../../operator/observation/observed.ts';

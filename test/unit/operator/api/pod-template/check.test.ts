@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { atomicClusterSpecSchema } from '../../../../../operator/api/cluster/cluster-spec.ts';
-import { overrideRejection } from '../../../../../operator/api/pod-template/check.ts';
-import { TUNING_FLAGS } from '../../../../../operator/api/pod-template/limits.ts';
+import { overrideRejection } from '../../../../../operator/api/cluster/pod-template/check.ts';
+import { TUNING_FLAGS } from '../../../../../operator/api/cluster/pod-template/limits.ts';
 import { kebabCase } from '../../../../../server/config/command-line.ts';
 import { serverFlagsSchema } from '../../../../../server/config/server-flags.ts';
 import {

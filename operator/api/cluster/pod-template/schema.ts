@@ -4,7 +4,7 @@
 // kubectl rejects any further field, but other clients let the API server drop it silently. A field
 // is therefore declared as forbidden if the pod would otherwise run with a different meaning.
 import { z } from 'zod';
-import { CONTAINERS } from '../names.ts';
+import { CONTAINERS } from '../../names.ts';
 import {
   CANONICAL_PATH,
   HARMLESS_VARIABLES,

@@ -4,8 +4,8 @@ import type {
   BACKUP_CONDITIONS,
   CONDITIONS,
   RECOVERY_CONDITIONS,
-} from '../conditions/condition-reasons.ts';
-import { ANNOTATIONS } from '../names.ts';
+} from '../../operator/api/conditions/condition-reasons.ts';
+import { ANNOTATIONS } from '../../operator/api/names.ts';
 
 type StableParts<Conditions> = {
   /** Paths below `status`. A path includes the fields below it. */

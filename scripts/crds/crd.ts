@@ -4,22 +4,30 @@ import type {
   V1CustomResourceSubresources,
   V1ValidationRule,
 } from '@kubernetes/client-node';
-import { ATOMIC_BACKUP, backupSpecSchema, backupStatusSchema } from '../atomic-backup.ts';
-import { ATOMIC_CLUSTER } from '../atomic-cluster.ts';
-import { atomicClusterSpecSchema } from '../cluster/cluster-spec.ts';
-import { atomicClusterStatusSchema } from '../cluster/cluster-status.ts';
+import {
+  ATOMIC_BACKUP,
+  backupSpecSchema,
+  backupStatusSchema,
+} from '../../operator/api/atomic-backup.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { atomicClusterSpecSchema } from '../../operator/api/cluster/cluster-spec.ts';
+import { atomicClusterStatusSchema } from '../../operator/api/cluster/cluster-status.ts';
 import {
   ATOMIC_CLUSTER_RECOVERY,
   FINAL_RAISES_RULE,
   recoverySpecSchema,
   recoveryStatusSchema,
-} from '../atomic-cluster-recovery.ts';
-import type { ResourceType, Json, Resource } from '../../controller/kubernetes-object.ts';
-import { REVISION_TITLE } from './custom-resources.ts';
-import { withKubernetesTypes } from '../pod-template/kubernetes-types.ts';
-import { RETAINED } from './retention.ts';
-import { SCHEMA } from './schema-revision.ts';
-import { strictSchema, structuralSchema, type StructuralSchema } from './structural-schema.ts';
+} from '../../operator/api/atomic-cluster-recovery.ts';
+import type { ResourceType, Json, Resource } from '../../operator/controller/kubernetes-object.ts';
+import { REVISION_TITLE } from '../../operator/api/definitions/custom-resources.ts';
+import { withKubernetesTypes } from './kubernetes-types.ts';
+import { RETAINED } from '../../operator/api/definitions/retention.ts';
+import { SCHEMA } from '../../operator/api/definitions/schema-revision.ts';
+import {
+  strictSchema,
+  structuralSchema,
+  type StructuralSchema,
+} from '../../operator/api/fields/structural-schema.ts';
 
 type Definition = Resource<V1CustomResourceDefinition>;
 type Column = Json<V1CustomResourceColumnDefinition>;

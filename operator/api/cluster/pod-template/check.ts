@@ -2,9 +2,9 @@
 // accepts only the fields that are listed here. Kubernetes validates their values. The CRD offers
 // the same fields, because kubernetes-types.ts derives it from this list.
 import { z } from 'zod';
-import { isMap } from '../../controller/merge-patch.ts';
-import type { AtomicClusterSpec } from '../cluster/cluster-spec.ts';
-import { CONTAINERS, PORTS, serverPorts } from '../names.ts';
+import { isMap } from '../../../controller/merge-patch.ts';
+import type { AtomicClusterSpec } from '../cluster-spec.ts';
+import { CONTAINERS, PORTS, serverPorts } from '../../names.ts';
 import {
   CANONICAL_PATH,
   HARMLESS_VARIABLES,

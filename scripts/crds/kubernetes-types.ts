@@ -5,8 +5,8 @@
 // They have no defaults or required fields, so a partial template stays valid and unchanged.
 import * as clientNode from '@kubernetes/client-node';
 import { z } from 'zod';
-import type { JsonSchema } from '../definitions/structural-schema.ts';
-import { allowedTemplate } from './check.ts';
+import type { JsonSchema } from '../../operator/api/fields/structural-schema.ts';
+import { allowedTemplate } from '../../operator/api/cluster/pod-template/check.ts';
 
 type Attribute = { readonly baseName: string; readonly type: string };
 type Model = { readonly attributeTypeMap: readonly Attribute[] };

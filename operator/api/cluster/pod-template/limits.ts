@@ -1,7 +1,7 @@
 // The limits of `spec.podTemplate` and of custom labels and annotations. The CRD's rules
 // (schema.ts) and the operator's check (check.ts) share them, so every pattern must be valid both in
 // RE2 and in JavaScript.
-import { REVISION_LABEL } from '../names.ts';
+import { REVISION_LABEL } from '../../names.ts';
 
 /** Volumes that the operator defines. */
 export const MANAGED_VOLUMES = ['data', 'auth', 'tls', 'users'];

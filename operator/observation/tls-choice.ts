@@ -1,20 +1,20 @@
 // Whether a cluster uses TLS. The order of precedence is the spec, the running template, the status
 // and the claims. Only a cluster without any history gets the default.
-import { atomicClusterSpecSchema } from '../../api/cluster/cluster-spec.ts';
-import { strictestMode, TLS_MODES, type TlsMode, type TlsSpec } from '../../api/cluster/tls.ts';
-import { ANNOTATIONS, issuedAuthoritySecretName, USERS_SECRET_TYPE } from '../../api/names.ts';
-import type { KubernetesApi } from '../../controller/api-client.ts';
-import { CLAIMS, SECRETS } from '../../resources/resource-types.ts';
-import type { SecretObject } from '../../resources/secret-content.ts';
+import { atomicClusterSpecSchema } from '../api/cluster/cluster-spec.ts';
+import { strictestMode, TLS_MODES, type TlsMode, type TlsSpec } from '../api/cluster/tls.ts';
+import { ANNOTATIONS, issuedAuthoritySecretName, USERS_SECRET_TYPE } from '../api/names.ts';
+import type { KubernetesApi } from '../controller/api-client.ts';
+import { CLAIMS, SECRETS } from '../resources/resource-types.ts';
+import type { SecretObject } from '../resources/secret-content.ts';
 import {
   isBlank,
   type ClaimObject,
   type ClusterObjects,
   type PodSpec,
-} from '../kubernetes-objects.ts';
-import { claimView } from '../kubernetes-view.ts';
-import { currentTls } from '../pods/pod-tls.ts';
-import { workingPodSpec } from './recorded-choices.ts';
+} from './kubernetes-objects.ts';
+import { claimView } from './kubernetes-view.ts';
+import { currentTls } from './pods/pod-tls.ts';
+import { workingPodSpec } from './template/recorded-choices.ts';
 
 const STILL_REQUIRED =
   'spec.tls.mode: members that require TLS cannot communicate with plaintext members: set it to ' +

@@ -1,8 +1,8 @@
 // Some settings of a pod exist in both `spec.pod` and `spec.podTemplate`.
-import { isMap, valueAt } from '../../controller/merge-patch.ts';
-import type { AtomicClusterSpec } from '../cluster/cluster-spec.ts';
-import { CONTAINERS } from '../names.ts';
-import { millicoresOf } from '../fields/quantity.ts';
+import { isMap, valueAt } from '../../../controller/merge-patch.ts';
+import type { AtomicClusterSpec } from '../cluster-spec.ts';
+import { CONTAINERS } from '../../names.ts';
+import { millicoresOf } from '../../fields/quantity.ts';
 
 type Settings = Partial<Pick<AtomicClusterSpec, 'podTemplate'>>;
 type ResourceKind = 'requests' | 'limits';
