@@ -26,6 +26,7 @@ import (
 	"crypto/tls"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"atomicraft.dev/client/go/atomicv1"
@@ -55,6 +56,7 @@ type Client struct {
 	// Follow-ups extend or end what a caller holds, so new work must not delay them or fill their window.
 	// The unlock of a waiter uses the connection of the wait, so that it cannot overtake it.
 	reads, writes, followUps, waitEnds *lane
+	burstStart                         atomic.Pointer[time.Time] // When a message of several calls last ended.
 	outage                             outage
 	waiters                            waiters
 	leases                             sync.Map // The keys are those that are watched.

@@ -22,6 +22,10 @@ const (
 	messagesInFlightMax = 16
 	// Apart from its key, an operation is smaller than this. So is the framing of any other call.
 	overheadBytes = 128
+
+	// Callers that got their results together call again for up to burstMax. A gap of burstGap ends that.
+	burstMax = time.Millisecond
+	burstGap = 100 * time.Microsecond
 )
 
 // A lane merges concurrent calls into messages. A lone call is sent at once, and later calls wait for
@@ -129,7 +133,10 @@ func (l *lane) submit(one *call) {
 	defer l.mutex.Unlock()
 	one.entry, l.queued = l.queue.PushBack(one), l.queued.plus(one.load)
 	l.isUrgent = l.isUrgent || one.patience != 0 && one.patience < silenceMax
-	if m := l.nextMessage(); m != nil {
+	if l.senders == 0 && l.client.isInBurst() {
+		l.senders++
+		l.client.running.Go(func() { l.sendAll(l.gather()) })
+	} else if m := l.nextMessage(); m != nil {
 		l.client.running.Go(func() { l.sendAll(m) })
 	}
 }
@@ -194,13 +201,32 @@ func (l *lane) sendAll(m *message) {
 			// The calls that the group cannot serve yet must not hold up the lane.
 			l.client.running.Go(m.resend)
 		}
-		if m.load.calls > 1 {
-			// Callers in a loop can then join the next message, instead of waiting for its response.
-			runtime.Gosched()
-		}
-		l.mutex.Lock()
-		l.senders--
-		m = l.nextMessage()
-		l.mutex.Unlock()
+		m = l.gather()
 	}
+}
+
+// gather ends a sender's turn, and returns its next message or nil. It first lets the callers of a burst
+// join, because they would otherwise form two groups that each wait for the other's round trip.
+func (l *lane) gather() *message {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	start := time.Now()
+	for grownAt := start; l.client.isInBurst() && !l.queued.isFull() && time.Since(grownAt) < burstGap && time.Since(start) < burstMax; {
+		calls := l.queued.calls
+		// A timer can take a whole millisecond.
+		l.mutex.Unlock()
+		runtime.Gosched()
+		l.mutex.Lock()
+		if l.queued.calls > calls {
+			grownAt = time.Now()
+		}
+	}
+	l.senders--
+	return l.nextMessage()
+}
+
+// isInBurst is whether several callers have just got their results, on any lane.
+func (c *Client) isInBurst() bool {
+	start := c.burstStart.Load()
+	return start != nil && time.Since(*start) < burstMax
 }

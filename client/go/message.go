@@ -117,6 +117,9 @@ func (m *message) send() {
 		failure = wrongResponse()
 		r.onFailure(failure)
 	}
+	if m.load.calls > 1 {
+		l.client.burstStart.Store(new(time.Now()))
+	}
 
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
