@@ -4,6 +4,7 @@ import { cpSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { INT64_MAX, INT64_MIN } from '../../common/counters/operation.ts';
+import { codeBlock, shell } from '../support/documents/readme-commands.ts';
 import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 import { digestsOf, fixturesOf, MIGRATED_FIXTURES } from '../support/releases/fixtures.ts';
 
@@ -67,6 +68,16 @@ describe.each(MIGRATED_FIXTURES)('format $format', ({ format, folder, backup, me
 
   it('refuses a minority, also if it is given twice', () =>
     expectRefusal('not a majority of the 3 voters', behind, behind));
+});
+
+it.each([0, 1])("copies with the guide's command %i", async (line) => {
+  const [{ folder, backup }] = MIGRATED_FIXTURES;
+  const commands = codeBlock('npm run migrate')
+    .replace('backup-1', backup)
+    .replaceAll('old/data', `${folder}/member`)
+    .replaceAll('127.0.0.1:8300', cluster.conf);
+  await shell(commands.split('\n')[line] ?? '');
+  expect(await contents()).toMatchObject({ '-7': INT64_MIN });
 });
 
 describe('it changes nothing with', () => {

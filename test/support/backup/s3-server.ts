@@ -17,6 +17,8 @@ export type S3ServerOptions = {
   readonly host?: string;
   /** The path of SeaweedFS. Default: `weed` on the PATH. */
   readonly program?: string;
+  /** An IAM policy, as JSON, for `policyCredentials`. */
+  readonly policy?: string;
 };
 
 /** The variables from which the AWS SDK takes its credentials. */
@@ -38,6 +40,8 @@ export class S3Server implements AsyncDisposable {
   readonly credentials = credentialsOf('admin');
   /** May only list and read. */
   readonly readOnlyCredentials = credentialsOf('reader');
+  /** May do only what the option `policy` allows. */
+  readonly policyCredentials = credentialsOf('limited');
   readonly #ports = leasePorts();
   /** The port of the S3 API. */
   readonly port = this.#ports.first;
@@ -107,13 +111,16 @@ export class S3Server implements AsyncDisposable {
     return this.#child?.exitCode === null && this.#child.signalCode === null;
   }
 
-  async #launch({ host = '127.0.0.1', program = 'weed' }: S3ServerOptions): Promise<void> {
+  async #launch({ host = '127.0.0.1', program = 'weed', policy }: S3ServerOptions): Promise<void> {
     const folder = this.#folder;
     const identities = [
       identityOf(this.credentials, ['Admin', 'Read', 'List', 'Write']),
       identityOf(this.readOnlyCredentials, ['Read', 'List']),
     ];
-    writeFileSync(join(folder, 's3.json'), JSON.stringify({ identities }));
+    const policies = policy === undefined ? [] : [{ name: 'limited', content: policy }];
+    for (const { name } of policies)
+      identities.push({ ...identityOf(this.policyCredentials, []), policyNames: [name] });
+    writeFileSync(join(folder, 's3.json'), JSON.stringify({ identities, policies }));
     const flags = [
       ...['-dir=.', '-ip=127.0.0.1', '-master.peers=none', '-master.volumeSizeLimitMB=1024'],
       ...['-volume.max=100', '-volume.minFreeSpace=0', '-filer.localSocket=filer.sock'],

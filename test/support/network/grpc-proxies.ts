@@ -12,17 +12,17 @@ export type ProxyName = 'nginx' | 'haproxy';
 /** The proxy listens at `port` of 127.0.0.1 and forwards gRPC calls to `backendPort`. */
 export type Route = { readonly port: number; readonly backendPort: number };
 
-/** The `grpc_pass` directive with all limits and timeouts at their defaults. */
+/** Gives a route of the guide the ports of another. */
+function onRoute(text: string, { port, backendPort }: Route): string {
+  return text.replace(':8100', `:${port}`).replace(':8150', `:${backendPort}`);
+}
+
+/** The guide's `grpc_pass` directive, with all limits and timeouts at their defaults. */
 function nginxConfig(folder: string, routes: readonly Route[]): string {
   const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
     (kind) => `${kind}_temp_path ${folder};`,
   );
-  const servers = routes.map(
-    ({ port, backendPort }) => `server {
-      listen 127.0.0.1:${port} http2;
-      location / { grpc_pass grpc://127.0.0.1:${backendPort}; }
-    }`,
-  );
+  const servers = routes.map((route) => onRoute(codeBlock('grpc_pass'), route));
   return `daemon off;
     pid ${join(folder, 'nginx.pid')};
     error_log stderr;
@@ -33,8 +33,8 @@ function nginxConfig(folder: string, routes: readonly Route[]): string {
     }`;
 }
 
-/** The `defaults` section that the guide tells users to copy. */
-const [HAPROXY_DEFAULTS = ''] = codeBlock('option abortonclose').split('\n\n');
+/** The sections that the guide tells users to copy. */
+const [HAPROXY_DEFAULTS = '', HAPROXY_ROUTE = ''] = codeBlock('option abortonclose').split('\n\n');
 
 /** The guide's listener. Each server's HTTP port must be the default, 100 above its gRPC port. */
 function balancerConfig(port: number, backendPorts: readonly number[]): string {
@@ -47,10 +47,8 @@ function balancerConfig(port: number, backendPorts: readonly number[]): string {
 }
 
 function haproxyConfig(routes: readonly Route[]): string {
-  const proxies = routes.map(
-    ({ port, backendPort }) => `listen port${port}
-      bind 127.0.0.1:${port} proto h2
-      server member 127.0.0.1:${backendPort} proto h2`,
+  const proxies = routes.map((route) =>
+    onRoute(HAPROXY_ROUTE, route).replace('member0', `port${route.port}`),
   );
   return `${[HAPROXY_DEFAULTS, ...proxies].join('\n')}\n`;
 }

@@ -1,7 +1,11 @@
-// Runs the guides' samples for valkey-cli, and their commands for sequences and migrations.
+// Runs the guides' samples for valkey-cli, locks, migrations and `npm start`.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { S3Server } from '../../support/backup/s3-server.ts';
-import { codeBlock } from '../../support/documents/readme-commands.ts';
+import { DatabaseSync } from 'node:sqlite';
+import { temporaryFolder } from '../../../scripts/deploy/temporary-folder.ts';
+import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
+import { codeBlock, shell } from '../../support/documents/readme-commands.ts';
+import { openTerminal } from '../../support/documents/tutorial.ts';
+import { leasePorts } from '../../support/network/port-lease.ts';
 import { atomicShell } from '../../support/processes/atomic-shell.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 import { requires } from '../../support/requires.ts';
@@ -15,8 +19,8 @@ afterAll(() => cluster.stop());
 /** Runs commands in which `valkey-cli` and `atomic` call the test's server, and returns their words. */
 async function wordsOf(commands: string): Promise<string[]> {
   const valkeyCli = `valkey-cli() { command valkey-cli -p ${cluster.server(0).respPort} "$@"; }`;
-  const shell = atomicShell(cluster.folder, { ATOMIC_CONF: cluster.conf });
-  return (await shell('bash', '-ec', `${valkeyCli}\n${commands}`)).trim().split(/\s+/);
+  const run = atomicShell(cluster.folder, { ATOMIC_CONF: cluster.conf });
+  return (await run('bash', '-ec', `${valkeyCli}\n${commands}`)).trim().split(/\s+/);
 }
 
 requires('valkey')('the transcripts show the replies of the Redis port', async () => {
@@ -63,22 +67,34 @@ requires('valkey')('keys move from Redis, and back', async () => {
   expect(await wordsOf(`command valkey-cli -p ${old.port} get orders`)).toEqual(['42']);
 });
 
-requires('weed')('a sequence gets a range, is raised, and gets a range by hand', async () => {
-  const [, rules = ''] = /--sequences='(.*)'/.exec(codeBlock("--sequences='")) ?? [];
-  await using resources = new AsyncDisposableStack();
-  const s3 = resources.use(await S3Server.start());
-  const ruled = new ClusterProcess({ size: 1, flags: [`--sequences=${rules}`] });
-  resources.defer(() => ruled.stop());
-  await ruled.start();
-  const shell = atomicShell(ruled.folder, { ...s3.env, ATOMIC_CONF: ruled.conf });
-  const run = (command: string): Promise<string> =>
-    shell('sh', '-ec', command.replace('//bucket', `//${s3.bucket}`).replace('=shop', '=default'));
+it('the SQL statement rejects a write with a lower fencing number', () => {
+  using db = new DatabaseSync(':memory:');
+  db.exec("CREATE TABLE reports (id, body, fence); INSERT INTO reports VALUES (1, '', 0)");
+  const update = db.prepare(codeBlock('UPDATE reports'));
+  const changes = [7, 7, 6].map((fence) => update.run({ id: 1, body: 'text', fence }).changes);
+  expect(changes).toEqual([1, 1, 0]);
+});
 
-  const listings = ['$ atomic admin take_ranges', '$ atomic add orders', '$ atomic admin set_seq'];
-  for (const step of listings.flatMap((text) => codeBlock(text).split(/^\$ /m).slice(1))) {
-    const [command = '', ...output] = step.split('\n');
-    expect(await run(command)).toBe(output.join('\n'));
-  }
-  await run(codeBlock('atomic admin grant_range'));
-  expect(await run('atomic add orders')).toBe('4200001\n');
+requires('valkey')('npm start counts, and continues while a server is killed', async () => {
+  using ports = leasePorts();
+  using folder = temporaryFolder();
+  const env = { ATOMIC_CONF: [0, 1, 2].map((at) => `127.0.0.1:${ports.at(at)}`).join() };
+  const runtime = `--runtime-dir=${folder.path}`;
+  const [start, ...steps] = codeBlock('npm run stop').replaceAll(/ +#.*/g, '').trim().split('\n');
+  const stop = steps.pop();
+  const command = `${start} -- --port=${ports.first} --resp-port=${ports.at(50)} ${runtime}`;
+  await using _terminal = await openTerminal({ command, output: /^Counting/m }, env);
+  const counting = steps.join('\n').replace('6379', String(ports.at(50)));
+  expect(await shell(counting, env)).toBe('1\n2\n');
+
+  const failure = codeBlock('runtime/1/server.yaml').replaceAll('runtime/', `${folder.path}/`);
+  expect(await shell(failure, env)).toBe('3\n');
+  const isReady = () =>
+    fetch(`http://127.0.0.1:${ports.at(101)}/readyz`).then(
+      ({ ok }) => ok,
+      () => false,
+    );
+  await until(isReady, 'the server is back', OTHER_PROCESSES);
+  await shell(`${stop} -- ${runtime}`);
+  expect(await isReady()).toBe(false);
 });
