@@ -8,6 +8,7 @@ import { recoverySpecSchema } from '../../../../operator/api/atomic-cluster-reco
 import { atomicClusterSpecSchema } from '../../../../operator/api/cluster/cluster-spec.ts';
 import { atomicClusterStatusSchema } from '../../../../operator/api/cluster/cluster-status.ts';
 import { CONDITIONS } from '../../../../operator/api/conditions/condition-reasons.ts';
+import { ANNOTATIONS } from '../../../../operator/api/names.ts';
 import { blocksOf, PAGES } from '../../../support/documents/readme-commands.ts';
 
 type Sample = {
@@ -61,10 +62,12 @@ it.each(ofKind('Pod', 'NetworkPolicy'))('a $kind of $page has only known fields'
   expect(parse(dumpYaml(loadYaml(JSON.stringify(sample))))).toEqual(sample);
 });
 
-it('the commands wait for conditions and patch status fields that exist', () => {
+it('the commands name conditions, annotations and status fields that exist', () => {
   const text = PAGES.flatMap(blocksOf).join('');
   const conditions = text.match(/(?<=--for=condition=)\w+/g) ?? [''];
   expect(Object.keys(CONDITIONS)).toEqual(expect.arrayContaining(conditions));
+  const annotations = text.match(/(?<=kubectl annotate .*)atomicraft\.dev\/[\w-]+(?==)/g) ?? [''];
+  expect(Object.values(ANNOTATIONS)).toEqual(expect.arrayContaining(annotations));
   const fields = text.match(/(?<="path": "\/status\/)\w+/g) ?? [''];
   expect(Object.keys(atomicClusterStatusSchema.shape)).toEqual(expect.arrayContaining(fields));
 });
