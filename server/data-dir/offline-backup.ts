@@ -90,7 +90,10 @@ export async function replayState(
 async function checkNotChanging(directory: string): Promise<void> {
   const identity = await readIdentity(nodeFileSystem, directory).catch(() => undefined);
   if (identity?.conflict !== undefined) return;
-  await checkUnused(directory, 'stop it, or back it up with --peer');
+  await checkUnused(
+    directory,
+    'back it up with --peer, or stop it if its volume is not being deleted',
+  );
 }
 
 async function directoryOf(dataPath: string, group: string | undefined): Promise<string> {

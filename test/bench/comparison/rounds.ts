@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import { orderIn } from '../modes/alternation.ts';
 import { MemoryWatch } from '../systems/process-usage.ts';
 import { buildCommit, type CommitBuild } from '../../support/releases/commit-build.ts';
@@ -18,6 +19,9 @@ import {
   type Workload,
 } from './workloads.ts';
 
+/** These follow server/ports/resources/input-clock.ts, with a margin of one tick. */
+const PAUSE_MS = 800;
+const AFTER_PAUSE_MS = 800;
 /** A failover takes seconds, and depends little on the machine's speed, so it has fewer rounds. */
 const ROUNDS_PER_FAILOVER = 2;
 /**
@@ -159,10 +163,17 @@ async function whileFrozen<Result>(
   pids: readonly number[],
   action: () => Promise<Result>,
 ): Promise<Result> {
-  using frozen = new DisposableStack();
+  const startedAt = performance.now();
+  await using frozen = new AsyncDisposableStack();
+  // After a pause, a server rejects new commands for a moment, because they could be as old as the pause.
+  frozen.defer(async () => {
+    if (performance.now() - startedAt > PAUSE_MS) await setTimeout(AFTER_PAUSE_MS);
+  });
   for (const pid of pids) {
     process.kill(pid, 'SIGSTOP');
-    frozen.defer(() => process.kill(pid, 'SIGCONT'));
+    frozen.defer(() => {
+      process.kill(pid, 'SIGCONT');
+    });
   }
   return await action();
 }
