@@ -68,7 +68,6 @@ it.each([
 it('leads from the menu of a phone to a guide, its example and a file beside the example', async () => {
   await open('', 375);
   await page.getByRole('button', { name: 'Menu', exact: true }).last().click();
-  await page.locator('.VPSidebar').getByText('For applications').click();
   await page.locator('.VPSidebar a[href$="guides/clients.html"]').click();
   await page.locator('main a[href$="examples/python/main-py.html"]').first().click();
   await page.getByRole('link', { name: 'All files in examples/python' }).click();
