@@ -76,5 +76,6 @@ it('the runbook has a row for each reason why a cluster is not ready', () => {
   const rows = readFileSync('docs/runbooks/on-call.md', 'utf8').match(/^\|[^|]+/gm) ?? [];
   const reasons = Object.keys({ ...CONDITIONS.Ready.reasons, ...CONDITIONS.Stalled.reasons });
   const withoutRow = reasons.filter((reason) => !rows.join().includes(`\`${reason}\``));
-  expect(withoutRow.sort()).toEqual(['Progressing', 'Running', 'Stalled']);
+  const namesNoFailure = ['Progressing', 'Running', 'Stalled'];
+  expect(withoutRow.filter((reason) => !namesNoFailure.includes(reason))).toEqual([]);
 });
