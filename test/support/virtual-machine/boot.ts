@@ -1,6 +1,6 @@
 // Boots Debian's kernel in QEMU, for tests that need another kernel setup than this machine's.
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 
 const CACHE = resolve('.cache/debian-kernel');
@@ -53,6 +53,8 @@ export async function runInVirtualMachine(folder: string, command: string): Prom
 async function copyProgram(path: string, name: string, root: string): Promise<void> {
   cpSync(path, join(root, 'usr/bin', name), { dereference: true });
   for (const library of (await run('ldd', [path])).match(/\/\S+/g) ?? []) {
-    cpSync(library, join(root, library), { dereference: true });
+    // The guest has no ld.so.conf, so it searches only the standard folders.
+    const target = library.includes('/ld-') ? library : join('usr/lib', basename(library));
+    cpSync(library, join(root, target), { dereference: true });
   }
 }
