@@ -143,7 +143,13 @@ describe.each(CASES)('$name', ({ build, format, ...fixtures }) => {
           server.redis(keyspace, ['ATOMIC.LOCK', `${part}:exclusive`, token, '60000']);
         const last = await server.client(keyspace).get(FENCE_KEY);
         expect(await lock(`${part}-next`)).toBe('$-1\r\n');
-        expect(await lock(`${part}-holder`)).toBe(part === 'snapshot' ? ':2\r\n' : ':6\r\n');
+        // From 0.8.0 on, each part counts from the floor of its own term, a multiple of 100.
+        const fromZero = part === 'snapshot' ? /^:2\r\n$/ : /^:6\r\n$/;
+        const hasFloors =
+          readFileSync(fixtures.contents, 'utf8').match(/fence:atomic.lock = \d{13}/) !== null;
+        const held = await lock(`${part}-holder`);
+        expect(held).toMatch(hasFloors ? /^:\d{11}02\r\n$/ : fromZero);
+        expect(BigInt(held.slice(1))).toBeLessThan(last);
         await server.redis(keyspace, ['ATOMIC.UNLOCK', `${part}-holder`]);
         expect(BigInt((await lock(`${part}-next`)).slice(1))).toBeGreaterThan(last);
       });
