@@ -36,7 +36,7 @@ export function benchCommand(terminal: Terminal): Command {
     .option('-n, --in-flight <n>', 'number of concurrent operations', wholeNumber(1, 100_000), 64)
     .option(
       '--keys <n>',
-      'number of counters; default: the value of --in-flight',
+      'number of counters, of which each worker uses one; default: the value of --in-flight',
       wholeNumber(1, 10_000_000),
     )
     .addOption(
