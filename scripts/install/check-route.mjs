@@ -1,10 +1,12 @@
 // npm runs this before it builds the package. For a global installation from Git, npm 11 links the
 // commands to its temporary clone, deletes that clone, and reports success.
+import { realpathSync } from 'node:fs';
 import { root } from './paths.mjs';
 
-const { npm_config_global: isGlobal, npm_config_cache: cache } = process.env;
+const { npm_config_global, npm_config_location, npm_config_cache: cache } = process.env;
+const isGlobal = npm_config_global === 'true' || npm_config_location === 'global';
 
-if (isGlobal === 'true' && cache !== undefined && root.startsWith(cache)) {
+if (isGlobal && cache !== undefined && root.startsWith(realpathSync(cache))) {
   console.error(
     'atomicraft: npm cannot install this package globally from Git. Pack it first: ' +
       'npm install --global "$(npm pack --silent git+URL)"',

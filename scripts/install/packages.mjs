@@ -14,6 +14,7 @@ const RECORD = join(modules, '.package-lock.json');
 const NPM_FLAGS = [
   '--dry-run=false',
   '--global=false',
+  '--location=project',
   '--package-lock=true',
   '--no-save',
   '--ignore-scripts',
