@@ -11,6 +11,8 @@ import { runInVirtualMachine } from '../support/virtual-machine/boot.ts';
 
 const LIMIT_BYTES = 256 << 20;
 
+type Figures = Record<'usedBytes' | 'keys' | 'overwritten', number>;
+
 requires('qemu')(
   "the image's server sees its limit, fills up, and survives a snapshot and a backup",
   async () => {
@@ -25,7 +27,7 @@ requires('qemu')(
     const output = await runInVirtualMachine(folder.path, command);
 
     expect(output).toContain('RESULT ');
-    const result = JSON.parse(/RESULT (.*)/.exec(output)?.[1] ?? '') as { usedBytes: number };
+    const result = JSON.parse(/RESULT (.*)/.exec(output)?.[1] ?? '') as Figures;
     const budgetBytes = memoryPlan(LIMIT_BYTES).keys;
     expect(result).toMatchObject({
       budgetBytes,
@@ -34,5 +36,7 @@ requires('qemu')(
       events: expect.stringContaining('\noom_kill 0\n'),
     });
     expect(result.usedBytes / budgetBytes).toBeGreaterThan(0.99);
+    // On an emulated processor, some writes miss their deadline.
+    expect(result.overwritten / result.keys).toBeGreaterThan(0.9);
   },
 );

@@ -1,7 +1,7 @@
 // Runs in the virtual machine, so it imports nothing of the project: node fill-server.ts LIMIT_BYTES
 //
 // Starts the image's server as a container runtime does, fills it, and saves and backs it up while
-// every key is overwritten. Prints the results as JSON, on a line that starts with RESULT.
+// its keys are overwritten. Prints the results as JSON, on a line that starts with RESULT.
 import { execFile, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -61,22 +61,33 @@ while (refusal === undefined) {
   if (errors.length === 0) keys += PIPELINE;
 }
 
-async function overwrite(): Promise<void> {
-  for (let first = 0; first < keys; first += PIPELINE) await setKeys(first, 'b');
+let isBackedUp = false;
+
+/** Writes each key, and goes on until the backup is complete. Returns the successful writes. */
+async function overwrite(): Promise<number> {
+  let written = 0;
+  for (let first = 0; first < keys || !isBackedUp; first += PIPELINE) {
+    written += (await setKeys(first % keys, 'b')).filter((line) => line === '+OK').length;
+  }
+  return written;
 }
 
 async function saveAndBackUp(): Promise<string> {
   await admin('snapshot', '--peer=127.0.0.1:8300');
-  return admin('backup', '--to=/backup');
+  const output = await admin('backup', '--to=/backup');
+  isBackedUp = true;
+  return output;
 }
 
-const [backup] = await Promise.all([saveAndBackUp(), overwrite()]);
+const [backup, overwritten] = await Promise.all([saveAndBackUp(), overwrite()]);
 const metrics = (await (await get('/metrics'))?.text()) ?? '';
 const metric = (name: string): number =>
   Number(new RegExp(`^atomic_${name}\\S* (.*)`, 'm').exec(metrics)?.[1]);
 const result = {
   refusal,
   backup,
+  keys,
+  overwritten,
   budgetBytes: metric('memory_budget_bytes'),
   usedBytes: metric('memory_used_bytes'),
   events: readFileSync(`${CGROUPS}/server/memory.events`, 'utf8'),
