@@ -117,6 +117,18 @@ describe('Terraform', () => {
 
   it('applies every field, and then plans no change', () => apply('all', MANIFESTS));
 
+  it("creates the guide's cluster, and refuses to destroy it", async () => {
+    const folder = folderWith('guide', []);
+    writeFileSync(join(folder, 'main.tf'), codeBlock('prevent_destroy'));
+    const terraform = await terraformIn(folder, server.kubeconfigPath);
+    await terraform('apply', '-auto-approve');
+    await expect(terraform('destroy', '-auto-approve')).rejects.toThrow('prevent_destroy');
+    const key = { namespace: 'default', name: 'counters' };
+    expect(await server.connect().get(ATOMIC_CLUSTER, key)).toMatchObject({
+      spec: { replicas: 3, pod: { resources: { requests: { cpu: '1' } } } },
+    });
+  });
+
   it('changes the resources, the placement and the sidecars of a cluster without replacing it', async () => {
     const metadata = { namespace: 'default', name: 'changed' };
     const sidecar = (name: string, resources?: object) => ({ name, image: 'example:1', resources });

@@ -69,4 +69,8 @@ it('installs the operator and a cluster from the registry to which the workflow 
     home: `https://github.com/${FORK.GITHUB_REPOSITORY}`,
     annotations: { 'artifacthub.io/operator': 'true' },
   });
+
+  await shell('command helm uninstall atomic-operator -n atomicraft-system');
+  const trial = codeBlock('oci://ghcr.io/OWNER').replace('ghcr.io/OWNER', env.REGISTRY);
+  expect(await shell(trial.replace(' --wait', ''))).toContain('STATUS: deployed');
 });
