@@ -1,10 +1,12 @@
 // Runs the functions that the guides show in JavaScript, Go and Python, with the same calls.
-import { expect } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { connect } from '../../client/index.ts';
 import { codeBlock } from '../support/documents/readme-commands.ts';
+import { functionsOf } from '../support/documents/recipes.ts';
 import { requires } from '../support/requires.ts';
-import { Stage } from './clients/stage.ts';
+import { evictSessions, Stage } from './clients/stage.ts';
 import { GO, outputOf, pythonClientInterpreter, type Command } from './programs.ts';
 
 /** The functions that open the guides. */
@@ -141,4 +143,31 @@ requires('go')('the samples work in Go', () =>
 
 requires('python3')('the samples work in Python', async () => {
   await expectSamplesToWork([await pythonClientInterpreter()], 'samples.py', PYTHON);
+});
+
+it('the sample for an outage falls back if the cluster has lost the result of its call', async () => {
+  type Sample = { isAllowed: (customer: string, options: object) => Promise<boolean> };
+  await using stage = new Stage();
+  const { group, proxy, url } = await stage.behindProxy();
+  const client = stage.use(connect(url));
+  const warnings: string[] = [];
+  // The call must outlast the loss of its session, and no token may return meanwhile.
+  const block = codeBlock('function isAllowed', 'docs/guides/clients.md')
+    .replace('60_000', '6e10')
+    .replace('500', '600_000');
+  const scope = { client, console: { warn: (text: string) => warnings.push(text) } };
+  const { isAllowed } = await functionsOf<Sample>(block, scope);
+  expect(await isAllowed('ada', { failOpen: false })).toBe(true);
+
+  proxy.block('toClient');
+  const decisions = Promise.all([true, false].map((failOpen) => isAllowed('bob', { failOpen })));
+  const observer = stage.observer(group.conf);
+  await group.until('the calls count', async () => {
+    return (await observer.describe('rate:bob')).rate?.usedTokens === 2n;
+  });
+  proxy.cut();
+  await evictSessions(group.conf);
+  proxy.restore();
+  expect(await decisions).toEqual([true, false]);
+  expect(warnings).toEqual(Array(2).fill(expect.stringContaining('session')));
 });

@@ -1,8 +1,9 @@
 // Uses the packed packages with an application's other tools: test runners, a tracer and a bundler.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
+import { codeBlock } from '../support/documents/readme-commands.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { Project, run } from './project.ts';
 
@@ -57,6 +58,15 @@ describe('startServer', () => {
   it('works under Jest, as CommonJS and with fake timers', async () => {
     project.write('jest.test.cjs', REQUIRES + testWith('jest'));
     await runNode(resolve('node_modules/jest/bin/jest.js'), 'jest.test.cjs');
+  });
+
+  it("passes the guide's test file for Jest, and leaves no data", async () => {
+    // As in a project from `npm init`, the file is CommonJS.
+    mkdirSync(join(project.folder, 'guide'));
+    project.write('guide/package.json', '{}');
+    project.write('guide/seats.test.js', codeBlock('npx jest'));
+    const jest = [resolve('node_modules/jest/bin/jest.js'), '--cacheDirectory=jest-cache'];
+    expect(readdirSync(await runNode(...jest, '--config=guide/package.json'))).toEqual([]);
   });
 
   it('works in a worker thread of Vitest, with fake timers', async () => {
@@ -117,8 +127,7 @@ describe('an ES module bundle from the command in the guide', () => {
   it.each(['atomicraft/client', 'atomicraft-client'])(
     'runs %s without node_modules',
     async (entry) => {
-      const readme = readFileSync('docs/guides/clients.md', 'utf8');
-      const [, command = ''] = /^npx (esbuild [^`]*)/m.exec(readme) ?? [];
+      const command = codeBlock('npx esbuild').replace('npx ', '');
       // The application's own createRequire and require must not collide with those of the banner.
       project.write(
         'app.js',

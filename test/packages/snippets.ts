@@ -21,7 +21,8 @@ export function snippetsOf(document: string): readonly Snippet[] {
   return [...text.matchAll(CODE_BLOCK)].flatMap(({ groups, index }) => {
     const code = groups?.['code'] ?? '';
     const packageName = OUR_IMPORT.exec(code)?.groups?.['name'];
-    if (packageName === undefined) return [];
+    // application.test.ts runs the test file for Jest.
+    if (packageName === undefined || code.includes('npx jest')) return [];
     const jsExtension = code.includes('require(') ? 'cjs' : 'js';
     return {
       location: `${document}:${text.slice(0, index).split('\n').length}`,

@@ -89,7 +89,7 @@ export async function startMinio(
 }
 
 /** Installs a package of conda-forge once, and returns the path of its program. */
-async function installed(pinned: string, name: string): Promise<string> {
+export async function installed(pinned: string, name: string): Promise<string> {
   const prefix = resolve(import.meta.dirname, '../../../.cache', pinned.replace('=', '-'));
   const program = join(prefix, 'bin', name);
   const flags = ['--yes', '--quiet', '--override-channels', '--channel=conda-forge'];

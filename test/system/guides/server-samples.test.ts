@@ -1,5 +1,6 @@
 // Follows the guides that start servers by hand. test/long/operations-recipes.test.ts replaces members.
 import { expect, it } from '@jest/globals';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startNode } from '../../../server/library/index.ts';
 import { S3Server } from '../../support/backup/s3-server.ts';
@@ -83,6 +84,20 @@ requires('openssl', 'valkey')('clients use TLS, with a certificate or a password
   await writeUsersFile(join(machine.folder, 'users.json'), [{ name: 'shop', password: 'pass' }]);
   await start('--users-file=users.json');
   expect(await follow('--askpass')).toMatch(/\b1\n$/);
+});
+
+requires('linux', 'openssl')('a cluster starts from the configuration file', async () => {
+  await using machine = new ReaderMachine();
+  const file = codeBlock('data-path: /var/lib/atomic')
+    .replaceAll(/atomic-(\d)\.example\.net/g, '10.0.0.1$1')
+    .replace('*.example.net', '10.0.0.*');
+  await issueCertificates(machine, { '/etc/atomic/tls': 'IP:10.0.0.10,IP:10.0.0.11' });
+  writeFileSync(join(machine.folder, 'server.yaml'), machine.local(file));
+  const start = 'atomic-server --config=server.yaml --cluster-id=c1 --initial-state=new';
+  await machine.serve(start);
+  await machine.serve(`${start} --peer=10.0.0.11:8100 --data-path=data`);
+  const list = 'atomic admin list_sequences --conf=10.0.0.10:8100,10.0.0.11:8100';
+  expect(await machine.run(`${list} --tls-path=/etc/atomic/tls`)).toMatch(/orders .* 1000000 /);
 });
 
 requires('openssl')("the Raft library's sample for TLS starts a member", async () => {
