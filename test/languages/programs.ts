@@ -48,6 +48,20 @@ export const pythonClientInterpreter = cached(async () =>
   installPackages('client-venv', [(await clientArchives()).python]),
 );
 
+/**
+ * Builds the scenario driver of an earlier release's Go package, and installs its Python package.
+ * `root` has the sources of that release. Returns the paths of the driver and the interpreter.
+ */
+export async function releasedPackages(
+  version: string,
+  root: string,
+): Promise<{ go: string; python: string }> {
+  return {
+    go: await buildGoModule(join(root, 'test/languages/clients/go'), `go-driver-${version}`),
+    python: await installPackages(`client-venv-${version}`, [join(root, 'client/python')]),
+  };
+}
+
 /** Returns a Python interpreter with the pinned tools that check client/python. */
 export const pythonTools = cached(() =>
   installPackages('tools-venv', ['-r', 'client/python/requirements-dev.txt']),

@@ -4,10 +4,11 @@ import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { packageVersion } from '../../../common/process/version.ts';
+import { cached } from '../../languages/programs.ts';
 import { Project } from '../../packages/project.ts';
 import { shell } from '../../support/documents/readme-commands.ts';
 import { OLDEST_PEER, type Release, type VersionNumber } from '../../support/releases/releases.ts';
-import { buildCommit, buildRelease } from '../../support/releases/commit-build.ts';
+import { buildRelease } from '../../support/releases/commit-build.ts';
 import {
   createNamespace,
   it,
@@ -17,6 +18,7 @@ import {
   stopStorage,
 } from '../support/backup-fixture.ts';
 import { BackupsUnderTest } from '../support/backups-under-test.ts';
+import { buildCurrentClients, buildReleasedClients } from '../support/client-builds.ts';
 import { externalKubeconfig, program, runInCluster } from '../support/cluster-access.ts';
 import { ClusterUnderTest, isReady, type PodObject } from '../support/cluster-under-test.ts';
 import { buildAndLoadImage } from '../support/dockerfile-image.ts';
@@ -55,6 +57,7 @@ const APPLICATION = `
 const MEMBERS = '--selector=atomicraft.dev/cluster=counters,!batch.kubernetes.io/job-name';
 const USERS = [{ name: 'shop' }, { name: 'reports', keyspace: 'shop', access: 'ReadOnly' }];
 const STEP = 1_000_000;
+const REDIS_KEY = 'orders-by-redis';
 
 type ServerImage = { readonly repository: string; readonly version: string };
 
@@ -100,20 +103,18 @@ async function expectOnlyReleasedImages(): Promise<void> {
   expect([await imagesIn(SYSTEM), await imagesIn(NAMESPACE)]).toEqual([IMAGE, IMAGE]);
 }
 
-/** Returns the value of `orders` in the keyspace of the user `shop`. */
-async function ordersIn(target: ClusterUnderTest): Promise<number> {
-  return Number(await target.operation(`${target.name}-0`, 'get', 'orders', '--keyspace=shop'));
-}
-
-/** A cluster of an earlier release, whose user `shop` keeps adding to `orders`. */
+/** A cluster of an earlier release, whose user `shop` keeps adding and locking with every client. */
 class Upgrade {
   readonly cluster = new ClusterUnderTest(UPGRADE_NAMESPACE);
   readonly backups = new BackupsUnderTest(this.cluster);
-  readonly callers = new TlsCallers(this.cluster, 'orders');
+  readonly callers = new TlsCallers(this.cluster, 'orders', REDIS_KEY);
   readonly #release: Release;
   readonly #image: string;
+  readonly #earlierClients = cached(() => buildReleasedClients(this.#release));
+  readonly #currentClients = cached(buildCurrentClients);
   #chart = '';
   #lastTicket = 0;
+  #lastPlainFence = 0;
   readonly #rolledOut: Set<string>;
 
   constructor(release: Release) {
@@ -128,6 +129,9 @@ class Upgrade {
     const root = await buildRelease(commit, options);
     this.#chart = join(root, `dist/release/atomic-operator-${version}.tgz`);
     await buildAndLoadImage(this.#image, root);
+    // Compilers would otherwise take the processor from the cluster.
+    await this.#earlierClients();
+    await this.#currentClients();
   }
 
   async installOperator(): Promise<void> {
@@ -149,7 +153,7 @@ class Upgrade {
 
   async startCallers(): Promise<void> {
     // Applications are usually upgraded after their servers.
-    await this.callers.prepare('shop', (await buildCommit(this.#release.commit)).clientModule);
+    await this.callers.prepare('shop', await this.#earlierClients());
     await this.callers.start('keptClient', 'newClient', 'newRedis');
   }
 
@@ -167,6 +171,12 @@ class Upgrade {
     await this.callers.continue();
     expect(await imagesIn(UPGRADE_NAMESPACE, MEMBERS)).toBe(this.#image);
     expect(await this.cluster.podInstances()).toEqual(instances);
+  }
+
+  async upgradeClients(): Promise<void> {
+    await this.callers.replaceClients(await this.#currentClients());
+    await this.callers.crash(() => this.#killLeader());
+    await this.cluster.ready(3);
   }
 
   async upgradeServers(): Promise<void> {
@@ -187,14 +197,17 @@ class Upgrade {
       callers.until(`${String(count)} members run ${target.version}`, async () => {
         return (await readyMembers(cluster, target)) === count;
       });
+    await this.takePlainLock();
     // This holds the update after its first member. Otherwise the kill could take a second member down.
     await cluster.patch({ ...specOf(target), updateStrategy: { minReadySeconds: 3_600 } });
     await untilUpdated(1);
     await callers.continue();
     await callers.crash(() => this.#killLeader());
+    await this.takePlainLock();
     await cluster.patch({ updateStrategy: { minReadySeconds: 0 } });
     await untilUpdated(3);
     await cluster.ready(3);
+    await this.takePlainLock();
     // The operator repeats its automatic backup of a version only after up to five minutes.
     if (this.#rolledOut.has(target.version))
       await this.plugin('backup', 'counters', '--timeout=4m');
@@ -217,6 +230,20 @@ class Upgrade {
     });
   }
 
+  /** Takes and releases a lock with the command, and returns its fencing number. */
+  async fenceIn(keyspace: string): Promise<number> {
+    const lock = ['lock', 'command', `--keyspace=${keyspace}`, '--timeout-ms=60000'];
+    const print = ['sh', '-c', 'echo $ATOMIC_LOCK_FENCE'];
+    return Number(await this.cluster.client('counters-0', ...lock, '--', ...print));
+  }
+
+  /** No sequence rule covers the keyspace `default`, so each release picks its numbers in its own way. */
+  async takePlainLock(): Promise<void> {
+    const fence = await this.fenceIn('default');
+    expect(fence).toBeGreaterThan(this.#lastPlainFence);
+    this.#lastPlainFence = fence;
+  }
+
   /** Advances the sequence `tickets` further than its current range can reach. */
   async takeRange(): Promise<void> {
     const add = ['add', 'tickets', String(STEP * 0.4), '--keyspace=shop'];
@@ -235,11 +262,17 @@ class Upgrade {
   /** Stops the callers, and checks that each acknowledged add was applied exactly once. */
   async finishCallers(): Promise<void> {
     await this.callers.finish();
-    const { values, brokenCalls } = this.callers;
-    const orders = await ordersIn(this.cluster);
-    expect(values.filter((number) => number < 1 || number > orders)).toEqual([]);
-    // The numbers are distinct, so only the broken calls can have taken the others.
-    expect(orders - values.length).toBeLessThanOrEqual(brokenCalls);
+    const { values, redisValues, brokenCalls } = this.callers;
+    expect(await this.#skippedIn('orders', values)).toBe(0);
+    // Only the broken calls can have taken the other numbers.
+    expect(await this.#skippedIn(REDIS_KEY, redisValues)).toBeLessThanOrEqual(brokenCalls);
+  }
+
+  /** Counts the numbers up to a counter's value that are not among the distinct `values`. */
+  async #skippedIn(key: string, values: readonly number[]): Promise<number> {
+    const total = Number(await this.cluster.operation('counters-0', 'get', key, '--keyspace=shop'));
+    expect(values.filter((number) => number < 1 || number > total)).toEqual([]);
+    return total - values.length;
   }
 
   /** Needs a backup named `old`, in which `stock` is 7. Leaves the cluster read-only. */
@@ -337,6 +370,7 @@ describe(`from ${OLDEST_PEER.version}`, () => {
   // From here on, a lost lock, a second holder or a fencing number that does not rise fails a step.
   step('uses a rate, reserves, takes locks, and backs up while they are held', async () => {
     await callers.start('lockHolder', 'lockTurns');
+    await callers.startPackages();
     await kept.create();
     await upgraded.operation('counters-0', 'exchange', 'stock', '7');
     await backups.take('old');
@@ -363,6 +397,10 @@ describe(`from ${OLDEST_PEER.version}`, () => {
     await upgrade.takeRange();
   });
 
+  step('upgrades the clients one after another, which then outlast a crash of the leader', () =>
+    upgrade.upgradeClients(),
+  );
+
   step('has kept its rate and its reservations', async () => {
     await kept.untilRateIsStrict();
     await kept.useRate();
@@ -385,16 +423,8 @@ describe(`from ${OLDEST_PEER.version}`, () => {
   });
 
   step('grants a lock with a higher fencing number than before the recovery', async () => {
-    const lock = ['lock', 'recovered', '--keyspace=shop', '--timeout-ms=60000'];
-    const fence = await upgraded.client(
-      'counters-0',
-      ...lock,
-      '--',
-      'sh',
-      '-c',
-      'echo $ATOMIC_LOCK_FENCE',
-    );
-    expect(Number(fence)).toBeGreaterThan(callers.highestFence);
+    expect(await upgrade.fenceIn('shop')).toBeGreaterThan(callers.highestFence);
+    await upgrade.takePlainLock();
   });
 });
 

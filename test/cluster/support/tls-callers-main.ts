@@ -1,30 +1,20 @@
 // Counts or locks over TLS and prints each outcome as a line of JSON, until standard input ends.
-// It runs in a pod; see tls-callers.ts. Arguments: SECRET_FOLDER CLIENT_MODULE KEY CALLER...
+// It runs in a pod; see tls-callers.ts. Arguments: SECRET_FOLDER CLIENT_MODULE KEY REDIS_KEY CALLER...
 import { Redis } from 'ioredis';
 import { readFileSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import type * as library from '../../../client/index.ts';
 import { LockCallers } from './lock-callers.ts';
+import { repeatCall, timedCall, type Call } from './paced-calls.ts';
 
 /** `newClient` and `newRedis` connect for each call. All but `newRedis` use gRPC. */
 export type Caller = 'keptClient' | 'newClient' | 'newRedis' | 'lockHolder' | 'lockTurns';
-
-export type Call = {
-  readonly caller: Caller;
-  readonly durationMs: number;
-  readonly value?: number;
-  readonly fence?: number;
-  readonly error?: string;
-  /** The certificate that the Redis port has presented. */
-  readonly shown?: { readonly serialNumber: string; readonly issuer: string } | undefined;
-};
 
 const PACE_MS = { keptClient: 20, newClient: 500, newRedis: 250, lockHolder: 250, lockTurns: 20 };
 /** On a busy machine, a call can take longer than the default. */
 const TIMEOUT_MS = 60_000;
 
-const [folder = '', module = '', key = '', ...callers] = process.argv.slice(2);
+const [folder = '', module = '', key = '', redisKey = '', ...callers] = process.argv.slice(2);
 const { connect } = (await import(module)) as typeof library;
 
 const file = (name: string): string => readFileSync(`${folder}/${name}`, 'utf8');
@@ -50,7 +40,7 @@ async function addWithNewRedis() {
   let cause: unknown;
   redis.on('error', (error) => (cause = error));
   try {
-    const value = await redis.incr(key);
+    const value = await redis.incr(redisKey);
     const { serialNumber = '', issuer = '' } =
       (redis.stream as TLSSocket).getPeerX509Certificate() ?? {};
     return { value, shown: { serialNumber, issuer } };
@@ -69,30 +59,20 @@ const CALLS = {
   lockTurns: () => lockCallers().takeTurns(),
 };
 
-async function report(caller: Caller, send: () => Promise<Partial<Call>>): Promise<void> {
-  const startMs = Date.now();
-  const outcome = await send().catch((error: unknown) => ({
-    error: `${new Date().toISOString()} ${caller}: ${String(error)}`,
-  }));
-  const call: Call = { caller, durationMs: Date.now() - startMs, ...outcome };
+function print(call: Call): void {
   process.stdout.write(`${JSON.stringify(call)}\n`);
 }
 
-async function repeat(caller: Caller): Promise<void> {
-  while (!process.stdin.readableEnded) {
-    await report(caller, CALLS[caller]);
-    await pause(PACE_MS[caller]);
-  }
+function repeat(caller: Caller): Promise<void> {
+  return repeatCall(caller, CALLS[caller], { paceMs: PACE_MS[caller], signal: stop.signal }, print);
 }
 
-process.stdin.resume();
+const stop = new AbortController();
+process.stdin.resume().on('end', () => {
+  stop.abort();
+});
 // The rules of a Service reach the nodes some time after its pods are ready.
 await kept.get(key);
 await Promise.all((callers as Caller[]).map(repeat));
 await kept.close();
-if (locks !== undefined)
-  await report('lockHolder', () =>
-    lockCallers()
-      .close()
-      .then(() => ({})),
-  );
+if (locks !== undefined) print(await timedCall('lockHolder', () => lockCallers().close()));

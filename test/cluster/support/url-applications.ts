@@ -1,20 +1,14 @@
-import { nodeAddress } from '../../../scripts/local-kubernetes/addresses.ts';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
-import { inNamespace } from '../../../scripts/local-kubernetes/network.ts';
 import { goPrograms, pythonPrograms, type Command } from '../../languages/programs.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 import { LOAD_POD, startLoadPod } from './load.ts';
+import { onNodeAsPod } from './node-command.ts';
 
 const JAVASCRIPT = `
   import { connect } from '/app/dist/client/index.js';
   const client = connect();
   console.log('page views:', String((await client.add('page-views')).value));
   await client.close();`;
-
-/** The mount is private to the process, which then resolves names as a pod does. */
-const WITH_RESOLVER = `
-  file=$(mktemp) && printf '%s\\n' "$0" >"$file" && mount --bind "$file" /etc/resolv.conf
-  rm "$file" && exec env -i "$@"`;
 
 /**
  * Runs an application in JavaScript, Go and Python whose only setting is the key `url` of the user
@@ -25,11 +19,9 @@ export async function runWithOnlyUrl(cluster: ClusterUnderTest): Promise<readonl
   const setting = `ATOMIC_URL=${await cluster.credential('default', 'url')}`;
   const inPod = (...command: string[]) => cluster.kubectl('exec', LOAD_POD, '--', ...command);
   const resolver = await inPod('cat', '/etc/resolv.conf');
-  // No image has Go or Python programs, but a node reaches the Services and the pods too.
   const onNode = (application: Command): Promise<string> => {
-    const command = ['unshare', '--mount', 'sh', '-ec', WITH_RESOLVER, resolver, setting];
-    const [program = '', ...args] = inNamespace(nodeAddress(1).namespace, command);
-    return run(program, [...args, ...application]);
+    const [program, ...args] = onNodeAsPod(resolver, [setting, ...application]);
+    return run(program, args);
   };
   const node = ['sh', '-c', 'export "$0" && exec node --input-type=module --eval "$1"'];
   const outputs = [

@@ -1,4 +1,4 @@
-/** One grant of an exclusive lock. The times are those of `performance.now()`. */
+/** One grant of an exclusive lock. The times of all holds are in milliseconds on one clock. */
 export type Hold = {
   readonly process: number;
   readonly fence: number;
