@@ -98,7 +98,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
       const conf = `--conf=counters.${NAMESPACE}.svc:8100`;
       expect(
         await kubectlError({}, '-n', NAMESPACE, 'exec', 'load', '--', ...plain, conf),
-      ).toContain('certificate');
+      ).toContain('the server requires TLS');
     },
     20 * MINUTES,
   );
