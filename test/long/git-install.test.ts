@@ -1,4 +1,4 @@
-// Installs each package from a Git URL, as the READMEs show, into projects outside the checkout.
+// Installs each package from a Git URL or a clone, as the manual shows, into projects outside the checkout.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,9 +6,10 @@ import { packageVersion } from '../../common/process/version.ts';
 import { GO } from '../languages/programs.ts';
 import { Project, run } from '../packages/project.ts';
 import { codeBlock } from '../support/documents/readme-commands.ts';
+import { openTerminal } from '../support/documents/tutorial.ts';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
-import { copySources } from '../support/releases/published-checkout.ts';
+import { copySources, FORK } from '../support/releases/published-checkout.ts';
 import { requires } from '../support/requires.ts';
 
 const projects = new DisposableStack();
@@ -67,6 +68,44 @@ it('installs a server, the command and the client with npm', async () => {
   } finally {
     await cluster.stop();
   }
+});
+
+it('installs a development server, and counts with npx', async () => {
+  const project = newProject();
+  using ports = leasePorts();
+  const [install = '', serve = '', count = ''] = codeBlock('npx atomic-server').split('\n');
+  await shell(project, install);
+  const command = `cd ${project.folder}; ${serve} --port=${ports.first} --resp-port=${ports.at(50)}`;
+  await using _server = await openTerminal({ command, output: /serving/ }, { NODE_OPTIONS: '' });
+  expect(await shell(project, count, { ATOMIC_CONF: `127.0.0.1:${ports.first}` })).toBe('1\n');
+});
+
+it('puts the programs of a clone on the PATH', async () => {
+  const prefix = newProject();
+  await shell(repository, codeBlock('npm install --global'), { npm_config_prefix: prefix.folder });
+  const versions = await shell(prefix, 'bin/atomic --version; bin/atomic-server --version');
+  expect(versions).toBe(`${packageVersion()}\n`.repeat(2));
+});
+
+it('installs the Raft library from a clone', async () => {
+  const home = newProject();
+  await shell(repository, codeBlock('mkdir ~/counters').replaceAll('~', home.folder));
+  const load = `cd counters; node --print 'typeof require("atomicraft-raft").startNode'`;
+  expect(await shell(home, load)).toBe('function\n');
+});
+
+requires('python3')('installs the gateway in a clone, and passes its checks', async () => {
+  const venv = 'cd examples/gateway; python3 -m venv .venv; . .venv/bin/activate\n';
+  // With this flag, Gunicorn only loads the application. guide-commands.test.ts serves with it.
+  await shell(repository, `${venv}${codeBlock('gunicorn main:app').trimEnd()} --check-config`);
+  await shell(repository, 'npm run atomic-server -- --version');
+  expect(await shell(repository, venv + codeBlock('pytest'))).toMatch(/ passed [^]*no issues/);
+});
+
+it('pushes the tag from which the workflow builds a release', async () => {
+  const commands = codeBlock('git tag').replaceAll('VERSION', packageVersion());
+  await shell(newProject(), `git clone ${repository.folder} clone; cd clone\n${commands}`);
+  expect(await shell(repository, 'git tag')).toBe(`${FORK.GITHUB_REF_NAME}\n`);
 });
 
 it('refuses a global installation with npm, and names a command that works', async () => {
