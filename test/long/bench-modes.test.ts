@@ -6,6 +6,7 @@ import type { Change } from '../bench/comparison/verdict.ts';
 import type { Measurements } from '../bench/comparison/workloads.ts';
 import type { Run } from '../bench/modes/turns.ts';
 import type { Row } from '../bench/zones/report.ts';
+import { codeBlock, shell } from '../support/documents/readme-commands.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 
@@ -16,6 +17,11 @@ afterAll(() => {
 });
 
 const EXACT = { failures: 0, discrepancy: 0 };
+const COMMANDS = codeBlock('npm run bench -- --clients').replaceAll(/ +#.*/g, '').split('\n');
+/** The flags of the manual's first three commands. */
+const [COMPARISON = [], CLIENTS = [], BASELINE = []] = COMMANDS.map((command) =>
+  command.replace(' main ', ' HEAD ').split(' ').slice('npm run bench --'.split(' ').length),
+);
 
 /** Runs one short round, and returns the exit code, the errors, the report and the JSON output. */
 async function bench(...flags: readonly string[]) {
@@ -36,7 +42,9 @@ async function resultsOf(...flags: readonly string[]): Promise<unknown> {
 }
 
 it('compares with Valkey and etcd, and verifies every slot and warm-up', async () => {
-  expect(await resultsOf('--slot-seconds=0.3', '--warm-up-seconds=0.01')).toMatchObject({
+  expect(
+    await resultsOf(...COMPARISON, '--slot-seconds=0.3', '--warm-up-seconds=0.01'),
+  ).toMatchObject({
     slots: Array(47).fill(EXACT),
     warmUps: Array(22).fill(EXACT),
     changes: [],
@@ -50,6 +58,12 @@ it('compares with a baseline over several starts, and fails only for a regressio
   expect(changes).toMatchObject(Array(4).fill({ limit: expect.any(Number) }));
   // One run in a hundred is a false alarm.
   expect(code).toBe(changes.some(({ verdict }) => verdict === 'REGRESSION') ? 1 : 0);
+});
+
+it("compares with a baseline as in the manual, and prints the manual's help texts", async () => {
+  const { data } = await bench(...BASELINE, '--starts=2', '--slot-seconds=0.3');
+  expect(data).toMatchObject({ slots: Array(8).fill(EXACT) });
+  expect(await shell(COMMANDS.slice(3).join('\n'))).toMatch(/--postgres[^]*Usage: atomic bench/);
 });
 
 requires('root', 'cpuCgroup')('offers an open load, and finds every successful write', async () => {
@@ -66,7 +80,7 @@ it('compares a bounded add with PostgreSQL, and verifies every slot', async () =
 });
 
 it('times every feature through every client, and judges each target', async () => {
-  const data = await resultsOf('--clients', '--slot-seconds=0.02');
+  const data = await resultsOf(...CLIENTS, '--slot-seconds=0.02');
   expect(data).toMatchObject({
     cells: Array(270).fill({ slots: [{ calls: atLeast(1), cpuSeconds: atLeast(1e-6) }] }),
     targets: Array(25).fill({ ratio: { value: atLeast(1e-3) } }),

@@ -23,11 +23,13 @@ export async function followRaftReadme(
   using ports = leasePorts();
   await using members = new AsyncDisposableStack();
   const block = (text: string): string =>
-    codeBlock(text, page).replaceAll(/:71(\d\d)\b/g, (_, offset) => `:${ports.at(Number(offset))}`);
+    codeBlock(text, page).replaceAll(/\b71(\d\d)\b/g, (_, offset) =>
+      String(ports.at(Number(offset))),
+    );
 
   /** Starts a member, and returns a function that presses Ctrl-C. */
-  async function start(member: number, ...flags: string[]) {
-    const child = spawn(node, ['member.mts', String(ports.at(member)), ...flags], {
+  async function start(command: string) {
+    const child = spawn(node, command.split(' ').slice(1), {
       cwd: project.folder,
       env: {},
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -64,13 +66,14 @@ export async function followRaftReadme(
   project.write('with-tls.mts', `${program}{${block('peerNames')}}`);
   await project.compile('--skipLibCheck', '--noEmit', 'with-tls.mts');
 
-  const stopFirst = await start(1, '--bootstrap');
-  const stopOthers = [await start(2, '--bootstrap'), await start(3, '--bootstrap')];
+  const [first = '', second = '', third = ''] = block('node member.mts').split('\n');
+  const stopFirst = await start(first);
+  const stopOthers = [await start(second), await start(third)];
   await runRequests('visits/5');
   await stopFirst();
   await runRequests('visits/2');
   for (const stop of stopOthers) await stop();
-  for (const member of [1, 2, 3, 4]) await start(member);
+  for (const member of [1, 2, 3, 4]) await start(`node member.mts ${ports.at(member)}`);
   await runRequests('7111/counters/visits\n');
   await runRequests('-X PUT');
 }
