@@ -15,6 +15,7 @@ import {
 import { delimiter, dirname, join } from 'node:path';
 import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
 import { oldestNodeVersion, Project, run } from '../packages/project.ts';
+import { readmeBlock } from '../support/documents/readme-commands.ts';
 import { leasePorts } from '../support/network/port-lease.ts';
 import { requires } from '../support/requires.ts';
 
@@ -23,6 +24,7 @@ const START_MIB_MAX = 452;
 const PINNED = `node_modules/node-linux-${process.arch}`;
 const FAKE_TIMERS_TEST = 'test/unit/server/data-dir/backup-staging.test.ts';
 const SERVERS_TEST = 'test/integration/new-group.test.ts';
+const [START = '', TEST = ''] = readmeBlock('npm test').replaceAll(/ +#.*/g, '').split('\n');
 const it = requires('linux');
 
 describe.each([
@@ -46,8 +48,8 @@ describe.each([
   let port = 0;
 
   /** Starts npm in its own process group. */
-  function startNpm(...args: string[]) {
-    const child = spawn('npm', args, { cwd, env, detached: true });
+  function startNpm(command: string) {
+    const child = spawn('sh', ['-c', `exec ${command}`], { cwd, env, detached: true });
     const closed = once(child, 'close');
     let output = '';
     for (const stream of [child.stdout, child.stderr]) {
@@ -61,7 +63,7 @@ describe.each([
     processes.defer(() => stop('SIGTERM'));
     const waitFor = async (isReached: (output: string) => boolean): Promise<void> => {
       await until(() => isReached(output) || !isRunning(), String(isReached), OTHER_PROCESSES);
-      if (!isRunning()) throw new Error(`npm ${args.join(' ')} exited early:\n${output}`);
+      if (!isRunning()) throw new Error(`${command} exited early:\n${output}`);
     };
     return { stop, waitFor };
   }
@@ -108,7 +110,7 @@ describe.each([
   });
 
   it('runs the product without installing the development tools', async () => {
-    await startNpm('start', '--', `--port=${port}`).waitFor((output) =>
+    await startNpm(`${START} -- --port=${port}`).waitFor((output) =>
       /Increments: [1-9]/.test(output),
     );
     for (const script of [
@@ -128,13 +130,13 @@ describe.each([
 
   it('adds the tools after an interruption, without disturbing the servers', async () => {
     const before = installedPackages();
-    const interrupted = startNpm('test', '--', FAKE_TIMERS_TEST);
+    const interrupted = startNpm(`${TEST} -- ${FAKE_TIMERS_TEST}`);
     await interrupted.waitFor(() => existsSync(join(cwd, 'node_modules/jest/package.json')));
     await interrupted.stop('SIGKILL');
     // This package is half extracted, wherever npm was stopped.
     rmSync(join(cwd, 'node_modules/jest/bin'), { recursive: true, force: true });
 
-    await shell(`npm test -- ${FAKE_TIMERS_TEST}`);
+    await shell(`${TEST} -- ${FAKE_TIMERS_TEST}`);
     expect(installedPackages()).toEqual(expect.arrayContaining(before));
     const added = await shell(`npm run -s atomic -- add visits --conf=127.0.0.1:${port}`);
     expect(added.stdout).toBe('1\n');
