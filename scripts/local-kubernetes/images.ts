@@ -41,6 +41,7 @@ const SHELL_TOOLS = [
   'du',
   'find',
   'grep',
+  'tar',
 ];
 
 /** Builds the pause image and the product image. */
