@@ -178,7 +178,7 @@ describe('applications', () => {
     expect(await reader.credential('shop', 'password')).toBe(atob(own));
   });
 
-  it('prefer their zone, and reach a load balancer under its name', async () => {
+  it('get a Service for their zone or a load balancer, and its name in the certificate', async () => {
     for (const spec of [specIn('trafficDistribution'), specIn('type: LoadBalancer')]) {
       await reader.patch(spec);
       await untilMatches(reader, 'service/counters', { spec: spec['service'] });
@@ -250,7 +250,7 @@ describe('a cluster with its own certificate, resources and sidecar', () => {
   });
   afterAll(() => kubectl('delete', 'namespace', reader.namespace, '--wait=false'));
 
-  it('presents the certificate', async () => {
+  it('reports the certificate in its condition', async () => {
     const { validTo } = new X509Certificate(readFileSync(join(reader.folder, 'tls.crt')));
     await reader.conditionIs('TLSReady', 'True/CertificateActive');
     expect(await reader.message('TLSReady')).toContain(validTo);
