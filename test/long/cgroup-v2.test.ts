@@ -11,7 +11,7 @@ import { runInVirtualMachine } from '../support/virtual-machine/boot.ts';
 
 const LIMIT_BYTES = 256 << 20;
 
-type Figures = Record<'usedBytes' | 'keys' | 'overwritten', number>;
+type Figures = Record<'usedBytes' | 'sent' | 'written', number>;
 
 requires('qemu')(
   "the image's server sees its limit, fills up, and survives a snapshot and a backup",
@@ -37,6 +37,6 @@ requires('qemu')(
     });
     expect(result.usedBytes / budgetBytes).toBeGreaterThan(0.99);
     // On an emulated processor, some writes miss their deadline.
-    expect(result.overwritten / result.keys).toBeGreaterThan(0.9);
+    expect(result.written / result.sent).toBeGreaterThan(0.9);
   },
 );

@@ -61,33 +61,33 @@ while (refusal === undefined) {
   if (errors.length === 0) keys += PIPELINE;
 }
 
-let isBackedUp = false;
+const backedUp = new AbortController();
 
-/** Writes each key, and goes on until the backup is complete. Returns the successful writes. */
-async function overwrite(): Promise<number> {
-  let written = 0;
-  for (let first = 0; first < keys || !isBackedUp; first += PIPELINE) {
-    written += (await setKeys(first % keys, 'b')).filter((line) => line === '+OK').length;
+/** Writes the keys in turn until the backup is complete. */
+async function overwrite(): Promise<{ sent: number; written: number }> {
+  const writes = { sent: 0, written: 0 };
+  for (; !backedUp.signal.aborted; writes.sent += PIPELINE) {
+    const lines = await setKeys(writes.sent % keys, 'b');
+    writes.written += lines.filter((line) => line === '+OK').length;
   }
-  return written;
+  return writes;
 }
 
 async function saveAndBackUp(): Promise<string> {
   await admin('snapshot', '--peer=127.0.0.1:8300');
   const output = await admin('backup', '--to=/backup');
-  isBackedUp = true;
+  backedUp.abort();
   return output;
 }
 
-const [backup, overwritten] = await Promise.all([saveAndBackUp(), overwrite()]);
+const [backup, writes] = await Promise.all([saveAndBackUp(), overwrite()]);
 const metrics = (await (await get('/metrics'))?.text()) ?? '';
 const metric = (name: string): number =>
   Number(new RegExp(`^atomic_${name}\\S* (.*)`, 'm').exec(metrics)?.[1]);
 const result = {
   refusal,
   backup,
-  keys,
-  overwritten,
+  ...writes,
   budgetBytes: metric('memory_budget_bytes'),
   usedBytes: metric('memory_used_bytes'),
   events: readFileSync(`${CGROUPS}/server/memory.events`, 'utf8'),
