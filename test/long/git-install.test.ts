@@ -118,6 +118,14 @@ it('refuses a global installation with npm, and names a command that works', asy
   expect(await shell(project, 'bin/atomic --version')).toContain(packageVersion());
 });
 
+it('refuses it also with --location, and with a link in the path of the cache', async () => {
+  const project = newProject();
+  const commands = `ln -s "$(npm config get cache)" cache
+    npm install --location=global --cache="$PWD/cache" git+file://${repository.folder}`;
+  const installation = shell(project, commands, { npm_config_prefix: project.folder });
+  await expect(installation).rejects.toThrow('Pack it first');
+});
+
 requires('python3')('installs the Python package with its licence and version', async () => {
   const project = newProject();
   const venv = 'python3 -m venv venv && . venv/bin/activate';
