@@ -9,9 +9,11 @@ import { packageVersion } from '../../common/process/version.ts';
 import { temporaryFolder } from '../../scripts/deploy/temporary-folder.ts';
 import { buildImageFiles, IMAGE_FILES_FOLDER } from '../../scripts/image-files.ts';
 import { run } from '../../scripts/local-kubernetes/command.ts';
+import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
 import { openEngine, type Engine } from '../support/docker/engine.ts';
 import { codeBlock, readmeBlock } from '../support/documents/readme-commands.ts';
+import { leasePort } from '../support/network/port-lease.ts';
 import { programFile } from '../support/processes/programs.ts';
 
 const GUIDE = 'docs/start/local.md';
@@ -184,6 +186,28 @@ describe('the build', () => {
     expect(await count('ATOMIC_IN_IMAGE')).not.toBe('0');
     expect(await count(TOKEN)).toBe('0');
   });
+});
+
+it('builds a release, and pushes its image to a registry', async () => {
+  using folder = temporaryFolder();
+  const address = `127.0.0.1:${leasePort()}`;
+  const [build = '', ...docker] = codeBlock('--target prebuilt')
+    .replaceAll('registry.example.com', address)
+    .split('\n');
+  const PATH = `${await findPrograms(['helm'], console.log)}:${process.env['PATH'] ?? ''}`;
+  await run('scripts/install-packages.sh', ['docker-registry']);
+  await run('bash', ['-ec', build], { cwd: clone, env: { PATH } });
+
+  // The registry must be in the engine's network.
+  const storage = { filesystem: { rootdirectory: folder.path } };
+  const settings = join(folder.path, 'registry.yaml');
+  writeFileSync(settings, JSON.stringify({ version: 0.1, storage, http: { addr: address } }));
+  const output = await shell(`docker-registry serve ${settings} &>/dev/null &
+    trap "kill $!" EXIT
+    ${docker.join('\n')}
+    image=$(grep -om1 '${address}/[a-z/]*:[0-9.]*' dist/release/operator.yaml)
+    docker rmi $image; docker run --rm $image server --version; docker rmi $image >&2`);
+  expect(output.split('\n').at(-1)).toBe(packageVersion());
 });
 
 describe('one container', () => {
