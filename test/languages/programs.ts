@@ -48,6 +48,11 @@ export const pythonClientInterpreter = cached(async () =>
   installPackages('client-venv', [(await clientArchives()).python]),
 );
 
+/** Returns the command of a Python client's scenario driver, from the sources in `root`. */
+export function pythonDriver(python: string, client: 'blocking' | 'asyncio', root = '.'): Command {
+  return [python, join(root, 'test/languages/clients/python/main.py'), client];
+}
+
 /**
  * Builds the scenario driver of an earlier release's Go package, and installs its Python package.
  * `root` has the sources of that release. Returns the paths of the driver and the interpreter.

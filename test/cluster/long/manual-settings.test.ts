@@ -128,13 +128,8 @@ describe('applications', () => {
     await addUsers();
     await kubectl('create', 'namespace', 'shop');
     await reader.follow('kubectl apply -n shop');
-    const copy = await kubectl(
-      'get',
-      'secret/counters-user-shop',
-      '-n=shop',
-      '-o=jsonpath={.data.url}',
-    );
-    expect(atob(copy)).toBe(await reader.credential('shop', 'url'));
+    const copy = await reader.secretValue('counters-user-shop', 'url', 'shop');
+    expect(copy).toBe(await reader.credential('shop', 'url'));
 
     await reader.patch(specIn('reflection-allowed'));
     const annotations = { 'reflector.v1.k8s.emberstack.com/reflection-allowed-namespaces': 'shop' };
@@ -170,12 +165,8 @@ describe('applications', () => {
     await reader.follow('generic shop-passwords --from-file');
     await reader.patch({ users: [{ name: 'shop', passwordSecretName: 'shop-passwords' }] });
     await reader.usersApplied();
-    const own = await reader.kubectl(
-      'get',
-      'secret/shop-passwords',
-      '-o=jsonpath={.data.password}',
-    );
-    expect(await reader.credential('shop', 'password')).toBe(atob(own));
+    const own = await reader.secretValue('shop-passwords', 'password');
+    expect(await reader.credential('shop', 'password')).toBe(own);
   });
 
   it('get a Service for their zone or a load balancer, and its name in the certificate', async () => {
@@ -184,12 +175,8 @@ describe('applications', () => {
       await untilMatches(reader, 'service/counters', { spec: spec['service'] });
     }
     await reader.eventually('the certificate has the name', async () => {
-      const cert = await reader.kubectl(
-        'get',
-        'secret/counters-issued-tls',
-        '-o=jsonpath={.data.tls\\.crt}',
-      );
-      return new X509Certificate(atob(cert)).checkHost('counters.example.com') !== undefined;
+      const cert = await reader.secretValue('counters-issued-tls', 'tls.crt');
+      return new X509Certificate(cert).checkHost('counters.example.com') !== undefined;
     });
   });
 

@@ -1,9 +1,9 @@
 // The clients that tls-callers.ts runs.
-import { join } from 'node:path';
 import { packageVersion } from '../../../common/process/version.ts';
 import {
   goClientDriver,
   pythonClientInterpreter,
+  pythonDriver,
   releasedPackages,
   type Command,
 } from '../../languages/programs.ts';
@@ -38,6 +38,9 @@ function driversIn(
   root: string,
   { go, python }: Readonly<Record<'go' | 'python', string>>,
 ): ClientBuilds['drivers'] {
-  const script = join(root, 'test/languages/clients/python/main.py');
-  return { go: [go], blocking: [python, script, 'blocking'], asyncio: [python, script, 'asyncio'] };
+  return {
+    go: [go],
+    blocking: pythonDriver(python, 'blocking', root),
+    asyncio: pythonDriver(python, 'asyncio', root),
+  };
 }

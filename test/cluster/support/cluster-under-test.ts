@@ -136,9 +136,13 @@ export class ClusterUnderTest {
   }
 
   /** Returns a decoded value of a user's Secret. */
-  async credential(user: string, key: string): Promise<string> {
-    const secret = await read<SecretObject>(SECRETS, `${this.name}-user-${user}`, this.namespace);
-    return textIn(secret, key);
+  credential(user: string, key: string): Promise<string> {
+    return this.secretValue(`${this.name}-user-${user}`, key);
+  }
+
+  /** Returns a decoded value of any Secret. */
+  async secretValue(name: string, key: string, namespace = this.namespace): Promise<string> {
+    return textIn(await read<SecretObject>(SECRETS, name, namespace), key);
   }
 
   async conditionIs(type: string, expected: string): Promise<void> {

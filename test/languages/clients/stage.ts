@@ -10,24 +10,22 @@ import {
   type ClusterProcessOptions,
   type ServerProcess,
 } from '../../support/processes/cluster-process.ts';
-import { goClientDriver, pythonClientInterpreter, type Command } from '../programs.ts';
+import {
+  goClientDriver,
+  pythonClientInterpreter,
+  pythonDriver,
+  type Command,
+} from '../programs.ts';
 import { Driver, PATIENT_MS } from './driver.ts';
 
-const FOLDER = 'test/languages/clients';
 const REGISTRATIONS_AT_ONCE = 64;
-
-const python = (mode: string) => async (): Promise<Command> => [
-  await pythonClientInterpreter(),
-  `${FOLDER}/python/main.py`,
-  mode,
-];
 
 /** Builds the driver of each client, and returns its command. */
 export const DRIVER_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
-  node: () => Promise.resolve([process.execPath, `${FOLDER}/node/main.ts`]),
+  node: () => Promise.resolve([process.execPath, 'test/languages/clients/node/main.ts']),
   go: async () => [await goClientDriver()],
-  blocking: python('blocking'),
-  asyncio: python('asyncio'),
+  blocking: async () => pythonDriver(await pythonClientInterpreter(), 'blocking'),
+  asyncio: async () => pythonDriver(await pythonClientInterpreter(), 'asyncio'),
 };
 
 /** Owns the servers and the clients of one scenario. */
