@@ -1,5 +1,7 @@
 // `atomic copy` with sources that are incomplete or change, and with failures during a run.
 import { expect } from '@jest/globals';
+import { setTimeout } from 'node:timers/promises';
+import { EXPIRY_TOLERANCE_MS } from '../../server/cli/copy/comparison.ts';
 import { leasePort } from '../support/network/port-lease.ts';
 import type { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
@@ -224,6 +226,19 @@ it('completes a copy that was killed', async () => {
   expect(written).toBeLessThan(KEYS.length);
   await copy(0, old.url, group.url);
   expect(await group.call('INFO keyspace')).toContain('keys=1500,expires=1500');
+});
+
+it('names slow writes as a cause if they keep shifting the TTLs', async () => {
+  await using resources = new AsyncDisposableStack();
+  const { old, group, proxy } = await startSides(resources);
+  await old.call('SET a 1 EX 86400');
+  const delay = (): Promise<void> => {
+    proxy.before('PEXPIRE', delay);
+    return setTimeout(3 * EXPIRY_TOLERANCE_MS);
+  };
+  proxy.before('SET', delay);
+  expect(await copy(4, old.url, proxy.url)).toContain('writes take over 1000 ms');
+  await copy(0, old.url, group.url);
 });
 
 it("continues through a leader's failure, in either direction", async () => {

@@ -144,7 +144,10 @@ class Copy {
     const { unsupported } = tally.counts;
     if (tally.pending > 0 || (unsupported > 0 && !this.#options.skipUnsupported)) {
       this.#terminal.print(tally.report());
-      throw new Error('the verification failed; stop all writers and evictions on both sides');
+      throw new Error(
+        'the verification failed; stop all writers and evictions on both sides. TTLs also differ if ' +
+          `writes take over ${EXPIRY_TOLERANCE_MS} ms to reach the target; then reduce its load`,
+      );
     }
     // At the exit, the source must have no key that the target lacks.
     if (tally.counts.expiring > 0) await pauseFor(EXPIRY_TOLERANCE_MS, this.#options.signal);
