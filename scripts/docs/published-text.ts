@@ -45,8 +45,8 @@ function replacementsFor(publisher: Publisher): Readonly<Record<string, string |
   const clients = [...(hasNpm ? [npm('atomicraft-client')] : []), go, ...(hasPypi ? [pip] : [])];
   const server = shell(
     npm('atomicraft'),
-    'npx atomic-server --dev',
-    'npx atomic add page-views    # in another terminal',
+    'node_modules/.bin/atomic-server --dev',
+    'node_modules/.bin/atomic add page-views    # in another terminal',
   );
   return {
     install: paragraphs(

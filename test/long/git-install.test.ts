@@ -1,7 +1,7 @@
 // Installs each package from a Git URL or a clone, as the manual shows, into projects outside the checkout.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { packageVersion } from '../../common/process/version.ts';
 import { GO } from '../languages/programs.ts';
 import { Project, run } from '../packages/project.ts';
@@ -18,6 +18,9 @@ const newProject = () =>
     project.remove();
   });
 const repository = newProject();
+/** Node includes npm 11, and npm 12 has stricter defaults. */
+const npm12 = newProject();
+const WITH_NPM_12 = { PATH: [dirname(npm12.bin('npm')), process.env['PATH']].join(delimiter) };
 const LICENSE = readFileSync('LICENSE', 'utf8');
 
 /** Runs commands in a project. Git uses the local repository in the place of the READMEs' URL. */
@@ -36,6 +39,7 @@ async function shell(project: Project, commands: string, env = {}) {
 }
 
 beforeAll(async () => {
+  await npm12.install('npm@12.2.3');
   copySources(repository.folder);
   await shell(
     repository,
@@ -70,11 +74,12 @@ it('installs a server, the command and the client with npm', async () => {
   }
 });
 
-it('installs a development server, and counts with npx', async () => {
+it('installs a development server with npm 12, and again from the lock file', async () => {
   const project = newProject();
   using ports = leasePorts();
-  const [install = '', serve = '', count = ''] = codeBlock('npx atomic-server').split('\n');
-  await shell(project, install);
+  const [allow, install, serve, count = ''] = codeBlock('.bin/atomic-server --dev').split('\n');
+  await shell(project, `${allow}\n${install}`, WITH_NPM_12);
+  await shell(project, 'npm ci', WITH_NPM_12);
   const command = `cd ${project.folder}; ${serve} --port=${ports.first} --resp-port=${ports.at(50)}`;
   await using _server = await openTerminal({ command, output: /serving/ }, { NODE_OPTIONS: '' });
   expect(await shell(project, count, { ATOMIC_CONF: `127.0.0.1:${ports.first}` })).toBe('1\n');
@@ -85,6 +90,20 @@ it('puts the programs of a clone on the PATH', async () => {
   await shell(repository, codeBlock('npm install --global'), { npm_config_prefix: prefix.folder });
   const versions = await shell(prefix, 'bin/atomic --version; bin/atomic-server --version');
   expect(versions).toBe(`${packageVersion()}\n`.repeat(2));
+});
+
+it('installs a packed file where npm ignores scripts', async () => {
+  const project = newProject();
+  const env = { ...WITH_NPM_12, npm_config_ignore_scripts: 'true' };
+  await shell(
+    project,
+    `git clone -q ${repository.folder} clone; cd clone; npm pack --ignore-scripts=false`,
+    env,
+  );
+  await shell(project, 'npm install ./clone/atomicraft-*.tgz', env);
+  expect((await project.run(project.bin('atomic'), '--version')).stdout).toContain(
+    packageVersion(),
+  );
 });
 
 it('installs the Raft library from a clone', async () => {
@@ -110,9 +129,10 @@ it('pushes the tag from which the workflow builds a release', async () => {
 
 it('refuses a global installation with npm, and names a command that works', async () => {
   const project = newProject();
-  const env = { npm_config_prefix: project.folder };
+  const env = { ...WITH_NPM_12, npm_config_prefix: project.folder };
   const url = `git+file://${repository.folder}`;
-  const refusal = await shell(project, `npm install --global ${url}`, env).catch(String);
+  const installation = `npm install --global --allow-git=root ${url}`;
+  const refusal = await shell(project, installation, env).catch(String);
   const [, remedy = ''] = /Pack it first: (.*)/.exec(refusal) ?? [];
   await shell(project, remedy.replace('git+URL', url), env);
   expect(await shell(project, 'bin/atomic --version')).toContain(packageVersion());
