@@ -162,7 +162,7 @@ it('fails if a writer was not stopped', async () => {
     [old, ['PEXPIREAT b 4000000000001'], 'source changed'],
     [old, ['SELECT 5', 'SET new 1'], 'source changed'],
     [old, ['RPUSH list 1'], 'verification failed'],
-    [group, ['SET a 9'], 'verification failed'],
+    [group, ['SET a 9'], 'on both sides. The copy is incomplete'],
     [old, ['CONFIG SET maxmemory-policy allkeys-lru maxmemory 1'], 'evicted keys'],
   ] as const;
   for (const [side, commands, message] of changes) {

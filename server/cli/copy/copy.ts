@@ -45,6 +45,7 @@ const DIFFERENT_KEYS =
   'some keys have different values at the target; add --replace to overwrite them. Do not ' +
   'add it if applications already use the target, because a lowered counter repeats ' +
   'numbers';
+const SLOW_WRITES = `TTLs also differ if writes take over ${EXPIRY_TOLERANCE_MS} ms to reach the target; then reduce its load`;
 
 /**
  * Copies and verifies the selected keys, or only reports on them in a dry run.
@@ -144,9 +145,9 @@ class Copy {
     const { unsupported } = tally.counts;
     if (tally.pending > 0 || (unsupported > 0 && !this.#options.skipUnsupported)) {
       this.#terminal.print(tally.report());
+      const hint = tally.counts.drifted > 0 ? `. ${SLOW_WRITES}` : '';
       throw new Error(
-        'the verification failed; stop all writers and evictions on both sides. TTLs also differ if ' +
-          `writes take over ${EXPIRY_TOLERANCE_MS} ms to reach the target; then reduce its load`,
+        `the verification failed; stop all writers and evictions on both sides${hint}`,
       );
     }
     // At the exit, the source must have no key that the target lacks.
