@@ -21,6 +21,10 @@ const repository = newProject();
 /** Node includes npm 11, and npm 12 has stricter defaults. */
 const npm12 = newProject();
 const WITH_NPM_12 = { PATH: [dirname(npm12.bin('npm')), process.env['PATH']].join(delimiter) };
+const NPM_VERSIONS = [
+  { npm: 11, path: {} },
+  { npm: 12, path: WITH_NPM_12 },
+];
 const LICENSE = readFileSync('LICENSE', 'utf8');
 
 /** Runs commands in a project. Git uses the local repository in the place of the READMEs' URL. */
@@ -51,9 +55,9 @@ afterAll(() => {
   projects.dispose();
 });
 
-it('installs a server, the command and the client with npm', async () => {
+it.each(NPM_VERSIONS)('installs the programs and the client with npm $npm', async ({ path }) => {
   const project = newProject();
-  await shell(project, codeBlock('npm install atomicraft-client@git+'));
+  await shell(project, codeBlock('atomicraft-client@git+'), path);
   const program = project.bin('atomic-server');
   const cluster = new ClusterProcess({ size: 1, ports: leasePorts(), program });
   try {
@@ -77,8 +81,9 @@ it('installs a server, the command and the client with npm', async () => {
 it('installs a development server with npm 12, and again from the lock file', async () => {
   const project = newProject();
   using ports = leasePorts();
-  const [allow, install, serve, count = ''] = codeBlock('.bin/atomic-server --dev').split('\n');
-  await shell(project, `${allow}\n${install}`, WITH_NPM_12);
+  const [install = '', serve, count = ''] = codeBlock('.bin/atomic-server --dev').split('\n');
+  await shell(project, install, WITH_NPM_12);
+  project.write('.npmrc', 'allow-git=root\n');
   await shell(project, 'npm ci', WITH_NPM_12);
   const command = `cd ${project.folder}; ${serve} --port=${ports.first} --resp-port=${ports.at(50)}`;
   await using _server = await openTerminal({ command, output: /serving/ }, { NODE_OPTIONS: '' });
@@ -127,16 +132,19 @@ it('pushes the tag from which the workflow builds a release', async () => {
   expect(await shell(repository, 'git tag')).toBe(`${FORK.GITHUB_REF_NAME}\n`);
 });
 
-it('refuses a global installation with npm, and names a command that works', async () => {
-  const project = newProject();
-  const env = { ...WITH_NPM_12, npm_config_prefix: project.folder };
-  const url = `git+file://${repository.folder}`;
-  const installation = `npm install --global --allow-git=root ${url}`;
-  const refusal = await shell(project, installation, env).catch(String);
-  const [, remedy = ''] = /Pack it first: (.*)/.exec(refusal) ?? [];
-  await shell(project, remedy.replace('git+URL', url), env);
-  expect(await shell(project, 'bin/atomic --version')).toContain(packageVersion());
-});
+it.each(NPM_VERSIONS)(
+  'refuses a global installation with npm $npm, and names a remedy',
+  async ({ path }) => {
+    const project = newProject();
+    const env = { ...path, npm_config_prefix: project.folder };
+    const url = `git+file://${repository.folder}`;
+    const installation = `npm install --global --allow-git=root ${url}`;
+    const refusal = await shell(project, installation, env).catch(String);
+    const [, remedy = ''] = /Pack it first: (.*)/.exec(refusal) ?? [];
+    await shell(project, remedy.replace('git+URL', url), env);
+    expect(await shell(project, 'bin/atomic --version')).toContain(packageVersion());
+  },
+);
 
 it('refuses it also with --location, and with a link in the path of the cache', async () => {
   const project = newProject();
