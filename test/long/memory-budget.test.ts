@@ -248,13 +248,20 @@ async function survive(limitMib: number, shape: Shape): Promise<void> {
     await Promise.all([lagging, other].map(catchUp));
   });
   await underLoad('install a snapshot', async () => {
-    lagging.child.kill('SIGSTOP');
-    // A member compacts its log up to its previous snapshot, and the first may precede entries in flight.
-    for (let saves = 0; saves < 3; saves++) await save(leader);
-    const { firstIndex } = await admin.getStatus(leader.peer);
-    lagging.child.kill('SIGCONT');
-    expect((await admin.getStatus(lagging.peer)).lastIndex).toBeLessThan(firstIndex - 1);
-    await catchUp(lagging);
+    // A member compacts its log up to its previous snapshot. The entries in flight can reach beyond
+    // that, so each attempt stops the follower for longer.
+    let saves = 3;
+    const neededSnapshot = async (): Promise<boolean> => {
+      lagging.child.kill('SIGSTOP');
+      for (let saved = 0; saved < saves; saved++) await save(leader);
+      saves *= 2;
+      const { firstIndex } = await admin.getStatus(leader.peer);
+      lagging.child.kill('SIGCONT');
+      const { lastIndex } = await admin.getStatus(lagging.peer);
+      await catchUp(lagging);
+      return lastIndex < firstIndex - 1;
+    };
+    await until(neededSnapshot, 'the follower has installed a snapshot', PACE);
   });
   await underLoad('restart', async () => {
     await group.stop(other);
