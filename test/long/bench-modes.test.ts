@@ -46,7 +46,7 @@ it('compares with Valkey and etcd, and verifies every slot and warm-up', async (
     await resultsOf(...COMPARISON, '--slot-seconds=0.3', '--warm-up-seconds=0.01'),
   ).toMatchObject({
     slots: Array(47).fill(EXACT),
-    warmUps: Array(22).fill(EXACT),
+    warmUps: Array(23).fill(EXACT),
     changes: [],
   });
 });
