@@ -20,7 +20,9 @@ export async function deleteCrds(): Promise<void> {
   await kubectl('annotate', 'crd,namespace', GUARDED, '--overwrite', confirmation);
   await kubectl('delete', ...CRDS, '--ignore-not-found');
   const kinds = 'validatingadmissionpolicy,validatingadmissionpolicybinding';
-  for (const name of (await kubectl('get', kinds, GUARDED, '-o=name')).match(/\S+/g) ?? []) {
+  // With a selector that matches nothing, kubectl 1.30 would print the empty list as an object.
+  const names = await kubectl('get', kinds, 'atomicraft-removals', '--ignore-not-found', '-o=name');
+  for (const name of names.match(/\S+/g) ?? []) {
     await kubectl('patch', name, '--type=merge', '--patch={"metadata":{"finalizers":null}}');
     await kubectl('delete', name, '--ignore-not-found');
   }
