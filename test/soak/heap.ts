@@ -27,6 +27,8 @@ type HeapNode = { readonly kind: string; readonly bytes: number; readonly refere
 
 const ROOT = 0;
 const CODE = '(code)';
+/** V8's table of unique strings keeps none alive, but its edges are not marked as weak. */
+const STRING_TABLE = '(Internalized strings)';
 const BUFFERS = 'system / JSArrayBufferData';
 
 /** Divides the objects of a heap snapshot, which V8 takes after a full collection. */
@@ -77,14 +79,14 @@ function nodesOf({ snapshot: { meta }, nodes, edges, strings }: SnapshotFile): H
   const weak = meta.edge_types[0].indexOf('weak');
   let edge = 0;
   return Array.from({ length: nodes.length / meta.node_fields.length }, (_, node) => {
+    const name = itemAt(strings, nodeField(node, 'name'));
     const references: number[] = [];
     for (const end = edge + nodeField(node, 'edge_count'); edge < end; edge++) {
-      if (edgeField(edge, 'type') === weak) continue;
+      if (edgeField(edge, 'type') === weak || name === STRING_TABLE) continue;
       references.push(edgeField(edge, 'to_node') / meta.node_fields.length);
     }
     const type = itemAt(meta.node_types[0], nodeField(node, 'type'));
-    const kind = kindOf(type, itemAt(strings, nodeField(node, 'name')));
-    return { kind, bytes: nodeField(node, 'self_size'), references };
+    return { kind: kindOf(type, name), bytes: nodeField(node, 'self_size'), references };
   });
 }
 
