@@ -45,7 +45,6 @@ const DIFFERENT_KEYS =
   'some keys have different values at the target; add --replace to overwrite them. Do not ' +
   'add it if applications already use the target, because a lowered counter repeats ' +
   'numbers';
-const SLOW_WRITES = `TTLs also differ if writes take over ${EXPIRY_TOLERANCE_MS} ms to reach the target; then reduce its load`;
 
 /**
  * Copies and verifies the selected keys, or only reports on them in a dry run.
@@ -145,10 +144,7 @@ class Copy {
     const { unsupported } = tally.counts;
     if (tally.pending > 0 || (unsupported > 0 && !this.#options.skipUnsupported)) {
       this.#terminal.print(tally.report());
-      const hint = tally.counts.drifted > 0 ? `. ${SLOW_WRITES}` : '';
-      throw new Error(
-        `the verification failed; stop all writers and evictions on both sides${hint}`,
-      );
+      throw new Error(failureOf(tally));
     }
     // At the exit, the source must have no key that the target lacks.
     if (tally.counts.expiring > 0) await pauseFor(EXPIRY_TOLERANCE_MS, this.#options.signal);
@@ -284,6 +280,15 @@ class Copy {
   #warn(text: string): void {
     this.#terminal.warn(`atomic: warning: ${text}`);
   }
+}
+
+function failureOf({ counts }: Tally): string {
+  const failure = 'the verification failed; stop all writers and evictions on both sides';
+  if (counts.drifted === 0) return failure;
+  return (
+    `${failure}. TTLs also differ if writes take over ${EXPIRY_TOLERANCE_MS} ms to reach the ` +
+    'target; then reduce its load'
+  );
 }
 
 function summaryOf(plan: Tally, last: Tally): string {
