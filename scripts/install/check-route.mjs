@@ -9,7 +9,7 @@ const isGlobal = npm_config_global === 'true' || npm_config_location === 'global
 if (isGlobal && cache !== undefined && root.startsWith(realpathSync(cache))) {
   console.error(
     'atomicraft: npm cannot install this package globally from Git. Pack it first: ' +
-      'npm install --global "$(npm pack --loglevel=error --allow-git=all git+URL)"',
+      'npm install --global "$(npm pack --silent --allow-git=all git+URL)"',
   );
   process.exitCode = 1;
 }
