@@ -162,7 +162,12 @@ export class TcpProxy implements AsyncDisposable {
     });
     // An error is followed by a close event, which closes the other side.
     from.on('error', () => undefined);
-    from.on('close', () => {
+    from.on('close', (hadError) => {
+      // A slow reader still gets all that was sent before an orderly close.
+      if (!hadError && !to.destroyed && to.writableLength > 0) {
+        to.destroySoon();
+        return;
+      }
       this.#pairs.delete(pair);
       if (!this.#held.has(to)) to.destroy();
     });
