@@ -145,22 +145,15 @@ describe.each(Object.entries(SCENARIOS))('a cluster that is %s', (_, scenario) =
     'converges with the operator killed after each of its calls, stage by stage',
     async () => {
       const undisturbed = await runScenario(scenario, server.connect());
-      const repeated = await runScenario(scenario, server.connect());
-      for (const { failure } of [...undisturbed.values(), ...repeated.values()])
-        expect(failure).toBe('');
+      for (const { failure } of undisturbed.values()) expect(failure).toBe('');
       const points = new Map(
         [...undisturbed]
           .filter(([name]) => name !== FIRST_LEADS && name !== LAST_LEADS)
           .map(([name, { calls }]) => [name, calls.map((call) => ({ ...call, tries: ATTEMPTS }))]),
       );
-      const callsIn = (stages: typeof undisturbed) =>
-        new Set(
-          [...points.keys()].flatMap(
-            (name) => stages.get(name)?.calls.map(({ call }) => `${name}: ${call}`) ?? [],
-          ),
-        );
-      // A call that only one run has made may never recur, so its kill is attempted but not required.
-      const notKilled = callsIn(undisturbed).intersection(callsIn(repeated));
+      const notKilled = new Set(
+        [...points].flatMap(([name, calls]) => calls.map(({ call }) => `${name}: ${call}`)),
+      );
       const work = async (): Promise<void> => {
         const api = server.connect();
         for (let kills = takeKills(points); kills.size > 0; kills = takeKills(points)) {

@@ -4,6 +4,7 @@ import type { ApiClient } from '../../../operator/controller/api-client.ts';
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { ANNOTATIONS, ordinalOf, type ClusterName } from '../../../operator/api/names.ts';
+import { choiceAnnotations } from '../../../operator/observation/template/recorded-choices.ts';
 import type { Logger } from '../../../common/logging/logger.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { KillableOperator } from './killable-operator.ts';
@@ -186,7 +187,8 @@ export class KillRun {
       this.#statusDiffers(desired, generation) ??
       this.#podsDiffer(desired) ??
       this.#votersDiffer(desired) ??
-      this.#claimsDiffer(desired)
+      this.#claimsDiffer(desired) ??
+      this.#choicesDiffer()
     );
   }
 
@@ -235,6 +237,21 @@ export class KillRun {
       return 'claims missing';
     const mismatch = marked.find(({ ordinal, isMarked }) => isMarked !== ordinal >= desired);
     return mismatch && `claim ${String(mismatch.ordinal)}: marked ${String(mismatch.isMarked)}`;
+  }
+
+  /** The operator records a new image on the claims only after the cluster is ready again. */
+  #choicesDiffer(): string | undefined {
+    const { clusters, claims } = this.#options.view;
+    const { status = {} } = clusters.get(keyText(this.#cluster)) ?? {};
+    const choices = Object.entries(choiceAnnotations(status));
+    const outdated = claims
+      .byIndex(this.#cluster.namespace)
+      .find(
+        ({ metadata: { annotations = {} } }) =>
+          annotations[ANNOTATIONS.quarantinedAt] === undefined &&
+          choices.some(([key, value]) => (annotations[key] ?? null) !== value),
+      );
+    return outdated && `${outdated.metadata.name} does not record the cluster's choices`;
   }
 }
 
