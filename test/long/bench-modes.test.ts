@@ -5,10 +5,8 @@ import { join } from 'node:path';
 import type { Change } from '../bench/comparison/verdict.ts';
 import type { Measurements } from '../bench/comparison/workloads.ts';
 import type { Run } from '../bench/modes/turns.ts';
-import type { Row } from '../bench/zones/report.ts';
 import { codeBlock, shell } from '../support/documents/readme-commands.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
-import { requires } from '../support/requires.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-bench-'));
 
@@ -63,37 +61,16 @@ it('compares with a baseline over several starts, and fails only for a regressio
 it("compares with a baseline as in the manual, and prints the manual's help texts", async () => {
   const { data } = await bench(...BASELINE, '--starts=2', '--slot-seconds=0.3');
   expect(data).toMatchObject({ slots: Array(8).fill(EXACT) });
-  expect(await shell(COMMANDS.slice(3).join('\n'))).toMatch(/--postgres[^]*Usage: atomic bench/);
-});
-
-requires('root', 'cpuCgroup')('offers an open load, and finds every successful write', async () => {
-  const slot = { overload: { calls: atLeast(1) }, counted: { OK: atLeast(1) } };
-  const flags = ['--open-load=0.5', '--quota-percent=50', '--baseline=HEAD', '--peer=etcd'];
-  expect(await resultsOf(...flags)).toMatchObject({ slots: Array(3).fill(slot) });
-});
-
-it('compares a bounded add with PostgreSQL, and verifies every slot', async () => {
-  const slots = [{ ...EXACT, operations: atLeast(1) }];
-  expect(await resultsOf('--postgres')).toMatchObject({
-    loads: Array(4).fill({ slots: { postgres: slots, increx: slots, client: slots } }),
-  });
+  expect(await shell(COMMANDS.slice(3).join('\n'))).toMatch(/--turns[^]*Usage: atomic bench/);
 });
 
 it('times every feature through every client, and judges each target', async () => {
   const data = await resultsOf(...CLIENTS, '--slot-seconds=0.02');
   expect(data).toMatchObject({
     cells: Array(270).fill({ slots: [{ calls: atLeast(1), cpuSeconds: atLeast(1e-6) }] }),
-    targets: Array(25).fill({ ratio: { value: atLeast(1e-3) } }),
+    targets: Array(13).fill({ ratio: { value: atLeast(1e-3) } }),
     faults: [],
   });
-});
-
-it('measures the CPU at fixed rates', async () => {
-  const slots = [{ reached: atLeast(1), leader: atLeast(1), follower: atLeast(1) }];
-  const rows = ['JavaScript', 'Redis', 'gRPC'].flatMap((client) =>
-    [300, 2_000, 10_000].map((perSecond) => ({ client, perSecond, slots })),
-  );
-  expect(await resultsOf('--cpu')).toMatchObject({ rows });
 });
 
 it('times every call of a fixed rate, while each member takes a snapshot', async () => {
@@ -101,12 +78,6 @@ it('times every call of a fixed rate, while each member takes a snapshot', async
     ...EXACT,
     operations: 140_000,
     snapshots: Array(3).fill(atLeast(1)),
-  });
-});
-
-it('measures the operator', async () => {
-  expect(await resultsOf('--operator=2', '--idle-seconds=1')).toMatchObject({
-    figures: { 'heap per cluster': expect.stringMatching(/\d MiB$/) },
   });
 });
 
@@ -125,40 +96,20 @@ it('measures turns', async () => {
 
 const atLeast = (min: number) => ({ asymmetricMatch: (value: number) => value >= min });
 
-requires('root', 'memoryCgroup')('compares the footprint with a baseline', async () => {
-  const measured = { ratio: { value: atLeast(0.01) } };
-  const capacity = { own: { value: atLeast(1_000_000) }, ratio: { value: 1 } };
-  expect(
-    await resultsOf('--footprint=1000', '--baseline=HEAD', '--slot-seconds=0.3'),
-  ).toMatchObject({
-    rows: [measured, capacity, ...Array<object>(6).fill(measured)],
-  });
-});
-
-requires('strace')('measures across zones, and gives a verdict for each target', async () => {
-  const data = await resultsOf('--zones=usual-disks', '--slot-seconds=0.3');
-  const { scenarios } = data as {
-    readonly scenarios: readonly { readonly rows: readonly Row[] }[];
-  };
-  const rows = scenarios.flatMap((scenario) => scenario.rows);
-  const targets = rows.flatMap((row) => row.comparisons).flatMap(({ target }) => target ?? []);
-  // One round has no confidence interval.
-  expect(targets).toMatchObject(Array(7).fill({ verdict: 'inconclusive' }));
-  // The proxies count these bytes, so the members cannot have bypassed them.
-  expect(rows.filter(({ figure }) => figure === 'bytesPerCall')).toMatchObject(
-    Array(4).fill({ own: { value: atLeast(10) } }),
-  );
-});
-
-it('compares slow disks with a release', async () => {
-  const data = await resultsOf('--zones=slow-disks', '--slot-seconds=0.2');
-  const result = { verdicts: { share: 'met', median: 'inconclusive' } };
-  expect(data).toMatchObject({ slowDisks: [result, result] });
-});
-
-it('measures a contended lock', async () => {
-  expect(await resultsOf('--locks')).toMatchObject({
-    loads: Array(5).fill({ slots: [{ grantsPerSecond: atLeast(1) }] }),
-    sharing: [{ holdMs: 50 }, { holdMs: 1, shared: [atLeast(1)] }],
-  });
+it.each([
+  [['--latency', '--turns'], 'cannot be used with'],
+  [['--clients', '--baseline=HEAD'], 'cannot be used with'],
+  [['--record', '--only=resp'], 'cannot be used with'],
+  [['--record', '--rounds=1'], 'cannot be used with'],
+  [['--record=latency', '--slot-seconds=1'], 'cannot be used with'],
+  [['--baseline=HEAD', '--starts=1'], 'cannot estimate its error from one start'],
+  [['--only=resp,disk'], 'expected resp, scripts, grpc'],
+  [['--features=add'], '--features requires --clients'],
+  [['--callers-at=followers'], '--callers-at requires --clients'],
+  [['--clients=go,rust'], 'expected javascript, go, asyncio'],
+  [['--slot-seconds=0'], 'expected more than 0 seconds'],
+])('rejects %j', async (flags, message) => {
+  const { code, stderr } = await runProgram('test/bench/main.ts', flags);
+  expect(code).toBe(1);
+  expect(stderr).toContain(message);
 });

@@ -5,7 +5,7 @@ export const CLIENTS = ['javascript', 'go', 'asyncio', 'threads', 'redis', 'comm
 export type Client = (typeof CLIENTS)[number];
 
 /** The release whose packages run beside those of this tree. */
-export const BASELINE = { version: '0.7.0', commit: 'e8a5b636' };
+export const BASELINE = { version: '0.8.0', commit: '7a6c9a82' };
 
 /** The clients, and what they are compared with. */
 export type Caller = Client | 'old-go' | 'old-asyncio' | 'old-threads' | 'redis-py';

@@ -85,16 +85,12 @@ export async function measureClients(
 async function measureShape(
   shape: Shape,
   cells: readonly Cell[],
-  { servers: size, rounds: allRounds, length, stop, print, callersAt, launchers, faults }: Run,
+  { rounds: allRounds, length, stop, print, callersAt, launchers, faults }: Run,
 ): Promise<void> {
   const { title, callers, keys, isBrief } = SHAPE_TERMS[shape];
   await using running = new AsyncDisposableStack();
   print(`${title}: starting`);
-  const group = await startGroup(
-    running,
-    { size, keys, usesTls: shape === 'tls', callersAt },
-    stop,
-  );
+  const group = await startGroup(running, { keys, usesTls: shape === 'tls', callersAt }, stop);
   const drivers = new Map<Caller, DriverProcess>();
   const failed = new Set<Cell>();
   let expected = BigInt(keys);

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { connect, type AtomicClient } from '../../../client/index.ts';
 import { TestAuthority, writeTlsFolder } from '../../../scripts/certificate-authority.ts';
 import { writeUsersFile } from '../../support/processes/users.ts';
-import type { OpenLoadSettings } from '../modes/open-load.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
 import { memoryOf } from '../systems/process-usage.ts';
 import { HANG_GUARD_MS } from '../systems/target.ts';
@@ -14,9 +13,9 @@ const MEMBER_NAME = 'member.test';
 const USER = { name: 'bench', password: 'the-password-of-the-benchmark' };
 const FILL_IN_FLIGHT = 2_048;
 
-export type CallersAt = OpenLoadSettings['callersAt'];
+export type CallersAt = 'leader' | 'followers';
 
-type Terms = Readonly<{ size: number; keys: number; usesTls: boolean; callersAt: CallersAt }>;
+type Terms = Readonly<{ keys: number; usesTls: boolean; callersAt: CallersAt }>;
 
 /** A group that has the counters of a plan. */
 export type Group = {
@@ -33,12 +32,12 @@ export type Group = {
 /** Starts a group, and sets its counters `key:0` to `key:<keys - 1>` to 1. */
 export async function startGroup(
   running: AsyncDisposableStack,
-  { size, keys, usesTls, callersAt }: Terms,
+  { keys, usesTls, callersAt }: Terms,
   stop: AbortSignal,
 ): Promise<Group> {
   const security = usesTls ? await secure(running) : undefined;
   const flags = security?.flags ?? [];
-  const servers = running.use(await AtomicraftServers.start({ size, resp: true, flags }));
+  const servers = running.use(await AtomicraftServers.start({ resp: true, flags }));
   const urlOf = (scheme: string, hosts: string): string =>
     security === undefined
       ? `${scheme}://${hosts}`

@@ -1,6 +1,5 @@
 // The speed that the Go and Python packages must reach, and the verdicts of a run.
 import { ratioOf, type Estimate } from '../report/estimate.ts';
-import { verdictOf } from '../zones/report.ts';
 import { BASELINE_OF, type Caller, type Cell, type Feature, type Slot } from './cells.ts';
 
 /** The lowest ratios of `caller`'s throughput to `other`'s, with 64 callers on 64 keys. */
@@ -12,18 +11,10 @@ type Terms = {
   readonly aim?: number;
 };
 
-const BEYOND_ADD = ['request-id', 'transaction', 'reserve'] as const;
-const MAIN_FEATURES = ['add', ...BEYOND_ADD, 'lock', 'get'] as const;
+const MAIN_FEATURES = ['add', 'request-id', 'transaction', 'reserve', 'lock', 'get'] as const;
 
 const TARGETS: readonly Terms[] = [
-  { caller: 'go', other: 'old-go', features: ['request-id'], must: 2.5 },
-  { caller: 'go', other: 'old-go', features: ['transaction', 'reserve'], must: 2 },
-  { caller: 'asyncio', other: 'old-asyncio', features: BEYOND_ADD, must: 3 },
-  { caller: 'threads', other: 'old-threads', features: BEYOND_ADD, must: 3 },
   { caller: 'threads', other: 'redis-py', features: ['add'], must: 1.25, aim: 2 },
-  { caller: 'go', other: 'old-go', features: ['lock'], must: 1.3, aim: 2.5 },
-  { caller: 'asyncio', other: 'old-asyncio', features: ['lock'], must: 1.3, aim: 2.5 },
-  { caller: 'threads', other: 'old-threads', features: ['lock'], must: 1.3, aim: 2.5 },
   { caller: 'go', other: 'javascript', features: MAIN_FEATURES, aim: 0.6 },
   { caller: 'asyncio', other: 'javascript', features: MAIN_FEATURES, aim: 0.3 },
 ];
@@ -31,7 +22,8 @@ const TARGETS: readonly Terms[] = [
 /** A cell's throughput, divided by that of another caller in the same rounds. */
 export type Comparison = Omit<Cell, 'slots'> & { readonly other: Caller; readonly ratio: Estimate };
 
-export type Goal = { readonly ratioMin: number; readonly verdict: ReturnType<typeof verdictOf> };
+type Verdict = 'met' | 'inconclusive' | 'MISSED';
+export type Goal = { readonly ratioMin: number; readonly verdict: Verdict };
 export type Target = Comparison & Readonly<Record<'must' | 'aim', Goal | undefined>>;
 
 export const rateOf = ({ calls, seconds }: Slot): number => calls / seconds;
@@ -65,11 +57,15 @@ export function targetsOf(cells: readonly Cell[]): readonly Target[] {
 export function slowerCells(cells: readonly Cell[]): readonly Comparison[] {
   return cells
     .flatMap((cell) => compare(cells, cell, BASELINE_OF[cell.caller]) ?? [])
-    .filter(({ ratio }) => goalOf(ratio, 1)?.verdict === 'MISSED');
+    .filter(({ ratio }) => verdictOf(ratio, 1) === 'MISSED');
 }
 
-function goalOf({ value, factor }: Estimate, ratioMin: number | undefined): Goal | undefined {
-  if (ratioMin === undefined) return undefined;
-  // A lower bound of a throughput is an upper bound of the time for a call.
-  return { ratioMin, verdict: verdictOf({ value: 1 / value, factor }, 1 / ratioMin) };
+function goalOf(ratio: Estimate, ratioMin: number | undefined): Goal | undefined {
+  return ratioMin === undefined ? undefined : { ratioMin, verdict: verdictOf(ratio, ratioMin) };
+}
+
+/** A target is met or missed only if the ratio's whole confidence interval is on that side of it. */
+function verdictOf({ value, factor }: Estimate, ratioMin: number): Verdict {
+  if (value / factor >= ratioMin) return 'met';
+  return value * factor < ratioMin ? 'MISSED' : 'inconclusive';
 }

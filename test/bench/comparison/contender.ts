@@ -5,6 +5,7 @@ import type { CommitBuild } from '../../support/releases/commit-build.ts';
 import type { Row, SlotOutcome, SystemId } from './workloads.ts';
 
 export const CALLERS = 64;
+export const CLIENT_TIMEOUT_MS = 10_000;
 
 export type Load = Row & {
   readonly run: (length: SlotLength) => Promise<SlotOutcome>;
@@ -26,10 +27,10 @@ export type Context = ModeOptions & {
 
 /** Starts a group of this commit, or of the baseline if one is given. */
 export async function startGroup(
-  { running, servers: size }: Context,
+  { running }: Context,
   { resp, baseline }: { readonly resp: boolean; readonly baseline: CommitBuild | undefined },
 ): Promise<{ system: 'own' | 'baseline'; servers: AtomicraftServers }> {
   const build = baseline && { program: baseline.server };
-  const servers = running.use(await AtomicraftServers.start({ size, resp, ...build }));
+  const servers = running.use(await AtomicraftServers.start({ resp, ...build }));
   return { system: baseline === undefined ? 'own' : 'baseline', servers };
 }

@@ -1,13 +1,16 @@
-import { status } from '@grpc/grpc-js';
 import { connect, type AtomicClient } from '../../../client/index.ts';
-import { AtomicServiceService } from '../../../proto/gen/atomic/v1/atomic.ts';
-import { GrpcCaller } from '../../support/network/grpc-caller.ts';
-import { CLIENT_TIMEOUT_MS } from '../systems/atomicraft-client.ts';
 import { runClosedLoop } from '../systems/closed-loop.ts';
 import { EtcdServers } from '../systems/etcd-servers.ts';
 import { GoClient } from '../systems/go-client.ts';
 import type { CommitBuild } from '../../support/releases/commit-build.ts';
-import { CALLERS, startGroup, type Contender, type Context, type Load } from './contender.ts';
+import {
+  CALLERS,
+  CLIENT_TIMEOUT_MS,
+  startGroup,
+  type Contender,
+  type Context,
+  type Load,
+} from './contender.ts';
 
 const BATCHES = [
   { workload: 'batch-16', batch: 16 },
@@ -39,14 +42,12 @@ export async function groupOverGrpc(context: Context, baseline?: CommitBuild): P
         pids: await pidsOf(servers),
       });
     };
-  const leader = await cluster.leader();
-  const batches = (await hasBatch(leader.port)) ? BATCHES : [];
   const loads: readonly Load[] = [
     { workload: 'client', setup: system, run: compareExchangeLoad(client) },
     { workload: 'stock', setup: system, run: stock('add') },
     { workload: 'spread-stock', setup: system, run: stock('add', { isSpread: true }) },
     { workload: 'stock-get', setup: system, run: stock('get') },
-    ...batches.map(({ workload, batch }) => ({
+    ...BATCHES.map(({ workload, batch }) => ({
       workload,
       setup: system,
       run: stock('add', { batch }),
@@ -57,8 +58,8 @@ export async function groupOverGrpc(context: Context, baseline?: CommitBuild): P
 
 /** Starts an etcd cluster. */
 export async function etcd(context: Context): Promise<Contender> {
-  const { running, peersProgram, servers: size } = context;
-  const servers = running.use(new EtcdServers(peersProgram, size));
+  const { running, peersProgram } = context;
+  const servers = running.use(new EtcdServers(peersProgram));
   await servers.healthy();
   const client = running.use(new GoClient(peersProgram, 'etcd-load'));
   const over =
@@ -80,13 +81,6 @@ export async function etcd(context: Context): Promise<Contender> {
     })),
   ];
   return { system: 'etcd', servers, loads };
-}
-
-/** A baseline may be older than the method. */
-async function hasBatch(port: number): Promise<boolean> {
-  using caller = new GrpcCaller({ port });
-  const { code } = await caller.call(AtomicServiceService.batch.path, Buffer.alloc(0));
-  return status[code] !== 'UNIMPLEMENTED';
 }
 
 async function pidsOf(servers: Contender['servers']): Promise<readonly number[]> {

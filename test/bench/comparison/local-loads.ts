@@ -1,8 +1,14 @@
 import { connect, type AtomicClient } from '../../../client/index.ts';
-import { CLIENT_TIMEOUT_MS } from '../systems/atomicraft-client.ts';
 import { runClosedLoop, type CountingLoad } from '../systems/closed-loop.ts';
 import type { CommitBuild } from '../../support/releases/commit-build.ts';
-import { CALLERS, startGroup, type Contender, type Context, type Load } from './contender.ts';
+import {
+  CALLERS,
+  CLIENT_TIMEOUT_MS,
+  startGroup,
+  type Contender,
+  type Context,
+  type Load,
+} from './contender.ts';
 
 /** No run reaches it. */
 const BOUND = { max: 10n ** 12n };

@@ -87,7 +87,7 @@ export async function valkey(context: Context): Promise<Contender> {
 }
 
 /** Each INCR of a pipeline counts as an operation. The latency is that of the whole pipeline. */
-export async function sendLoad(
+async function sendLoad(
   client: GoClient,
   addresses: string,
   plan: Plan,

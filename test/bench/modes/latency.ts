@@ -39,10 +39,10 @@ type Scrape = {
 
 /** Sends INCR to all members at a fixed rate, and times each call from when it was due. */
 export async function measureLatency(options: ModeOptions): Promise<Outcome<Latency>> {
-  const { servers: size, length, stop, print } = options;
+  const { length, stop, print } = options;
   const program = await buildPeers(print);
   const sourceOf = await watchRun();
-  await using servers = await AtomicraftServers.start({ size, resp: true });
+  await using servers = await AtomicraftServers.start({ resp: true });
   await using client = new GoClient(program, 'resp-load');
   await servers.healthy();
   print(`latency: ${PER_SECOND} calls a second, for ${length.durationMs / 1_000} s`);

@@ -1,10 +1,8 @@
 import type { SlotLength } from '../systems/target.ts';
-import type { TargetOptions } from '../systems/targets.ts';
 
 /** Options common to all measurement modes. */
-export type ModeOptions = TargetOptions & {
-  /** System to compare with. It is measured alternately with our servers. */
-  readonly peer?: 'etcd';
+export type ModeOptions = {
+  readonly stop: AbortSignal;
   readonly print: (line: string) => void;
   /** Warm-up and measured duration of one slot. */
   readonly length: SlotLength;
@@ -21,6 +19,3 @@ export type Outcome<Data = Readonly<Record<string, unknown>>> = {
   /** The number of failed calls, wrong results and regressions. Any of them fails the run. */
   readonly failures: number;
 };
-
-/** Server flags that disable automatic snapshots. */
-export const NO_SNAPSHOTS = ['--snapshot_interval=0', '--snapshot_log_bytes=0'] as const;

@@ -5,7 +5,7 @@ import { BACKLOG_CASES, type BacklogCase } from '../turns/backlog-cases.ts';
 import { verdictOf, type Case, type Verdict } from '../turns/case.ts';
 import { CASES } from '../turns/cases.ts';
 import { ProbedGroup, readerOf, type Measurement } from '../turns/group.ts';
-import { NO_SNAPSHOTS, type ModeOptions, type Outcome } from './mode.ts';
+import type { ModeOptions, Outcome } from './mode.ts';
 
 /** The bound of docs/design/service.md#bounded-turns. It depends on the processor, so a longer turn is only marked. */
 const TURN_MS_MAX = 250;
@@ -13,6 +13,7 @@ const CASE_MS_MAX = 120_000;
 /** The final table has this many of the runs with the longest turns, besides all that are marked. */
 const LONGEST_SHOWN = 20;
 const RESPONSE_LENGTH_MAX = 160;
+const NO_SNAPSHOTS = ['--snapshot_interval=0', '--snapshot_log_bytes=0'];
 
 export type TurnsOptions = ModeOptions & { readonly filter: RegExp };
 

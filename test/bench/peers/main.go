@@ -1,5 +1,5 @@
 // Command peers contains the baselines of the benchmark: etcd, load generators that make unary
-// calls with standard Go clients, one for the Redis protocol, and one for a contended lock.
+// calls with standard Go clients, and one for the Redis protocol.
 // The program name (argv[0]) selects which one runs.
 package main
 
@@ -34,14 +34,10 @@ type client interface {
 type connector func(address string, security *tls.Config) (client, error)
 
 var generators = map[string]func(address string) error{
-	"etcd-load":    func(address string) error { return serveClient(connectEtcd, address) },
-	"atomic-load":  func(address string) error { return serveClient(connectAtomic, address) },
-	"etcd-zones":   func(addresses string) error { return serveZones(connectEtcd, addresses) },
-	"atomic-zones": func(addresses string) error { return serveZones(connectAtomic, addresses) },
-	"etcd-open":    func(addresses string) error { return serveOpen(connectOpenEtcd, addresses) },
-	"atomic-open":  func(addresses string) error { return serveOpen(connectOpenAtomic, addresses) },
-	"resp-load":    serveResp,
-	"lock-load":    serveContention,
+	"etcd-load":   func(address string) error { return serveClient(connectEtcd, address) },
+	"atomic-load": func(address string) error { return serveClient(connectAtomic, address) },
+	"atomic-open": serveOpen,
+	"resp-load":   serveResp,
 }
 
 func main() {
@@ -53,7 +49,7 @@ func main() {
 	}
 	generate, known := generators[name]
 	if !known || len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load, atomic-load, etcd-zones, atomic-zones, etcd-open, atomic-open, resp-load or lock-load with the server addresses (fastest with only the leader's)")
+		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load, atomic-load, atomic-open or resp-load with the server addresses (fastest with only the leader's)")
 		os.Exit(2)
 	}
 	if err := generate(os.Args[1]); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +19,7 @@ import (
 	"atomicraft.dev/client/go/atomicv1"
 )
 
-// The most operations that a Batch, or a transaction of etcd, may have.
+// The most operations that a Batch may have.
 const batchMax = 128
 
 // An openPlan has the JSON fields of OpenPlan in systems/open-load.ts.
@@ -45,31 +44,23 @@ type openReport struct {
 	SuccessesBySecond  []int          `json:"successesBySecond"`
 }
 
-// An openCaller is one connection. Each write has its own key, which shows later whether it was counted.
-type openCaller interface {
-	client
-	send(ctx context.Context, operation string, key int64) error
-	values(ctx context.Context, keys keyRange) ([]int64, error)
-}
-
-type openConnector func(address string, security *tls.Config, p openPlan) (openCaller, error)
-
 // An openLoad keeps the connections and the endings of its last run for the tally.
+// Each write has its own key, which shows later whether it was counted.
 type openLoad struct {
-	callers  []openCaller
+	callers  []atomicClient
 	firstKey int64
 	// The status of each call, by its distance from firstKey.
 	endings map[int64]codes.Code
 }
 
-func serveOpen(connect openConnector, addresses string) error {
+func serveOpen(addresses string) error {
 	var load openLoad
 	defer load.close()
 	return serve(func(p openPlan) (any, error) {
 		if p.Tally {
 			return load.tally()
 		}
-		if err := load.open(connect, strings.Split(addresses, ","), p); err != nil {
+		if err := load.open(strings.Split(addresses, ","), p); err != nil {
 			return nil, err
 		}
 		return load.run(p), nil
@@ -77,7 +68,7 @@ func serveOpen(connect openConnector, addresses string) error {
 }
 
 // open completes a call on each new connection, so that no handshake or login is part of the load.
-func (load *openLoad) open(connect openConnector, addresses []string, p openPlan) (err error) {
+func (load *openLoad) open(addresses []string, p openPlan) (err error) {
 	load.close()
 	var security *tls.Config
 	if p.TLSPath != "" {
@@ -86,7 +77,7 @@ func (load *openLoad) open(connect openConnector, addresses []string, p openPlan
 		}
 	}
 	for i := range p.Connections {
-		c, err := connect(addresses[i%len(addresses)], security, p)
+		c, err := connectOpen(addresses[i%len(addresses)], security, p)
 		if err != nil {
 			return err
 		}
@@ -109,7 +100,7 @@ func (load *openLoad) run(p openPlan) openReport {
 		began := time.Since(start)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(p.DeadlineMs)*time.Millisecond)
 		defer cancel()
-		code := codeOf(load.callers[number%int64(len(load.callers))].send(ctx, p.Operation, load.firstKey+number))
+		code := status.Code(load.callers[number%int64(len(load.callers))].send(ctx, p.Operation, load.firstKey+number))
 		recording.Lock()
 		defer recording.Unlock()
 		load.endings[number] = code
@@ -140,19 +131,6 @@ func (load *openLoad) run(p openPlan) openReport {
 	return r
 }
 
-// codeOf also understands the errors of etcd's client, which are not those of gRPC.
-func codeOf(err error) codes.Code {
-	var coded interface{ Code() codes.Code }
-	switch {
-	case errors.As(err, &coded):
-		return coded.Code()
-	case errors.Is(err, context.DeadlineExceeded):
-		return codes.DeadlineExceeded
-	default:
-		return status.Code(err)
-	}
-}
-
 // tally returns the number of counted calls for each status. A server may still be working on calls
 // that have expired, so it reads until the total stays the same.
 func (load *openLoad) tally() (map[string]int, error) {
@@ -179,7 +157,7 @@ func (load *openLoad) tally() (map[string]int, error) {
 }
 
 // readPatiently retries, because the group may still be overloaded or without a leader.
-func readPatiently(c openCaller, keys keyRange) ([]int64, error) {
+func readPatiently(c atomicClient, keys keyRange) ([]int64, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), hangGuard)
 	defer cancel()
 	for {
@@ -198,7 +176,7 @@ func (load *openLoad) close() {
 	load.callers = nil
 }
 
-func connectOpenAtomic(address string, security *tls.Config, p openPlan) (openCaller, error) {
+func connectOpen(address string, security *tls.Config, p openPlan) (atomicClient, error) {
 	var options []grpc.DialOption
 	if p.ServiceConfig != "" {
 		options = append(options, grpc.WithDefaultServiceConfig(p.ServiceConfig))
@@ -216,8 +194,6 @@ func connectOpenAtomic(address string, security *tls.Config, p openPlan) (openCa
 func (c atomicClient) send(ctx context.Context, operation string, key int64) (err error) {
 	add := &atomicv1.AddRequest{Id: &key}
 	switch operation {
-	case "get":
-		_, err = c.get(ctx, key)
 	case "add":
 		_, err = c.service.Add(ctx, add)
 	case "add-with-id":
@@ -250,20 +226,4 @@ func (c atomicClient) values(ctx context.Context, keys keyRange) ([]int64, error
 		values[i] = result.GetGet().GetValue()
 	}
 	return values, err
-}
-
-func connectOpenEtcd(address string, security *tls.Config, _ openPlan) (openCaller, error) {
-	c, err := connectEtcd(address, security)
-	caller, _ := c.(openCaller)
-	return caller, err
-}
-
-// send writes with a compare-and-swap, as in the comparison.
-func (c etcdClient) send(ctx context.Context, operation string, key int64) (err error) {
-	if operation == "get" {
-		_, err = c.get(ctx, key)
-	} else {
-		_, err = c.compareExchange(ctx, key, 0, 1)
-	}
-	return err
 }

@@ -186,8 +186,6 @@ func workloadOf(p respPlan, connections []respConnection) (respWorkload, error) 
 		return throttle(connections[0], p.Keys)
 	case "get":
 		return onFullKey(connections[0], encodeCommand("GET", fullKey), "$1\r\n1\r\n")
-	case "text":
-		return getText(connections[0])
 	case "rejected":
 		return onFullKey(connections[0], encodeCommand("INCREX", fullKey, "UBOUND", "1"), "*2\r\n:1\r\n:0\r\n")
 	default:

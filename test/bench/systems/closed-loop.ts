@@ -1,11 +1,13 @@
 import { Latencies } from '../../../server/cli/load/latencies.ts';
-import type { LoadOutcome, SlotLength } from './target.ts';
+import type { SlotLength } from './target.ts';
 
 /** Client-side results of a load in which every call increments a counter. */
-export type CountingOutcome = Pick<
-  LoadOutcome,
-  'operations' | 'seconds' | 'p50Us' | 'p99Us' | 'failures'
-> & {
+export type CountingOutcome = {
+  readonly operations: number;
+  readonly seconds: number;
+  readonly p50Us: number;
+  readonly p99Us: number;
+  readonly failures: number;
   /** The increase of the counters minus what the successful calls have added. It must be 0. */
   readonly discrepancy: number;
 };

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { leasePorts } from '../../support/network/port-lease.ts';
-import type { ServerPids, Servers } from './target.ts';
+import { SERVERS, type ServerPids, type Servers } from './target.ts';
 
 const START_MS = 60_000;
 const RESPONSE_TIMEOUT_MS = 2_000;
@@ -27,7 +27,6 @@ type EtcdStatus = {
 
 type EtcdUrls = {
   readonly peer: string;
-  readonly advertisedPeer: string;
   /** In addition to the plaintext URL for clients. */
   readonly moreClients: readonly string[];
 };
@@ -35,35 +34,32 @@ type EtcdUrls = {
 type EtcdOptions = {
   readonly flags?: readonly string[];
   readonly urlsOf?: (number: number) => EtcdUrls;
-  /** A wrapper that keeps the process id. The program's file must then be named `etcd`. */
-  readonly commandPrefix?: readonly string[];
 };
 
 /** Real etcd processes on loopback with default settings, using the same disk as our servers. */
 export class EtcdServers implements Servers, AsyncDisposable {
   readonly #servers: EtcdServer[] = [];
   readonly #ports = leasePorts();
-  readonly #command: readonly string[];
+  readonly #program: string;
   readonly #folder = mkdtempSync(join(tmpdir(), 'etcd-bench-'));
   readonly #flags: readonly (readonly string[])[];
 
   /** `program` is built from test/bench/peers. */
-  constructor(program: string, size: number, options: EtcdOptions = {}) {
-    const { flags = [], commandPrefix = [], urlsOf } = options;
-    this.#command = [...commandPrefix, program];
-    const members = Array.from({ length: size }, (_, at) => ({
+  constructor(program: string, { flags = [], urlsOf }: EtcdOptions = {}) {
+    this.#program = program;
+    const members = Array.from({ length: SERVERS }, (_, at) => ({
       name: `e${String(at)}`,
       client: `http://127.0.0.1:${this.#ports.at(2 * at)}`,
       ...(urlsOf?.(at) ?? this.#defaultUrls(at)),
     }));
-    const all = members.map(({ name, advertisedPeer }) => `${name}=${advertisedPeer}`).join(',');
-    this.#flags = members.map(({ name, client, peer, advertisedPeer, moreClients }) => [
+    const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
+    this.#flags = members.map(({ name, client, peer, moreClients }) => [
       `--name=${name}`,
       `--data-dir=${join(this.#folder, name)}`,
       `--listen-client-urls=${[client, ...moreClients].join(',')}`,
       `--advertise-client-urls=${client}`,
       `--listen-peer-urls=${peer}`,
-      `--initial-advertise-peer-urls=${advertisedPeer}`,
+      `--initial-advertise-peer-urls=${peer}`,
       `--initial-cluster=${all}`,
       '--initial-cluster-state=new',
       `--quota-backend-bytes=${String(QUOTA_BYTES)}`,
@@ -80,11 +76,6 @@ export class EtcdServers implements Servers, AsyncDisposable {
   /** Comma-separated client addresses of all servers. */
   get addresses(): string {
     return this.#servers.map(({ address }) => address).join(',');
-  }
-
-  /** The process ids in the order of the members' numbers. */
-  get memberPids(): readonly number[] {
-    return this.#servers.map(pidOf);
   }
 
   /** Waits for a leader and returns its client address. */
@@ -112,8 +103,7 @@ export class EtcdServers implements Servers, AsyncDisposable {
   }
 
   #defaultUrls(at: number): EtcdUrls {
-    const peer = `http://127.0.0.1:${this.#ports.at(2 * at + 1)}`;
-    return { peer, advertisedPeer: peer, moreClients: [] };
+    return { peer: `http://127.0.0.1:${this.#ports.at(2 * at + 1)}`, moreClients: [] };
   }
 
   async #leader(): Promise<EtcdServer> {
@@ -132,9 +122,8 @@ export class EtcdServers implements Servers, AsyncDisposable {
 
   #launch(at: number, log: string): ChildProcess {
     const output = openSync(log, 'a');
-    const [program = '', ...args] = [...this.#command, ...(this.#flags[at] ?? [])];
     // The program exits when its standard input closes, so it cannot outlast this process.
-    const child = spawn(program, args, {
+    const child = spawn(this.#program, this.#flags[at] ?? [], {
       argv0: 'etcd',
       detached: true,
       stdio: ['pipe', output, output],

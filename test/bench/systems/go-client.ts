@@ -1,18 +1,9 @@
 import type { CountingOutcome, CountingPlan } from './closed-loop.ts';
 import { DriverProcess } from './driver-process.ts';
 import type { CallsByCode, OpenOutcome, OpenPlan } from './open-load.ts';
-import type { LoadOutcome, SlotLength } from './target.ts';
 
 /** Program name that selects the load generator; see test/bench/peers/main.go. */
-type LoadName =
-  | 'etcd-load'
-  | 'atomic-load'
-  | 'etcd-zones'
-  | 'atomic-zones'
-  | 'etcd-open'
-  | 'atomic-open'
-  | 'resp-load'
-  | 'lock-load';
+type LoadName = 'etcd-load' | 'atomic-load' | 'atomic-open' | 'resp-load';
 
 /** A closed loop of callers over the Redis protocol, each on its own connection. */
 export type IncrPlan = CountingPlan & {
@@ -27,7 +18,6 @@ export type IncrPlan = CountingPlan & {
     | 'lock'
     | 'throttle'
     | 'get'
-    | 'text'
     | 'rejected';
   /** The number of keys of `random-incr`, `transaction`, `script` and `throttle`. */
   readonly keys?: number;
@@ -41,14 +31,15 @@ export type IncrPlan = CountingPlan & {
   readonly pids?: readonly number[];
 };
 
-type RespOutcome = CountingOutcome &
-  Pick<LoadOutcome, 'longestGapMs'> & {
-    readonly serverCpuUs: readonly number[];
-    readonly p999Us: number;
-    readonly maxUs: number;
-    /** The end of the warm-up, as `Date.now()` would give it. */
-    readonly startedAtMs: number;
-  };
+type RespOutcome = CountingOutcome & {
+  /** Longest time that a caller waited for a successful response. */
+  readonly longestGapMs: number;
+  readonly serverCpuUs: readonly number[];
+  readonly p999Us: number;
+  readonly maxUs: number;
+  /** The end of the warm-up, as `Date.now()` would give it. */
+  readonly startedAtMs: number;
+};
 
 /** A closed loop of callers that each increment or read their own counter with unary calls. */
 type CountPlan = CountingPlan & {
@@ -59,38 +50,8 @@ type CountPlan = CountingPlan & {
   readonly batch?: number;
 } & Pick<IncrPlan, 'pids'>;
 
-/** A closed loop of callers that take turns at one lock; see test/bench/peers/mutexes.go. */
-export type ContentionPlan = SlotLength & {
-  readonly mutex: 'queued' | 'polled' | 'etcd';
-  readonly inFlight: number;
-  readonly holdMs: number;
-};
-
-export type ContentionOutcome = {
-  readonly grants: number;
-  /** The grants to another caller than the last holder. */
-  readonly handOvers: number;
-  readonly waitsUs: readonly number[];
-};
-
-/** Callers that each read or increment their own counter over TLS; see test/bench/peers/zones.go. */
-type ZonePlan = Pick<IncrPlan, 'inFlight' | 'durationMs' | 'perSecond'> & {
-  readonly operation: 'get' | 'add' | 'cas';
-  readonly tlsPath: string;
-  /** The callers are spread over the addresses at these positions. */
-  readonly members: readonly number[];
-};
-
-export type ZoneOutcome = { readonly calls: number; readonly p50Us: number };
-
 /** One input line of the program; see test/bench/peers/main.go. */
-type Command =
-  | IncrPlan
-  | CountPlan
-  | ContentionPlan
-  | ZonePlan
-  | OpenPlan
-  | { readonly tally: true };
+type Command = IncrPlan | CountPlan | OpenPlan | { readonly tally: true };
 
 type Running = { readonly address: string; readonly driver: DriverProcess };
 
@@ -112,16 +73,6 @@ export class GoClient implements AsyncDisposable {
 
   /** Runs a load over gRPC, spread over the comma-separated `addresses`, and verifies the counters. */
   count(addresses: string, plan: CountPlan): Promise<CountingOutcome> {
-    return this.#send(addresses, plan);
-  }
-
-  /** Spreads the callers over the comma-separated `addresses`. Rejects if a call fails or holders overlap. */
-  contend(addresses: string, plan: ContentionPlan): Promise<ContentionOutcome> {
-    return this.#send(addresses, plan);
-  }
-
-  /** Calls some of the comma-separated `addresses`. Rejects for a failed call or a wrong value. */
-  callMembers(addresses: string, plan: ZonePlan): Promise<ZoneOutcome> {
     return this.#send(addresses, plan);
   }
 

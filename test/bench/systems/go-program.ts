@@ -9,17 +9,14 @@ export type GoProgram = {
   /** The folder of the module. */
   readonly source: string;
   /** The folders of the modules in this repository that it imports. */
-  readonly imports?: readonly string[];
-  /** Package to build. Default: the module's root package. */
-  readonly main?: string;
-  readonly linkerFlags?: string;
+  readonly imports: readonly string[];
   /** Output directory, which also serves as the cache. */
   readonly folder: string;
 };
 
 /** Builds a program unless a build of the same sources is cached. Resolves with its path. */
 export async function buildGoProgram(
-  { name, source, imports = [], main = '.', linkerFlags = '-s -w', folder }: GoProgram,
+  { name, source, imports, folder }: GoProgram,
   print: (line: string) => void,
 ): Promise<string> {
   const program = join(folder, `${name}-${[source, ...imports].map(hashOf).join('-')}`);
@@ -27,7 +24,7 @@ export async function buildGoProgram(
   print(`building ${name}, once ...`);
   mkdirSync(dirname(program), { recursive: true });
   const unfinished = `${program}.unfinished`;
-  await run('go', ['build', '-trimpath', '-ldflags', linkerFlags, '-o', unfinished, main], {
+  await run('go', ['build', '-trimpath', '-ldflags', '-s -w', '-o', unfinished, '.'], {
     cwd: source,
     env: { CGO_ENABLED: '0' },
   });
@@ -36,7 +33,7 @@ export async function buildGoProgram(
 }
 
 /** A hash of all files below a folder, by name and content. */
-export function hashOf(folder: string): string {
+function hashOf(folder: string): string {
   const hash = createHash('sha256');
   const files = readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())

@@ -1,13 +1,11 @@
+// The load of test/long/overload.test.ts.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** `add-with-id` has a request ID, and `batch` is a `Batch` of 128 adds. etcd gets a CAS for each write. */
-export const OPEN_OPERATIONS = ['add', 'add-with-id', 'get', 'batch'] as const;
-export type OpenOperation = (typeof OPEN_OPERATIONS)[number];
-
 /** Unary calls, each for a new key; see test/bench/peers/open.go. */
 export type OpenPlan = {
-  readonly operation: OpenOperation;
+  /** `add-with-id` has a request ID, and `batch` is a `Batch` of 128 adds. */
+  readonly operation: 'add' | 'add-with-id' | 'batch';
   readonly durationMs: number;
   readonly deadlineMs: number;
   readonly connections: number;
@@ -32,9 +30,6 @@ export type OpenOutcome = {
   /** By the second in which the call started. */
   readonly successesBySecond: readonly number[];
 };
-
-export const totalOf = (calls: CallsByCode): number =>
-  Object.values(calls).reduce<number>((sum, count = 0) => sum + count, 0);
 
 /** Returns the service config that the documents recommend to stock clients. */
 export const serviceConfig = (): string =>

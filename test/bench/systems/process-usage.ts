@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 
 /** Linux counts the CPU time of other processes in hundredths of a second. */
 const MICROSECONDS_PER_TICK = 10_000;
@@ -59,14 +59,6 @@ export function memoryOf(pid: number): MemoryUse & { readonly residentPeak: numb
     anonymous: mebibytes('RssAnon'),
     residentPeak: mebibytes('VmHWM'),
   };
-}
-
-/** Resets the peak resident size of a process, and returns a function that gives its growth since. */
-export function watchGrowthMib(pid: number): () => number {
-  // See proc_pid_clear_refs(5).
-  writeFileSync(`/proc/${String(pid)}/clear_refs`, '5');
-  const { resident } = memoryOf(pid);
-  return () => memoryOf(pid).residentPeak - resident;
 }
 
 /** Finds the highest memory use among processes. Linux keeps no peak of anonymous memory. */

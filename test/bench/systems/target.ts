@@ -1,16 +1,8 @@
+/** The size of every system's group. */
+export const SERVERS = 3;
+
 /** A slot is one timed load, after a warm-up. */
 export type SlotLength = { readonly warmUpMs: number; readonly durationMs: number };
-
-/** Client-side results of a load. */
-export type LoadOutcome = {
-  readonly operations: number;
-  readonly seconds: number;
-  readonly p50Us: number;
-  readonly p99Us: number;
-  readonly failures: number;
-  /** Longest time that a caller waited for a successful response. */
-  readonly longestGapMs: number;
-};
 
 /** Process ids of a group. */
 export type ServerPids = { readonly leader: number; readonly followers: readonly number[] };

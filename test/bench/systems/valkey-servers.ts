@@ -12,9 +12,9 @@ import { installCondaPackages } from '../../../scripts/local-kubernetes/conda.ts
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { leasePorts } from '../../support/network/port-lease.ts';
 import { REFERENCES, referenceFolder } from '../../support/resp/reference-programs.ts';
-import { HANG_GUARD_MS, type ServerPids } from './target.ts';
+import { HANG_GUARD_MS, SERVERS, type ServerPids } from './target.ts';
 
-const REPLICAS = 2;
+const REPLICAS = SERVERS - 1;
 
 /** Values of `appendfsync`. `everysec`, Valkey's default, replies before the write is synced. */
 export type FsyncPolicy = 'always' | 'everysec';
@@ -40,7 +40,7 @@ export class ValkeyServers implements AsyncDisposable {
   readonly #children: readonly ChildProcess[];
 
   constructor(program: string) {
-    this.#children = Array.from({ length: 1 + REPLICAS }, (_, at) => this.#launch(program, at));
+    this.#children = Array.from({ length: SERVERS }, (_, at) => this.#launch(program, at));
   }
 
   get primaryAddress(): string {

@@ -86,7 +86,6 @@ export class ProbedGroup {
     await writeFile(join(path, 'secret'), SECRET);
     const files = [`--users_file=${path}/users`, `--auth_secret_file=${path}/secret`];
     const servers = await AtomicraftServers.start({
-      size: 3,
       resp: true,
       flags: [...FLAGS, ...files, ...flags],
       ...probe.serverOptions,

@@ -15,12 +15,14 @@ function measured(selection: Selection, rates: Partial<Record<Caller, number[]>>
 
 it.each([
   [[300, 610, 900], 'met', 'met'],
-  [[200, 410, 600], 'met', 'MISSED'],
+  [[150, 310, 450], 'met', 'MISSED'],
   [[100, 400, 400], 'inconclusive', 'inconclusive'],
   [[110, 225, 330], 'MISSED', 'MISSED'],
-])('judges %j by the ratios within each round', (go, must, aim) => {
-  expect(targetsOf(measured(LOCKS, { go, 'old-go': [100, 200, 300] }))).toMatchObject([
-    { other: 'old-go', must: { verdict: must }, aim: { verdict: aim } },
+  [[900], 'inconclusive', 'inconclusive'],
+])('judges %j by the ratios within each round', (threads, must, aim) => {
+  const adds: Selection = { clients: ['threads'], features: ['add'], shapes: ['shared'] };
+  expect(targetsOf(measured(adds, { threads, 'redis-py': [100, 200, 300] }))).toMatchObject([
+    { other: 'redis-py', must: { verdict: must }, aim: { verdict: aim } },
   ]);
 });
 
@@ -35,6 +37,9 @@ it('names a cell with one caller that is slower beyond the error', () => {
 });
 
 it('gives no verdict for a cell that has failed', () => {
-  const cells = measured(LOCKS, { 'old-go': [100, 100] });
+  const cells = measured(
+    { ...LOCKS, clients: ['javascript', 'go'] },
+    { javascript: [100, 100], 'old-go': [100, 100] },
+  );
   expect([...targetsOf(cells), ...slowerCells(cells)]).toEqual([]);
 });

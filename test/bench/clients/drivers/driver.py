@@ -1,6 +1,6 @@
 """Runs the plans of ../cells.ts. Usage: driver.py asyncio|threads|redis-py URL
 
-It uses only what the package of 0.7.0 has.
+It uses only what the package of 0.8.0 has.
 """
 
 import asyncio

@@ -1,5 +1,5 @@
 // Command go-driver runs the plans of ../../cells.ts through the Go package at the URL in its
-// argument. It uses only what the package of 0.7.0 has.
+// argument. It uses only what the package of 0.8.0 has.
 package main
 
 import (
