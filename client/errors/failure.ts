@@ -1,6 +1,5 @@
 import { status, type ServiceError } from '@grpc/grpc-js';
 import { CUT_OFF_REMEDY, type Failure } from '../../common/counters/failure.ts';
-import { isMemoryFull } from '../../common/counters/status-table.ts';
 import { AtomicError, type AtomicErrorCode } from './atomic-error.ts';
 
 /** A failure that may have arisen in the client itself, which then knows its error code. */
@@ -39,7 +38,7 @@ export function errorOf(failure: ClientFailure): AtomicError {
     errorCode !== undefined && failure.reason === 'ECANCELED' ? undefined : failure.reason;
   const otherwise = code === 'unknown' ? 'lostLeadership' : 'rejected';
   const known =
-    errorCode ?? (isMemoryFull(failure) ? 'memoryFull' : CODES_BY_REASON[failure.reason]);
+    errorCode ?? (failure.cause === 'memoryFull' ? 'memoryFull' : CODES_BY_REASON[failure.reason]);
   return new AtomicError(known ?? otherwise, withClientAdvice(failure), { outcome, reason });
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -126,8 +125,7 @@ func failureOfDetail(detail *atomicv1.OutcomeDetail) *Error {
 		Message:      detail.Message,
 		status:       codes.Code(detail.Status),
 	}
-	// Members of 0.7.0 omit the cause, and a lock would then wait for ever, as it does for a full disk.
-	if detail.Reason == "ENOSPC" && strings.Contains(detail.Message, "not fit in the group's memory budget") {
+	if detail.GetCause() == "memoryFull" {
 		failure.Code = ErrMemoryFull
 	} else if code, ok := codesByReason[detail.Reason]; ok {
 		failure.Code = code

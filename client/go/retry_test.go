@@ -118,9 +118,9 @@ func TestTimeoutNamesTheFailureOfAMemberThatResponds(t *testing.T) {
 	}
 }
 
-func TestMemoryIsFullAlsoWithoutACause(t *testing.T) {
-	memory := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Message: "it does not fit in the group's memory budget"})
-	disk := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Message: "the disk is full"})
+func TestCauseTellsFullMemoryFromAFullDisk(t *testing.T) {
+	memory := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Cause: new("memoryFull")})
+	disk := failureOfDetail(&atomicv1.OutcomeDetail{Reason: "ENOSPC", Message: "it does not fit in the group's memory budget"})
 	if memory.Code != ErrMemoryFull || isTransient(memory, numbered) || !isTransient(disk, numbered) {
 		t.Errorf("got %s for the memory and %s for the disk", memory.Code, disk.Code)
 	}

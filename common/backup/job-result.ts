@@ -79,7 +79,7 @@ export const jobResultSchema = z.discriminatedUnion('ok', [
     reason: z.enum(FAILURE_REASONS),
     /** The cause and the remedy. */
     message: z.string(),
-    /** A volume that the command writes to has no space left. Absent in 0.7.0. */
+    /** A volume that the command writes to has no space left. */
     isVolumeFull: z.literal(true).optional(),
     /** From `check_destination`: the location of the newest backup, if that is known. */
     newest: z.string().optional(),

@@ -30,10 +30,7 @@ export const SERVICE_REASONS = [
   'INTERNAL',
 ] as const;
 
-/**
- * Tells apart failures with the same reason. A member of 0.7.0 drops it, so the handling of the
- * reason alone must be correct too.
- */
+/** Tells apart failures with the same reason. */
 export const FAILURE_CAUSES = [
   'callsFull', // EBUSY: a member has too many operations or bytes in flight.
   'cutOff', // EAGAIN: a member cannot forward calls to the leader.
@@ -113,5 +110,5 @@ export const STOPPING: Failure = notProposed({
   message: 'the server is stopping',
 });
 
-/** Ends the message of a member that is cut off from the leader. Clients of 0.7.0 recognize the text. */
+/** Ends the message of a member that is cut off from the leader. Clients follow this advice, and remove it. */
 export const CUT_OFF_REMEDY = '; connect to another member';

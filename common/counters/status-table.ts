@@ -160,11 +160,3 @@ export function statusInFormat(status: number, format: number): number {
   const added = ROWS.get(status)?.added;
   return added === undefined || supports(format, added.by) ? status : added.nearest;
 }
-
-/**
- * Returns whether a whole call has failed because the memory is full, as a keyspace's first lock can.
- * Members of 0.7.0 omit the cause, and a lock would then wait for ever, as it does for a full disk.
- */
-export function isMemoryFull({ message }: Pick<Failure, 'message'>): boolean {
-  return message === REJECTIONS.get(results.MEMORY_FULL)?.message;
-}

@@ -1,5 +1,4 @@
 import type { Failure, FailureCode } from '../counters/failure.ts';
-import { isMemoryFull } from '../counters/status-table.ts';
 import type { Backoff } from '../scheduling/backoff.ts';
 
 /** What determines whether a failed attempt may be repeated. */
@@ -40,9 +39,9 @@ export function decide(attempt: FailedAttempt, failure: Failure): Decision {
 
 /** Whether a later attempt, possibly at another server, can succeed without the caller's help. */
 function isTransient({ isPatient, hasRequestId }: FailedAttempt, failure: Failure): boolean {
-  const { code, reason } = failure;
+  const { code, reason, cause } = failure;
   // The memory, the queues of locks and the request table free space slowly, and a backoff would delay other calls.
-  if (reason === 'TOO_MANY_WAITERS' || isMemoryFull(failure)) return false;
+  if (reason === 'TOO_MANY_WAITERS' || cause === 'memoryFull') return false;
   if (code === 'exhausted') return reason !== 'ENOSPC' || (isPatient && !hasRequestId);
   // A member's service also reports a call that its caller has cancelled as timed out.
   if (code === 'timeout') return isPatient;

@@ -53,7 +53,6 @@ export function userSecretValues(
     [USER_SECRET_KEYS.passwordKey]: key,
     host,
     ...(hasResp && { port: String(PORTS.resp), uri: uri('redis', PORTS.resp) }),
-    // The clients of version 0.7.0 reject the parameter ca-data.
     'grpc-uri': grpcUri,
     ...(url !== undefined && { url }),
     ...(authority.pem !== '' && { [USER_SECRET_KEYS.authority]: authority.pem }),

@@ -15,6 +15,7 @@ it.each([
   { version: '0.4.0', commit: 'ce6477d4' },
   { version: '0.5.0', commit: '3075cc10' },
   releaseOf('0.6.0'),
+  releaseOf('0.7.0'),
 ])('a stopped group of $version continues, with a member that is behind', async ({ commit }) => {
   const sources = await installCommit(commit);
   const old = (await import(join(sources, 'client/index.ts'))) as { connect: typeof connect };

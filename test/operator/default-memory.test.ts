@@ -11,8 +11,6 @@ import {
 import { CLAIMS, PODS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
 import { RESTORED_CLUSTER as CLUSTER } from '../support/operator/fake-restore-jobs.ts';
 import { RestoreRun } from '../support/operator/restore-run.ts';
-import { releasedOperator } from '../support/releases/released-operator.ts';
-import { releaseOf } from '../support/releases/releases.ts';
 
 type Spec = NonNullable<AtomicClusterObject['spec']>;
 
@@ -242,17 +240,4 @@ describe('a memory limit', () => {
   it('of 512m starts no pod', async () => {
     expect(await refusalOf(limited('512m'))).toMatch(/too little for a server: set at least 80Mi/);
   });
-});
-
-it('a cluster that 0.6.0 created without a limit keeps its pods, and gets a warning', async () => {
-  await run[Symbol.asyncDispose]();
-  run = new RestoreRun(await releasedOperator(releaseOf('0.6.0')));
-  await apply();
-  const before = pods();
-  run.killAfter = 0;
-  await run.until(() => warnings().length > 0);
-  await settle();
-  expect(resources()).toEqual(UNLIMITED);
-  expect(pods()).toEqual(before);
-  expect(warnings()).toHaveLength(1);
 });

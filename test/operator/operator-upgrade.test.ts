@@ -2,8 +2,9 @@
 // its writes. The outcome must be the same as if the release had finished the operation itself.
 import { beforeAll, expect, it } from '@jest/globals';
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../operator/api/atomic-backup.ts';
+import { TLS_MODES } from '../../operator/api/cluster/tls.ts';
 import { isFinal } from '../../operator/recovery/phases/step-of.ts';
-import { JOBS, PODS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { JOBS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
 import type { StatefulSetObject } from '../../operator/observation/kubernetes-objects.ts';
 import { budget } from '../support/budget.ts';
 import {
@@ -14,12 +15,13 @@ import {
 } from '../support/operator/backup-recovery-world.ts';
 import { FakeBackupJobs } from '../support/operator/fake-backup-jobs.ts';
 import { copiedDisk, RESTORED_CLUSTER } from '../support/operator/fake-restore-jobs.ts';
-import { ALLOWED_OVERRIDES, REPEATED_SETTINGS } from '../support/operator/overrides.ts';
+import { ALLOWED_OVERRIDES } from '../support/operator/overrides.ts';
 import { RestoreRun } from '../support/operator/restore-run.ts';
 import type { RunningOperator } from '../support/operator/running-operator.ts';
 import { listed, ORDERS } from '../support/operator/sequence-rules.ts';
+import { TlsRun } from '../support/operator/tls-run.ts';
 import { releasedOperator } from '../support/releases/released-operator.ts';
-import { LATEST_RELEASE, releaseOf } from '../support/releases/releases.ts';
+import { LATEST_RELEASE } from '../support/releases/releases.ts';
 
 /** The upgrade follows each write of a Job, and each n-th of the other writes. */
 const STRIDE = budget({ short: 8, long: 1 });
@@ -222,24 +224,28 @@ it.each<[string, object]>([
   expect(kubernetes.condition('Ready')).toMatchObject({ status: 'True', observedGeneration: 2 });
 });
 
-it.each(REPEATED_SETTINGS)(
-  'an upgraded operator rejects a repeated %s that 0.6.0 stored, and restarts no member',
-  async (inPod, _, spec) => {
-    await using run = new RestoreRun(await releasedOperator(releaseOf('0.6.0')));
-    const { kubernetes } = run;
-    const members = () => ({
-      statefulSet: kubernetes.api.peek<StatefulSetObject>(STATEFUL_SETS, RESTORED_CLUSTER)?.spec,
-      pods: kubernetes.api.peekAll(PODS).map(({ metadata }) => metadata.uid),
-    });
-    kubernetes.enableRevisions();
-    kubernetes.applyClusters(1, spec);
-    await run.untilReady();
-    const before = members();
-    run.killAfter = 0;
-    await run.untilStalled();
-    await pass(run, 30);
-    expect(kubernetes.condition('Stalled')?.message).toContain(`spec.pod.${inPod} and`);
-    expect(kubernetes.condition('Available')?.status).toBe('True');
-    expect(members()).toEqual(before);
+it.each(TLS_MODES)(
+  'the TLS mode %s and the Secrets outlast an upgrade and a downgrade',
+  async (mode) => {
+    await using run = new TlsRun(released);
+    const spec = mode === 'Require' ? {} : { tls: { mode } };
+    const state = () => [
+      run.pods().map(({ metadata }) => metadata.uid),
+      run.modes(),
+      run.credentials(),
+    ];
+    await run.apply(spec);
+    const before = state();
+    expect(run.modes()).toEqual([mode]);
+    // Only the next operator can report a new generation as ready.
+    for (const [next, memberLossGracePeriod] of [
+      [undefined, '20m'],
+      [released, '30m'],
+    ] as const) {
+      await run.replaceOperator(next);
+      await run.apply({ ...spec, memberLossGracePeriod });
+      await run.pass(30);
+      expect(state()).toEqual(before);
+    }
   },
 );

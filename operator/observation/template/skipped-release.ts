@@ -11,7 +11,8 @@ type Members = Pick<Observed, 'name' | 'pods'>;
 
 const REQUIRED = OLDEST_PEER_RELEASE.version;
 const REMEDY =
-  `first set spec.version or spec.image to release ${REQUIRED}, and wait until the cluster is Ready. ` +
+  `first set spec.version or spec.image to release ${REQUIRED}, through each release in between, ` +
+  'and wait each time until all members run it. ' +
   'Or take a backup, and change the version while the cluster hibernates ' +
   '(docs/guides/upgrades.md#skip-releases)';
 /** Other tags, such as dates and build numbers, say nothing about the release in an image. */
@@ -49,8 +50,10 @@ export function skipsRelease(
   const present = serverContainerOf(statefulSet.spec.template.spec)?.image ?? '';
   const last = recordedReference(status) ?? present;
   if (!lastVersions(status, last).some(isEarlier)) return false;
-  const release = releaseOf(imageName(images.desired));
-  const mayBeLater = images.desired !== last && (release === undefined || isLater(release));
+  const desired = imageName(images.desired);
+  const mayBeLater =
+    images.desired !== last &&
+    (releaseOf(desired) === undefined || namesLaterRelease(desired, images.own));
   // The spec may have gone back after the template was applied, which must then be undone too.
   return mayBeLater || namesLaterRelease(imageName(present), images.own);
 }

@@ -38,9 +38,9 @@ export function copiedSettings(cluster: AtomicClusterObject, flags: Spec): Spec 
   });
 }
 
-/** The spec and the status differ during a change. An operator of 0.7.0 reports no mode. */
+/** The spec and the status differ during a change. */
 function copiedTlsMode({ spec, status }: AtomicClusterObject): TlsMode | undefined {
-  return strictestMode([spec?.tls && (spec.tls.mode ?? 'Require'), status?.tlsMode]);
+  return strictestMode([spec?.tls?.mode, status?.tlsMode]);
 }
 
 const NO_TLS = 'warning: like the original, it has no TLS';

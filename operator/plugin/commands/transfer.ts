@@ -83,8 +83,12 @@ async function readTls(
   deps: PluginDependencies,
 ): Promise<ReplicaTls | undefined> {
   const tls = atomicClusterSpecSchema.shape.tls.safeParse(cluster.spec?.tls).data;
-  // An operator of 0.7.0 reports no mode.
-  const mode = cluster.status?.tlsMode ?? tls?.mode ?? 'Disable';
+  const mode = cluster.status?.tlsMode;
+  if (mode === undefined) {
+    throw new PluginError(
+      `${name} has no status.tlsMode; check that the operator runs and is up to date`,
+    );
+  }
   if (mode === 'Disable') return undefined;
   const secretName = memberSecretName(name, { ...tls, mode });
   const serverNames = memberCertificateName({ namespace, name });

@@ -1,11 +1,11 @@
-// A plaintext cluster and a TLS cluster of 0.7.0 keep serving the clients of 0.7.0 under this
-// operator, whose default is TLS. The steps depend on their order.
+// A plaintext cluster and a TLS cluster of the previous release keep serving its clients under this
+// operator. The steps depend on their order.
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { join } from 'node:path';
 import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { requires } from '../../support/requires.ts';
 import { buildImageContext } from '../../support/releases/commit-build.ts';
-import { releaseOf } from '../../support/releases/releases.ts';
+import { OLDEST_PEER } from '../../support/releases/releases.ts';
 import { MINUTES, plugin } from '../support/backup-fixture.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
@@ -16,7 +16,7 @@ import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
 import { loadPod } from '../support/load.ts';
 import { stepsOf } from '../support/steps.ts';
 
-const { version, commit } = releaseOf('0.7.0');
+const { version, commit } = OLDEST_PEER;
 const RELEASED_IMAGE = `registry.local/atomicraft-released:${version}`;
 const SYSTEM = 'atomicraft-system';
 const APPLICATION = 'application';
@@ -37,7 +37,7 @@ class ReleasedCluster {
     this.#spec = {
       allowAnonymous: false,
       disasterRecovery: { quorumLossGracePeriod: '15s' },
-      ...(mode === 'Require' && { tls: {} }),
+      tls: { mode },
     };
   }
 
@@ -61,9 +61,6 @@ class ReleasedCluster {
   async expectUnchanged(): Promise<void> {
     const { cluster } = this;
     await cluster.ready(3);
-    await cluster.eventually('this operator has written the Secret', async () => {
-      return (await cluster.credential('default', 'url')) !== '';
-    });
     await cluster.eventually('the claims record the mode', async () => {
       const path = String.raw`-o=jsonpath={.items[*].metadata.annotations.atomicraft\.dev/tls-mode}`;
       return (await cluster.kubectl('get', 'pvc', path)) === Array(3).fill(this.#mode).join(' ');
@@ -108,7 +105,7 @@ class ReleasedCluster {
   }
 
   #published(): Promise<readonly string[]> {
-    const keys = ['grpc-uri', 'uri', 'ca.crt'];
+    const keys = ['grpc-uri', 'uri', 'ca.crt', 'url'];
     return Promise.all(keys.map((key) => this.cluster.credential('default', key)));
   }
 
@@ -152,7 +149,7 @@ if (externalKubeconfig === undefined) {
   afterAll(uninstall, 5 * MINUTES);
 }
 
-step('creates both with the operator of 0.7.0', async () => {
+step(`creates both with the operator of ${version}`, async () => {
   await apply(restrictedNamespace(SYSTEM));
   await installOperator(join(sources, 'helm/atomic-operator'), RELEASED_IMAGE);
   await withBoth((one) => one.create());

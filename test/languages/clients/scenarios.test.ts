@@ -9,15 +9,12 @@ import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
 import { budget } from '../../support/budget.ts';
 import { leasePorts } from '../../support/network/port-lease.ts';
 import type { ClusterProcess } from '../../support/processes/cluster-process.ts';
-import { programFile } from '../../support/processes/programs.ts';
 import { writeUsersFile } from '../../support/processes/users.ts';
-import { buildCommit } from '../../support/releases/commit-build.ts';
 import { requires } from '../../support/requires.ts';
 import { PATIENT_MS, type Driver, type HeldLock } from './driver.ts';
 import { each, evictSessions, makeLeader, Stage } from './stage.ts';
 import { LockTurns, MixedCalls } from './workloads.ts';
 
-const VERSION_0_7_0 = 'e8a5b636';
 /** After the long one, gRPC's default delay between connection attempts is over a minute. */
 const OUTAGE_MS = budget({ short: 10_000, long: 200_000 });
 /** The clients promise to serve this long after the group's return. */
@@ -410,70 +407,5 @@ describe('a lock', () => {
       expect(await next.unlock()).toEqual({});
       expect(await driver.lock(key, TTL_MS, 0)).toBeDefined();
     });
-  });
-});
-
-describe('a member of 0.7.0', () => {
-  it('serves calls of every kind through a newer member, and the new clients otherwise name the version they need', async () => {
-    const { server: oldServer } = await buildCommit(VERSION_0_7_0);
-    const group = stage.group({
-      size: 3,
-      programOf: (number) => (number < 2 ? oldServer : programFile('server/main.ts')),
-    });
-    await group.start();
-    await makeLeader(group, group.server(0));
-    const calls = startCalls(await stage.drivers(`atomicraft://${group.conf}`));
-    await calls.untilProgress();
-    group.server(0).child.kill('SIGSTOP');
-    await calls.untilProgress();
-    group.server(0).child.kill('SIGCONT');
-    await group.serving(group.server(0));
-    await makeLeader(group, group.server(1));
-    await group.kill(group.server(1));
-    await calls.untilProgress();
-    group.restart(group.server(1));
-    await group.serving(group.server(1));
-    await calls.expectExactCounts();
-    expect(calls.failures()).toEqual([]);
-
-    const oldMembers = group.conf.split(',').slice(0, 2).join(',');
-    const observer = stage.observer(group.conf);
-    await each(await stage.drivers(`atomicraft://${oldMembers}`), async (driver) => {
-      const { name } = driver;
-      const key = `${name}/old`;
-      const error = { mayBeApplied: false, message: expect.stringContaining('0.8.0') };
-      // The JavaScript client does not use SessionCalls.
-      expect(await driver.add(key)).toMatchObject(name === 'node' ? { value: 1 } : { error });
-      expect(await observer.get(key)).toBe(name === 'node' ? 1n : 0n);
-    });
-  });
-
-  it('stops running Go and Python clients if it replaces a newer one, until the next upgrade', async () => {
-    const { server: oldServer } = await buildCommit(VERSION_0_7_0);
-    const newServer = programFile('server/main.ts');
-    let program = newServer;
-    const group = stage.group({ size: 1, programOf: () => program });
-    const restartWith = async (next: string): Promise<void> => {
-      await group.kill(group.server(0), 'SIGTERM');
-      program = next;
-      group.restart(group.server(0));
-      await group.serving(group.server(0));
-    };
-    await group.start();
-    const all = await stage.drivers(`atomicraft://${group.conf}`);
-    const drivers = all.filter(({ name }) => name !== 'node');
-    await expectAdd(drivers, 1);
-
-    await restartWith(oldServer);
-    // Until a client has connected again, it reports that the server does not respond.
-    await each(drivers, (driver) =>
-      group.until(`${driver.name} names the version that it needs`, async () => {
-        const { error } = await driver.add('refused', { timeoutMs: DOOMED_MS });
-        return (error ?? assert.fail('the add has succeeded')).message.includes('0.8.0');
-      }),
-    );
-
-    await restartWith(newServer);
-    await expectAdd(drivers, 2);
   });
 });

@@ -16,11 +16,12 @@ import {
   run as execute,
   type Command,
 } from '../programs.ts';
+import { goSamples, javascriptSamples, pythonSamples, SAMPLES_OUTPUT } from '../sample-programs.ts';
 import { FRAGMENTS } from './fragments.ts';
 import { BLOCKS, blockWith, releasedFile, type Block } from './manual.ts';
 
 export type Example = {
-  /** `page:line`, or a file of the release. */
+  /** `page:line`, a file of the release, or the name of several blocks. */
   readonly location: string;
   readonly facilities: readonly Facility[];
   /** Runs it with a new group of one member, and returns what it prints. */
@@ -190,14 +191,13 @@ function commandExamples(): Example[] {
     transcript('README.md', '$ npm run -s atomic'),
     transcript(guideOf('counters')),
     transcript(guideOf('reservations')),
+    transcript(guideOf('count-once')),
     usersGuide(),
     block('# prints 600', '600\n'),
-    block('sort -k2', /^quota:a:2027-01\s+9\s/, 'atomic set quota:a:2027-01 9 >/dev/null\n'),
-    block('# exits with 7 at the limit', '1\n2\n1\n2\n'),
+    block('sort -k2', /^quota:2027-01:a\s+9\s/, 'atomic set quota:2027-01:a 9 >/dev/null\n'),
     block('export DONE_KEY', 'ran\n1\n'),
     block('holding $ATOMIC_LOCK_FENCE', /^holding \d+\nran\n$/),
     block('atomic.extend ada-7f3c', /^\d+\n1\n1\n$/),
-    block('find_backup --from=backup-1', /\n.*backup-1\n$/, 'set -e\n'),
     session(
       help.location,
       helpExamples,
@@ -206,16 +206,22 @@ function commandExamples(): Example[] {
   ];
 }
 
+function samples(language: string, programOf: typeof goSamples, runtime: Runtime): Example {
+  const code = programOf((text) => blockWith(text).code);
+  return program({ location: `the samples in ${language}`, code }, runtime, SAMPLES_OUTPUT);
+}
+
 export const EXAMPLES: readonly Example[] = [
   ...javascriptExamples(),
-  program(blockWith('fmt.Println(sale.Applied)'), GO_RUN, 'true\n'),
+  samples('JavaScript', javascriptSamples, NODE),
+  samples('Go', goSamples, GO_RUN),
+  samples('Python', pythonSamples, PYTHON),
   program(blockWith('fmt.Println("views:"'), GO_RUN, /^views: 1\nholding \d+\n$/),
-  program(file('client/go/example_test.go'), GO_TEST, /(--- PASS: Example[^]*){6}^PASS$/m),
+  program(file('client/go/example_test.go'), GO_TEST, /(--- PASS: Example[^]*){7}^PASS$/m),
   program(file('examples/go/main.go'), GO_RUN, COUNTS),
   program(file('examples/go-lock/main.go'), GO_RUN, HOLDS_LOCK),
-  program(blockWith('print(client.add("tickets"'), PYTHON, 'True\n'),
   program(blockWith('print(client.add("views")'), PYTHON, /^1\nholding \d+\n$/),
-  program(blockWith('print(redis.incr('), pythonWith(djangoInterpreter), '1\n'),
+  program(blockWith('Redis.from_url("redis://127'), pythonWith(djangoInterpreter), '1\n'),
   program(file('examples/python/main.py'), PYTHON, COUNTS),
   program(file('examples/python-lock/main.py'), PYTHON, HOLDS_LOCK),
   ...commandExamples(),

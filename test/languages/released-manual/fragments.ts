@@ -18,50 +18,17 @@ const handler = (setup: string, calls: number) => (code: string) =>
 
 export const FRAGMENTS: readonly Fragment[] = [
   {
-    text: 'save(body, fence, signal)',
-    program: (code) => `
-      const body = 'saved';
-      const save = (text, fence, signal) => console.log(text, fence > 0n, signal.aborted);
-      ${code} console.log(slot.name);`,
-    output: 'saved true false\ngpu\n',
-  },
-  {
-    text: 'await hold.settle(await callTheModel())',
-    program: handler('const callTheModel = () => 998_000', 2),
-    output: '200\n429\n',
-  },
-  {
-    text: 'const cost = await callTheModel({ signal: hold.signal })',
-    program: handler(
-      `const budget = { key: 'tokens', amount: 40n, max: 100n };
-      const callTheModel = ({ signal }) => (signal.aborted ? 0 : 35)`,
-      3,
-    ),
-    output: '200\n200\n429\n',
-  },
-  {
-    text: 'such as 2027-01, in UTC',
-    program: handler(
-      `Date.prototype.toISOString = () => '2027-01';
-      await client.exchange('quota:acme:2027-01', 9_999)`,
-      2,
-    ),
-    output: '200\n429\n',
-  },
-  {
-    text: 'client.allowance(`calls:${tenant}`',
-    program: handler("const [tenant, max] = ['acme', 2n]", 3),
-    output: '200\n200\n429\n',
-  },
-  {
     text: "key: 'window:ada'",
     program: handler('', 11),
     output: `${'200\n'.repeat(10)}429\n`,
   },
   {
-    text: 'async function charge(',
-    program: (code) => `${code} console.log(await charge('acme', 600), await charge('acme', 600));`,
-    output: 'true false\n',
+    text: 'async function totalOf(',
+    program: (code) => `${code}
+      await client.reserve([{ key: 'quota:2027-01:acme', amount: 50, max: 100 }], { ttlMs: 600_000 });
+      for (const key of ['2027-01:acme', '2027-01:eve', '2027-02:eve']) await client.add('quota:' + key, 7);
+      console.log(await totalOf('2027-01'));`,
+    output: '14n\n',
   },
   {
     text: 'async function chargeAndWarn(',
@@ -73,7 +40,7 @@ export const FRAGMENTS: readonly Fragment[] = [
   {
     text: 'async function exportUsage(',
     program: (code) => `${code}
-      const key = 'usage:acme:2027-01';
+      const key = 'usage:2027-01:acme';
       const bill = ({ customer, month, amount }) => console.log(customer, month, amount);
       await client.reserve([{ key, amount: 50, max: 100 }], { ttlMs: 600_000 });
       for (const amount of [7, 0, 2]) {
@@ -120,25 +87,6 @@ export const FRAGMENTS: readonly Fragment[] = [
     output: '{ totalTokens: 6000000 } true\n',
   },
   {
-    text: 'async function countOnce(',
-    program: (code) => `${code}
-      for (const id of [1, 2, 1]) await countOnce(id);
-      console.log(await client.get('events'));`,
-    output: '2n\n',
-  },
-  {
-    text: 'Uses the environment variable ATOMIC_URL',
-    program: (code) => `
-      const clients = [];
-      ${code
-        .replaceAll(/^connect(.*);/gm, 'clients.push(connect$1);')
-        .replaceAll(/10\.0\.0\.1|\[fd00::2\]|counters\.example\.net/g, '127.0.0.1')
-        .replaceAll(/\/etc\/atomic(\/tls)?/g, 'TLS_FOLDER')}
-      for (const each of clients) await each.close();
-      console.log(clients.length);`,
-    output: '4\n',
-  },
-  {
     text: 'maxRetriesPerRequest: 0,\n  commandTimeout',
     program: (code) => `${code}
       console.warn = () => {};
@@ -148,5 +96,11 @@ export const FRAGMENTS: readonly Fragment[] = [
   },
 ];
 
-/** The blocks that other tests run in their present form, because they need a cluster or Docker. */
-export const OTHER_TESTS = ["file('ca.crt')", "from 'testcontainers'"];
+/** The blocks that need a cluster, Docker or Jest. Those that use our packages run elsewhere in their present form. */
+export const OTHER_TESTS = [
+  "file('ca.crt')",
+  'ssl_ca_certs="/credentials',
+  'redis.ParseURL(uri)',
+  "from 'testcontainers'",
+  'seats.test.js, and run `npx jest`',
+];

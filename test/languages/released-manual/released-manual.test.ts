@@ -3,10 +3,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { packageVersion } from '../../../common/process/version.ts';
 import { LATEST_RELEASE } from '../../support/releases/releases.ts';
 import { requires } from '../../support/requires.ts';
 import { Stage } from '../clients/stage.ts';
+import { DECLARATIONS } from '../sample-programs.ts';
 import { EXAMPLES, type Example } from './examples.ts';
 import { OTHER_TESTS } from './fragments.ts';
 import { BLOCKS, blockWith, releasedFile } from './manual.ts';
@@ -59,7 +59,8 @@ describe(`the manual of ${LATEST_RELEASE.version}`, () => {
   }
 
   it('has no block of JavaScript, Go or Python that is left out', () => {
-    const covered = [...EXAMPLES, ...OTHER_TESTS.map(blockWith)].map(({ location }) => location);
+    const texts = [...Object.values(DECLARATIONS).flat(), ...OTHER_TESTS];
+    const covered = [...EXAMPLES, ...texts.map(blockWith)].map(({ location }) => location);
     const programs = BLOCKS.filter(({ language }) => /^(js|ts|go|python)$/.test(language));
     expect(programs.filter(({ location }) => !covered.includes(location))).toEqual([]);
   });
@@ -73,8 +74,7 @@ describe(`the manual of ${LATEST_RELEASE.version}`, () => {
   });
 
   it('has an upgrade step in the changelog for each exception', () => {
-    const releases = readFileSync('CHANGELOG.md', 'utf8').split(/^## /m);
-    const entry = releases.find((text) => text.startsWith(packageVersion()));
+    const [, entry] = readFileSync('CHANGELOG.md', 'utf8').split(/^## /m);
     const steps = entry?.split(/^### /m).find((text) => text.startsWith('Before you upgrade'));
     const known = [...released, ...EXAMPLES.map(({ location }) => location)];
     const unexplained = [...EXCEPTIONS].filter(

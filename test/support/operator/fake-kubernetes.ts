@@ -56,7 +56,7 @@ export class FakeKubernetes {
   checksConditions = true;
   /**
    * The fields that `applyClusters` adds. Certificates take real time, for which a fake clock does not
-   * wait. An earlier release does not know this mode.
+   * wait. Releases before 0.8.0 do not know this mode.
    */
   defaults: AtomicClusterObject['spec'] = { tls: { mode: 'Disable' } };
   /** The users files of the pods whose kubelet does not deliver changes, by pod name. */

@@ -30,7 +30,6 @@ export class RestoreRun implements AsyncDisposable {
 
   /** `first` is the operator that runs until the first kill. */
   constructor(first = RunningOperator) {
-    if (first !== RunningOperator) this.kubernetes.defaults = {};
     this.#operator = this.#start(first);
     this.kubernetes.afterRequest = ({ verb, type, key }) => {
       if (verb === 'delete' && type.plural === CLAIMS.plural) this.jobs.forget(key?.name ?? '');

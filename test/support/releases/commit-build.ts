@@ -1,4 +1,4 @@
-import { existsSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { MembershipClient } from '../../../client/admin/index.ts';
@@ -61,8 +61,7 @@ export async function buildCommit(
     await run(process.execPath, ['--input-type=module', '--eval', BUNDLE], { cwd });
   });
   const clientModule = join(folder, 'client/index.ts');
-  // 0.6.0 has one entry point, which exports both.
-  const entries = [clientModule, join(folder, 'client/admin/index.ts')].filter(existsSync);
+  const entries = [clientModule, join(folder, 'client/admin/index.ts')];
   const modules = await Promise.all(
     entries.map((path) => import(pathToFileURL(path).href) as Promise<object>),
   );

@@ -15,6 +15,7 @@ export type Release = {
 export const RELEASES: readonly [Release, ...Release[]] = [
   { version: '0.6.0', commit: '98ff0b678c0bfb2fb72ddf9879047e54091e6464', format: 8 },
   { version: '0.7.0', commit: 'e8a5b636a235555e0d5fbf993dc23c504d5ca4c1', format: 8 },
+  { version: '0.8.0', commit: '7a6c9a8200cb8b4cc2bd5f8cdd8203c23700c39c', format: 8 },
 ];
 
 export const LATEST_RELEASE = RELEASES.at(-1) ?? RELEASES[0];

@@ -79,7 +79,7 @@ async function messageOf(program: string, args: readonly string[], file?: string
 describe.each([
   ...releases,
   { version: 'this build', build: currentBuild(), format: NEWEST_FORMAT },
-])('the operator recognizes from $version', ({ version, build, format }) => {
+])('the operator recognizes from $version', ({ build, format }) => {
   const server = (dataPath: string, ...flags: readonly string[]): Promise<string> => {
     const common = [`--port=${ports.first}`, `--peer=${PEER}`, `--stop_with_parent=${process.pid}`];
     return messageOf(build.server, [...common, `--data_path=${dataPath}`, ...flags]);
@@ -140,10 +140,8 @@ describe.each([
       disk.fill();
       const dataPath = join(disk.path, 'data');
       const result = jobResultSchema.parse(JSON.parse(await job(...restore(dataPath))));
-      // The operator of 0.7.0 recognizes the text, and its command does not name the cause.
       const message = expect.stringContaining('the volume is full');
-      const cause = version === '0.7.0' ? {} : { isVolumeFull: true };
-      expect(result).toMatchObject({ ok: false, message, ...cause });
+      expect(result).toMatchObject({ ok: false, message, isVolumeFull: true });
       expect(await server(dataPath)).toMatch(NO_SPACE);
     } finally {
       disk.remove();

@@ -149,15 +149,15 @@ describe('request IDs', () => {
 describe('a call that fails for lack of space', () => {
   const full = { status: status.RESOURCE_EXHAUSTED, reason: 'ENOSPC' };
 
-  it.each(['memoryFull', undefined])('is memoryFull with the cause %s', async (cause) => {
-    const message = REJECTIONS.get(MEMORY_FULL)?.message ?? '';
-    const reply = notProposed({ ...full, cause, message });
+  it('is memoryFull by its cause, whatever the text is', async () => {
+    const reply = notProposed({ ...full, cause: 'memoryFull', message: 'a reworded text' });
     const client = clientOf([await serve({ script: script(reply) })]);
     expect(await errorOf(client.add('a'))).toMatchObject({ code: 'memoryFull' });
   });
 
-  it.each([undefined, 'ofALaterRelease'])('is retried at a full disk (%s)', async (cause) => {
-    const reply = notProposed({ ...full, cause, message: 'the disk is full' });
+  it.each([undefined, 'ofALaterRelease'])('is retried if its cause is %s', async (cause) => {
+    const message = REJECTIONS.get(MEMORY_FULL)?.message ?? '';
+    const reply = notProposed({ ...full, cause, message });
     const client = clientOf([await serve({ script: script(reply) })]);
     expect(await client.add('a')).toMatchObject({ value: 1n });
   });

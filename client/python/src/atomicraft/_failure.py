@@ -83,8 +83,7 @@ def failure_of_detail(detail: pb.OutcomeDetail) -> Failure:
     if detail.outcome != pb.OutcomeDetail.OUTCOME_NOT_PROPOSED:
         return _unknown(message, reason, is_silence=reason == "ETIMEDOUT")
     if reason == "ENOSPC":
-        # Members of 0.7.0 omit the cause, so only the text tells the memory from a full disk.
-        return Failure("memoryFull" if "does not fit" in message else "busy", message, reason)
+        return Failure("memoryFull" if detail.cause == "memoryFull" else "busy", message, reason)
     code = _FINAL_REASONS.get(reason) or _FINAL_STATUSES.get(status)
     if code is not None:
         return Failure(code, message, reason)

@@ -30,6 +30,16 @@ describe('transfer-leader', () => {
     expect(err).toContain('cannot use the Secret c0-issued-tls');
   });
 
+  it('calls no member while the status has no TLS mode', async () => {
+    await run.stop();
+    const cluster = { ...run.kubernetes.cluster(0), metadata: { namespace: 'demo', name: 'c0' } };
+    const status = { ...cluster.status, tlsMode: undefined };
+    run.kubernetes.api.put(ATOMIC_CLUSTER, { ...cluster, status });
+    const { err } = await run.run('transfer-leader', 'c0', '--to', 'c0-2');
+    expect(err).toContain('c0 has no status.tlsMode');
+    expect(run.secrets).toEqual([]);
+  });
+
   it('does nothing if the target is already the leader', async () => {
     const { out, code } = await run.run('transfer-leader', 'c0', '--to', 'c0-0');
     expect({ out, code }).toEqual({ out: 'c0-0 is already the leader', code: 0 });

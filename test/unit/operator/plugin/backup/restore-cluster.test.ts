@@ -232,7 +232,7 @@ describe('a restore beside the original cluster', () => {
     [undefined, 'Require', 'Require'],
     [undefined, 'Prefer', 'Prefer'],
     [undefined, 'Disable', 'Disable'],
-    [{}, 'Disable', 'Require'],
+    [{ mode: 'Require' }, 'Disable', 'Require'],
     [{ mode: 'Disable' }, 'Require', 'Require'],
     [undefined, undefined, undefined],
   ])('copies tls: %j with the effective mode %s as %s', async (tls, tlsMode, copy) => {
