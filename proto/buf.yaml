@@ -29,7 +29,9 @@ breaking:
     - FILE
     - FIELD_NO_DELETE_UNLESS_NAME_RESERVED
     - FIELD_NO_DELETE_UNLESS_NUMBER_RESERVED
-  # 0.7.0 has the field BatchResult.exact_statuses, which no server set. It is reserved.
+  # 0.8.0 has the method SessionBatch and its messages. released-methods.test.ts allows no other loss.
   ignore_only:
-    FIELD_NO_DELETE:
+    MESSAGE_NO_DELETE:
+      - atomic/v1/atomic.proto
+    RPC_NO_DELETE:
       - atomic/v1/atomic.proto

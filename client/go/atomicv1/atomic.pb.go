@@ -199,7 +199,7 @@ func (x OperationBatch_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OperationBatch_Kind.Descriptor instead.
 func (OperationBatch_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 0}
 }
 
 type OutcomeDetail_Outcome int32
@@ -251,7 +251,7 @@ func (x OutcomeDetail_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeDetail_Outcome.Descriptor instead.
 func (OutcomeDetail_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56, 0}
 }
 
 // Makes a write exactly-once: a retry with the same sequence number returns the stored result.
@@ -2847,107 +2847,6 @@ func (x *BatchRequest) GetRequestId() string {
 	return ""
 }
 
-type SessionBatchRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The 1 to 128 operations to run, in order. A `get` is linearizable, and sees the writes before it.
-	Operations []*Operation `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
-	// The number of the first operation. The batch uses one number for each operation, and may skip
-	// numbers. Required unless all operations are gets. A rejection with the reason SESSION_EXPIRED
-	// says nothing about earlier attempts.
-	WriteId       *WriteId `protobuf:"bytes,2,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SessionBatchRequest) Reset() {
-	*x = SessionBatchRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SessionBatchRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SessionBatchRequest) ProtoMessage() {}
-
-func (x *SessionBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SessionBatchRequest.ProtoReflect.Descriptor instead.
-func (*SessionBatchRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{34}
-}
-
-func (x *SessionBatchRequest) GetOperations() []*Operation {
-	if x != nil {
-		return x.Operations
-	}
-	return nil
-}
-
-func (x *SessionBatchRequest) GetWriteId() *WriteId {
-	if x != nil {
-		return x.WriteId
-	}
-	return nil
-}
-
-type SessionBatchResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// One result or failure for each operation, in order.
-	Results       []*OperationResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SessionBatchResponse) Reset() {
-	*x = SessionBatchResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SessionBatchResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SessionBatchResponse) ProtoMessage() {}
-
-func (x *SessionBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SessionBatchResponse.ProtoReflect.Descriptor instead.
-func (*SessionBatchResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{35}
-}
-
-func (x *SessionBatchResponse) GetResults() []*OperationResult {
-	if x != nil {
-		return x.Results
-	}
-	return nil
-}
-
 type SessionCallsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The 1 to 128 calls, which run in any order. Together they use at most 1,024 sequence numbers,
@@ -2963,7 +2862,7 @@ type SessionCallsRequest struct {
 
 func (x *SessionCallsRequest) Reset() {
 	*x = SessionCallsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2975,7 +2874,7 @@ func (x *SessionCallsRequest) String() string {
 func (*SessionCallsRequest) ProtoMessage() {}
 
 func (x *SessionCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2988,7 +2887,7 @@ func (x *SessionCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallsRequest.ProtoReflect.Descriptor instead.
 func (*SessionCallsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{36}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SessionCallsRequest) GetCalls() []*SessionCall {
@@ -3022,7 +2921,7 @@ type SessionCallsResponse struct {
 
 func (x *SessionCallsResponse) Reset() {
 	*x = SessionCallsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3034,7 +2933,7 @@ func (x *SessionCallsResponse) String() string {
 func (*SessionCallsResponse) ProtoMessage() {}
 
 func (x *SessionCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3047,7 +2946,7 @@ func (x *SessionCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallsResponse.ProtoReflect.Descriptor instead.
 func (*SessionCallsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{37}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SessionCallsResponse) GetResults() []*SessionCallResult {
@@ -3071,7 +2970,7 @@ type SessionFollowUpsRequest struct {
 
 func (x *SessionFollowUpsRequest) Reset() {
 	*x = SessionFollowUpsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3083,7 +2982,7 @@ func (x *SessionFollowUpsRequest) String() string {
 func (*SessionFollowUpsRequest) ProtoMessage() {}
 
 func (x *SessionFollowUpsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3096,7 +2995,7 @@ func (x *SessionFollowUpsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionFollowUpsRequest.ProtoReflect.Descriptor instead.
 func (*SessionFollowUpsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{38}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SessionFollowUpsRequest) GetCalls() []*SessionCall {
@@ -3130,7 +3029,7 @@ type SessionFollowUpsResponse struct {
 
 func (x *SessionFollowUpsResponse) Reset() {
 	*x = SessionFollowUpsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3142,7 +3041,7 @@ func (x *SessionFollowUpsResponse) String() string {
 func (*SessionFollowUpsResponse) ProtoMessage() {}
 
 func (x *SessionFollowUpsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3155,7 +3054,7 @@ func (x *SessionFollowUpsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionFollowUpsResponse.ProtoReflect.Descriptor instead.
 func (*SessionFollowUpsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{39}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SessionFollowUpsResponse) GetResults() []*SessionCallResult {
@@ -3189,7 +3088,7 @@ type SessionCall struct {
 
 func (x *SessionCall) Reset() {
 	*x = SessionCall{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3201,7 +3100,7 @@ func (x *SessionCall) String() string {
 func (*SessionCall) ProtoMessage() {}
 
 func (x *SessionCall) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3214,7 +3113,7 @@ func (x *SessionCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCall.ProtoReflect.Descriptor instead.
 func (*SessionCall) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{40}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SessionCall) GetSequence() uint64 {
@@ -3369,7 +3268,7 @@ type SessionCallResult struct {
 
 func (x *SessionCallResult) Reset() {
 	*x = SessionCallResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3280,7 @@ func (x *SessionCallResult) String() string {
 func (*SessionCallResult) ProtoMessage() {}
 
 func (x *SessionCallResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3293,7 @@ func (x *SessionCallResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallResult.ProtoReflect.Descriptor instead.
 func (*SessionCallResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{41}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SessionCallResult) GetResponse() isSessionCallResult_Response {
@@ -3564,7 +3463,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3576,7 +3475,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3589,7 +3488,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BatchResponse) GetResults() []*OperationResult {
@@ -3616,7 +3515,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3628,7 +3527,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3641,7 +3540,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -3687,7 +3586,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3699,7 +3598,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3712,7 +3611,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListResponse) GetCounters() []*Counter {
@@ -3766,7 +3665,7 @@ type MemoryUsage struct {
 
 func (x *MemoryUsage) Reset() {
 	*x = MemoryUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3778,7 +3677,7 @@ func (x *MemoryUsage) String() string {
 func (*MemoryUsage) ProtoMessage() {}
 
 func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3791,7 +3690,7 @@ func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUsage.ProtoReflect.Descriptor instead.
 func (*MemoryUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MemoryUsage) GetKeys() uint64 {
@@ -3890,7 +3789,7 @@ type Counter struct {
 
 func (x *Counter) Reset() {
 	*x = Counter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3902,7 +3801,7 @@ func (x *Counter) String() string {
 func (*Counter) ProtoMessage() {}
 
 func (x *Counter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3915,7 +3814,7 @@ func (x *Counter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counter.ProtoReflect.Descriptor instead.
 func (*Counter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Counter) GetName() string {
@@ -3988,7 +3887,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4000,7 +3899,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4013,7 +3912,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DescribeRequest) GetId() int64 {
@@ -4076,7 +3975,7 @@ type DescribeResponse struct {
 
 func (x *DescribeResponse) Reset() {
 	*x = DescribeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4088,7 +3987,7 @@ func (x *DescribeResponse) String() string {
 func (*DescribeResponse) ProtoMessage() {}
 
 func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4101,7 +4000,7 @@ func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DescribeResponse) GetKind() string {
@@ -4210,7 +4109,7 @@ type RegisterSessionRequest struct {
 
 func (x *RegisterSessionRequest) Reset() {
 	*x = RegisterSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4121,7 @@ func (x *RegisterSessionRequest) String() string {
 func (*RegisterSessionRequest) ProtoMessage() {}
 
 func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4134,7 @@ func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionRequest.ProtoReflect.Descriptor instead.
 func (*RegisterSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
 }
 
 type RegisterSessionResponse struct {
@@ -4248,7 +4147,7 @@ type RegisterSessionResponse struct {
 
 func (x *RegisterSessionResponse) Reset() {
 	*x = RegisterSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4260,7 +4159,7 @@ func (x *RegisterSessionResponse) String() string {
 func (*RegisterSessionResponse) ProtoMessage() {}
 
 func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4273,7 +4172,7 @@ func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionResponse.ProtoReflect.Descriptor instead.
 func (*RegisterSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RegisterSessionResponse) GetSessionId() uint64 {
@@ -4293,7 +4192,7 @@ type CloseSessionRequest struct {
 
 func (x *CloseSessionRequest) Reset() {
 	*x = CloseSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4305,7 +4204,7 @@ func (x *CloseSessionRequest) String() string {
 func (*CloseSessionRequest) ProtoMessage() {}
 
 func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4318,7 +4217,7 @@ func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionRequest.ProtoReflect.Descriptor instead.
 func (*CloseSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CloseSessionRequest) GetSessionId() uint64 {
@@ -4336,7 +4235,7 @@ type CloseSessionResponse struct {
 
 func (x *CloseSessionResponse) Reset() {
 	*x = CloseSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4348,7 +4247,7 @@ func (x *CloseSessionResponse) String() string {
 func (*CloseSessionResponse) ProtoMessage() {}
 
 func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4260,7 @@ func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionResponse.ProtoReflect.Descriptor instead.
 func (*CloseSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
 }
 
 type SessionRequest struct {
@@ -4380,7 +4279,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4392,7 +4291,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4405,7 +4304,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SessionRequest) GetBatches() []*OperationBatch {
@@ -4451,7 +4350,7 @@ type FollowerEvidence struct {
 
 func (x *FollowerEvidence) Reset() {
 	*x = FollowerEvidence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4463,7 +4362,7 @@ func (x *FollowerEvidence) String() string {
 func (*FollowerEvidence) ProtoMessage() {}
 
 func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4476,7 +4375,7 @@ func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerEvidence.ProtoReflect.Descriptor instead.
 func (*FollowerEvidence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *FollowerEvidence) GetTerm() uint64 {
@@ -4552,7 +4451,7 @@ type OperationBatch struct {
 
 func (x *OperationBatch) Reset() {
 	*x = OperationBatch{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4564,7 +4463,7 @@ func (x *OperationBatch) String() string {
 func (*OperationBatch) ProtoMessage() {}
 
 func (x *OperationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4577,7 +4476,7 @@ func (x *OperationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch.ProtoReflect.Descriptor instead.
 func (*OperationBatch) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *OperationBatch) GetNumber() uint32 {
@@ -4721,7 +4620,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4733,7 +4632,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4746,7 +4645,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SessionResponse) GetResults() []*BatchResult {
@@ -4804,7 +4703,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4816,7 +4715,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4829,7 +4728,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BatchResult) GetNumber() uint32 {
@@ -4926,7 +4825,7 @@ type OutcomeDetail struct {
 	// host:port:index:role; remove the last two fields to get the address to connect to.
 	Leader *string `protobuf:"bytes,5,opt,name=leader,proto3,oneof" json:"leader,omitempty"`
 	// Tells apart some failures with the same reason: callsFull (EBUSY), cutOff (EAGAIN), memoryFull and
-	// requestTableFull (ENOSPC). Ignore other values. Members of 0.7.0 neither send nor forward it.
+	// requestTableFull (ENOSPC). Ignore other values.
 	Cause         *string `protobuf:"bytes,6,opt,name=cause,proto3,oneof" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4934,7 +4833,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4946,7 +4845,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4959,7 +4858,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *OutcomeDetail) GetOutcome() OutcomeDetail_Outcome {
@@ -5016,7 +4915,7 @@ type GetStateHashRequest struct {
 
 func (x *GetStateHashRequest) Reset() {
 	*x = GetStateHashRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5028,7 +4927,7 @@ func (x *GetStateHashRequest) String() string {
 func (*GetStateHashRequest) ProtoMessage() {}
 
 func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5041,7 +4940,7 @@ func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashRequest.ProtoReflect.Descriptor instead.
 func (*GetStateHashRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetStateHashRequest) GetGroup() string {
@@ -5072,7 +4971,7 @@ type GetStateHashResponse struct {
 
 func (x *GetStateHashResponse) Reset() {
 	*x = GetStateHashResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5084,7 +4983,7 @@ func (x *GetStateHashResponse) String() string {
 func (*GetStateHashResponse) ProtoMessage() {}
 
 func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5097,7 +4996,7 @@ func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashResponse.ProtoReflect.Descriptor instead.
 func (*GetStateHashResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetStateHashResponse) GetFound() bool {
@@ -5133,7 +5032,7 @@ type GetDesiredSettingsRequest struct {
 
 func (x *GetDesiredSettingsRequest) Reset() {
 	*x = GetDesiredSettingsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5145,7 +5044,7 @@ func (x *GetDesiredSettingsRequest) String() string {
 func (*GetDesiredSettingsRequest) ProtoMessage() {}
 
 func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5158,7 +5057,7 @@ func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GetDesiredSettingsRequest) GetGroup() string {
@@ -5195,7 +5094,7 @@ type GetDesiredSettingsResponse struct {
 
 func (x *GetDesiredSettingsResponse) Reset() {
 	*x = GetDesiredSettingsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5207,7 +5106,7 @@ func (x *GetDesiredSettingsResponse) String() string {
 func (*GetDesiredSettingsResponse) ProtoMessage() {}
 
 func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5220,7 +5119,7 @@ func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetDesiredSettingsResponse) GetMemoryBudgetBytes() uint64 {
@@ -5275,7 +5174,7 @@ type GetContinuityRequest struct {
 
 func (x *GetContinuityRequest) Reset() {
 	*x = GetContinuityRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5287,7 +5186,7 @@ func (x *GetContinuityRequest) String() string {
 func (*GetContinuityRequest) ProtoMessage() {}
 
 func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5300,7 +5199,7 @@ func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityRequest.ProtoReflect.Descriptor instead.
 func (*GetContinuityRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GetContinuityRequest) GetGroup() string {
@@ -5329,7 +5228,7 @@ type GetContinuityResponse struct {
 
 func (x *GetContinuityResponse) Reset() {
 	*x = GetContinuityResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5341,7 +5240,7 @@ func (x *GetContinuityResponse) String() string {
 func (*GetContinuityResponse) ProtoMessage() {}
 
 func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5354,7 +5253,7 @@ func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityResponse.ProtoReflect.Descriptor instead.
 func (*GetContinuityResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GetContinuityResponse) GetTerm() uint64 {
@@ -5402,7 +5301,7 @@ type ListKeyspacesRequest struct {
 
 func (x *ListKeyspacesRequest) Reset() {
 	*x = ListKeyspacesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5414,7 +5313,7 @@ func (x *ListKeyspacesRequest) String() string {
 func (*ListKeyspacesRequest) ProtoMessage() {}
 
 func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5427,7 +5326,7 @@ func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListKeyspacesRequest) GetGroup() string {
@@ -5447,7 +5346,7 @@ type ListKeyspacesResponse struct {
 
 func (x *ListKeyspacesResponse) Reset() {
 	*x = ListKeyspacesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5459,7 +5358,7 @@ func (x *ListKeyspacesResponse) String() string {
 func (*ListKeyspacesResponse) ProtoMessage() {}
 
 func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5472,7 +5371,7 @@ func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListKeyspacesResponse) GetKeyspaces() []*KeyspaceUsage {
@@ -5502,7 +5401,7 @@ type KeyspaceUsage struct {
 
 func (x *KeyspaceUsage) Reset() {
 	*x = KeyspaceUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5514,7 +5413,7 @@ func (x *KeyspaceUsage) String() string {
 func (*KeyspaceUsage) ProtoMessage() {}
 
 func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5527,7 +5426,7 @@ func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceUsage.ProtoReflect.Descriptor instead.
 func (*KeyspaceUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *KeyspaceUsage) GetName() string {
@@ -5577,7 +5476,7 @@ type DeleteKeyspaceRequest struct {
 
 func (x *DeleteKeyspaceRequest) Reset() {
 	*x = DeleteKeyspaceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5589,7 +5488,7 @@ func (x *DeleteKeyspaceRequest) String() string {
 func (*DeleteKeyspaceRequest) ProtoMessage() {}
 
 func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5602,7 +5501,7 @@ func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DeleteKeyspaceRequest) GetGroup() string {
@@ -5629,7 +5528,7 @@ type DeleteKeyspaceResponse struct {
 
 func (x *DeleteKeyspaceResponse) Reset() {
 	*x = DeleteKeyspaceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5641,7 +5540,7 @@ func (x *DeleteKeyspaceResponse) String() string {
 func (*DeleteKeyspaceResponse) ProtoMessage() {}
 
 func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5654,7 +5553,7 @@ func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DeleteKeyspaceResponse) GetExisted() bool {
@@ -5679,7 +5578,7 @@ type SequenceRule struct {
 
 func (x *SequenceRule) Reset() {
 	*x = SequenceRule{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5691,7 +5590,7 @@ func (x *SequenceRule) String() string {
 func (*SequenceRule) ProtoMessage() {}
 
 func (x *SequenceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5704,7 +5603,7 @@ func (x *SequenceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceRule.ProtoReflect.Descriptor instead.
 func (*SequenceRule) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SequenceRule) GetKeyspace() string {
@@ -5762,7 +5661,7 @@ type SequenceStatus struct {
 
 func (x *SequenceStatus) Reset() {
 	*x = SequenceStatus{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5774,7 +5673,7 @@ func (x *SequenceStatus) String() string {
 func (*SequenceStatus) ProtoMessage() {}
 
 func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5787,7 +5686,7 @@ func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceStatus.ProtoReflect.Descriptor instead.
 func (*SequenceStatus) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SequenceStatus) GetKeyspace() string {
@@ -5877,7 +5776,7 @@ type ListSequencesRequest struct {
 
 func (x *ListSequencesRequest) Reset() {
 	*x = ListSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5889,7 +5788,7 @@ func (x *ListSequencesRequest) String() string {
 func (*ListSequencesRequest) ProtoMessage() {}
 
 func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5902,7 +5801,7 @@ func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesRequest.ProtoReflect.Descriptor instead.
 func (*ListSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListSequencesRequest) GetGroup() string {
@@ -5922,7 +5821,7 @@ type ListSequencesResponse struct {
 
 func (x *ListSequencesResponse) Reset() {
 	*x = ListSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5934,7 +5833,7 @@ func (x *ListSequencesResponse) String() string {
 func (*ListSequencesResponse) ProtoMessage() {}
 
 func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5947,7 +5846,7 @@ func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesResponse.ProtoReflect.Descriptor instead.
 func (*ListSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListSequencesResponse) GetSequences() []*SequenceStatus {
@@ -5979,7 +5878,7 @@ type GrantRangeRequest struct {
 
 func (x *GrantRangeRequest) Reset() {
 	*x = GrantRangeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5991,7 +5890,7 @@ func (x *GrantRangeRequest) String() string {
 func (*GrantRangeRequest) ProtoMessage() {}
 
 func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6004,7 +5903,7 @@ func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeRequest.ProtoReflect.Descriptor instead.
 func (*GrantRangeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GrantRangeRequest) GetGroup() string {
@@ -6066,7 +5965,7 @@ type GrantRangeResponse struct {
 
 func (x *GrantRangeResponse) Reset() {
 	*x = GrantRangeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6078,7 +5977,7 @@ func (x *GrantRangeResponse) String() string {
 func (*GrantRangeResponse) ProtoMessage() {}
 
 func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6091,7 +5990,7 @@ func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeResponse.ProtoReflect.Descriptor instead.
 func (*GrantRangeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GrantRangeResponse) GetApplied() bool {
@@ -6111,7 +6010,7 @@ type CloseSequencesRequest struct {
 
 func (x *CloseSequencesRequest) Reset() {
 	*x = CloseSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6123,7 +6022,7 @@ func (x *CloseSequencesRequest) String() string {
 func (*CloseSequencesRequest) ProtoMessage() {}
 
 func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6136,7 +6035,7 @@ func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesRequest.ProtoReflect.Descriptor instead.
 func (*CloseSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CloseSequencesRequest) GetGroup() string {
@@ -6154,7 +6053,7 @@ type CloseSequencesResponse struct {
 
 func (x *CloseSequencesResponse) Reset() {
 	*x = CloseSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6166,7 +6065,7 @@ func (x *CloseSequencesResponse) String() string {
 func (*CloseSequencesResponse) ProtoMessage() {}
 
 func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6179,7 +6078,7 @@ func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesResponse.ProtoReflect.Descriptor instead.
 func (*CloseSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
 }
 
 type DeleteSequenceRequest struct {
@@ -6198,7 +6097,7 @@ type DeleteSequenceRequest struct {
 
 func (x *DeleteSequenceRequest) Reset() {
 	*x = DeleteSequenceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6210,7 +6109,7 @@ func (x *DeleteSequenceRequest) String() string {
 func (*DeleteSequenceRequest) ProtoMessage() {}
 
 func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6223,7 +6122,7 @@ func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DeleteSequenceRequest) GetGroup() string {
@@ -6264,7 +6163,7 @@ type DeleteSequenceResponse struct {
 
 func (x *DeleteSequenceResponse) Reset() {
 	*x = DeleteSequenceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6276,7 +6175,7 @@ func (x *DeleteSequenceResponse) String() string {
 func (*DeleteSequenceResponse) ProtoMessage() {}
 
 func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6289,7 +6188,7 @@ func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DeleteSequenceResponse) GetExisted() bool {
@@ -6315,7 +6214,7 @@ type SetSequencesRequest struct {
 
 func (x *SetSequencesRequest) Reset() {
 	*x = SetSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6226,7 @@ func (x *SetSequencesRequest) String() string {
 func (*SetSequencesRequest) ProtoMessage() {}
 
 func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6239,7 @@ func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesRequest.ProtoReflect.Descriptor instead.
 func (*SetSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SetSequencesRequest) GetGroup() string {
@@ -6383,7 +6282,7 @@ type SequenceValue struct {
 
 func (x *SequenceValue) Reset() {
 	*x = SequenceValue{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6395,7 +6294,7 @@ func (x *SequenceValue) String() string {
 func (*SequenceValue) ProtoMessage() {}
 
 func (x *SequenceValue) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6408,7 +6307,7 @@ func (x *SequenceValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceValue.ProtoReflect.Descriptor instead.
 func (*SequenceValue) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SequenceValue) GetKey() string {
@@ -6435,7 +6334,7 @@ type SetSequencesResponse struct {
 
 func (x *SetSequencesResponse) Reset() {
 	*x = SetSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6447,7 +6346,7 @@ func (x *SetSequencesResponse) String() string {
 func (*SetSequencesResponse) ProtoMessage() {}
 
 func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6460,7 +6359,7 @@ func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesResponse.ProtoReflect.Descriptor instead.
 func (*SetSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SetSequencesResponse) GetResults() []*SetSequenceResult {
@@ -6483,7 +6382,7 @@ type SetSequenceResult struct {
 
 func (x *SetSequenceResult) Reset() {
 	*x = SetSequenceResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6495,7 +6394,7 @@ func (x *SetSequenceResult) String() string {
 func (*SetSequenceResult) ProtoMessage() {}
 
 func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6508,7 +6407,7 @@ func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequenceResult.ProtoReflect.Descriptor instead.
 func (*SetSequenceResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SetSequenceResult) GetOutcome() string {
@@ -6541,7 +6440,7 @@ type PrepareReopeningRequest struct {
 
 func (x *PrepareReopeningRequest) Reset() {
 	*x = PrepareReopeningRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6553,7 +6452,7 @@ func (x *PrepareReopeningRequest) String() string {
 func (*PrepareReopeningRequest) ProtoMessage() {}
 
 func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6566,7 +6465,7 @@ func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PrepareReopeningRequest) GetGroup() string {
@@ -6612,7 +6511,7 @@ type CounterRaise struct {
 
 func (x *CounterRaise) Reset() {
 	*x = CounterRaise{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6624,7 +6523,7 @@ func (x *CounterRaise) String() string {
 func (*CounterRaise) ProtoMessage() {}
 
 func (x *CounterRaise) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6637,7 +6536,7 @@ func (x *CounterRaise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterRaise.ProtoReflect.Descriptor instead.
 func (*CounterRaise) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CounterRaise) GetKeyspace() string {
@@ -6669,7 +6568,7 @@ type PrepareReopeningResponse struct {
 
 func (x *PrepareReopeningResponse) Reset() {
 	*x = PrepareReopeningResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6681,7 +6580,7 @@ func (x *PrepareReopeningResponse) String() string {
 func (*PrepareReopeningResponse) ProtoMessage() {}
 
 func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6694,7 +6593,7 @@ func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{86}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
 }
 
 type StageBackupRequest struct {
@@ -6713,7 +6612,7 @@ type StageBackupRequest struct {
 
 func (x *StageBackupRequest) Reset() {
 	*x = StageBackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6725,7 +6624,7 @@ func (x *StageBackupRequest) String() string {
 func (*StageBackupRequest) ProtoMessage() {}
 
 func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6738,7 +6637,7 @@ func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupRequest.ProtoReflect.Descriptor instead.
 func (*StageBackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{87}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *StageBackupRequest) GetGroup() string {
@@ -6777,7 +6676,7 @@ type StageBackupResponse struct {
 
 func (x *StageBackupResponse) Reset() {
 	*x = StageBackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6789,7 +6688,7 @@ func (x *StageBackupResponse) String() string {
 func (*StageBackupResponse) ProtoMessage() {}
 
 func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6802,7 +6701,7 @@ func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupResponse.ProtoReflect.Descriptor instead.
 func (*StageBackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{88}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{86}
 }
 
 type BackupRequest struct {
@@ -6817,7 +6716,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6829,7 +6728,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6842,7 +6741,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{89}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *BackupRequest) GetGroup() string {
@@ -6894,7 +6793,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6906,7 +6805,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6919,7 +6818,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{90}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *BackupResponse) GetFile() string {
@@ -7020,7 +6919,7 @@ type BackupElection struct {
 
 func (x *BackupElection) Reset() {
 	*x = BackupElection{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7032,7 +6931,7 @@ func (x *BackupElection) String() string {
 func (*BackupElection) ProtoMessage() {}
 
 func (x *BackupElection) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7045,7 +6944,7 @@ func (x *BackupElection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupElection.ProtoReflect.Descriptor instead.
 func (*BackupElection) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{91}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *BackupElection) GetTerm() int64 {
@@ -7082,7 +6981,7 @@ type Reservation_HeldAmount struct {
 
 func (x *Reservation_HeldAmount) Reset() {
 	*x = Reservation_HeldAmount{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7094,7 +6993,7 @@ func (x *Reservation_HeldAmount) String() string {
 func (*Reservation_HeldAmount) ProtoMessage() {}
 
 func (x *Reservation_HeldAmount) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7136,7 +7035,7 @@ type DescribeResponse_Field struct {
 
 func (x *DescribeResponse_Field) Reset() {
 	*x = DescribeResponse_Field{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7148,7 +7047,7 @@ func (x *DescribeResponse_Field) String() string {
 func (*DescribeResponse_Field) ProtoMessage() {}
 
 func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7161,7 +7060,7 @@ func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Field.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Field) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 0}
 }
 
 func (x *DescribeResponse_Field) GetName() []byte {
@@ -7194,7 +7093,7 @@ type DescribeResponse_Rate struct {
 
 func (x *DescribeResponse_Rate) Reset() {
 	*x = DescribeResponse_Rate{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7206,7 +7105,7 @@ func (x *DescribeResponse_Rate) String() string {
 func (*DescribeResponse_Rate) ProtoMessage() {}
 
 func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7219,7 +7118,7 @@ func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Rate.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Rate) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 1}
 }
 
 func (x *DescribeResponse_Rate) GetUsedTokens() int64 {
@@ -7260,7 +7159,7 @@ type DescribeResponse_Sequence struct {
 
 func (x *DescribeResponse_Sequence) Reset() {
 	*x = DescribeResponse_Sequence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7272,7 +7171,7 @@ func (x *DescribeResponse_Sequence) String() string {
 func (*DescribeResponse_Sequence) ProtoMessage() {}
 
 func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7285,7 +7184,7 @@ func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Sequence.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Sequence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 2}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 2}
 }
 
 func (x *DescribeResponse_Sequence) GetPrefix() string {
@@ -7332,7 +7231,7 @@ type DescribeResponse_Holder struct {
 
 func (x *DescribeResponse_Holder) Reset() {
 	*x = DescribeResponse_Holder{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7344,7 +7243,7 @@ func (x *DescribeResponse_Holder) String() string {
 func (*DescribeResponse_Holder) ProtoMessage() {}
 
 func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7357,7 +7256,7 @@ func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Holder.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Holder) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 3}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 3}
 }
 
 func (x *DescribeResponse_Holder) GetId() string {
@@ -7401,7 +7300,7 @@ type DescribeResponse_Waiter struct {
 
 func (x *DescribeResponse_Waiter) Reset() {
 	*x = DescribeResponse_Waiter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7413,7 +7312,7 @@ func (x *DescribeResponse_Waiter) String() string {
 func (*DescribeResponse_Waiter) ProtoMessage() {}
 
 func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7426,7 +7325,7 @@ func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Waiter.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Waiter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48, 4}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 4}
 }
 
 func (x *DescribeResponse_Waiter) GetToken() string {
@@ -7465,7 +7364,7 @@ type OperationBatch_Lock struct {
 
 func (x *OperationBatch_Lock) Reset() {
 	*x = OperationBatch_Lock{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7477,7 +7376,7 @@ func (x *OperationBatch_Lock) String() string {
 func (*OperationBatch_Lock) ProtoMessage() {}
 
 func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7490,7 +7389,7 @@ func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Lock.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Lock) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *OperationBatch_Lock) GetName() string {
@@ -7550,7 +7449,7 @@ type OperationBatch_Arrival struct {
 
 func (x *OperationBatch_Arrival) Reset() {
 	*x = OperationBatch_Arrival{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7562,7 +7461,7 @@ func (x *OperationBatch_Arrival) String() string {
 func (*OperationBatch_Arrival) ProtoMessage() {}
 
 func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7575,7 +7474,7 @@ func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Arrival.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Arrival) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 1}
 }
 
 func (x *OperationBatch_Arrival) GetFirst() uint32 {
@@ -7869,14 +7768,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"operations\x18\x01 \x03(\v2\x14.atomic.v1.OperationR\n" +
 	"operations\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"z\n" +
-	"\x13SessionBatchRequest\x124\n" +
-	"\n" +
-	"operations\x18\x01 \x03(\v2\x14.atomic.v1.OperationR\n" +
-	"operations\x12-\n" +
-	"\bwrite_id\x18\x02 \x01(\v2\x12.atomic.v1.WriteIdR\awriteId\"L\n" +
-	"\x14SessionBatchResponse\x124\n" +
-	"\aresults\x18\x01 \x03(\v2\x1a.atomic.v1.OperationResultR\aresults\"\x91\x01\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\"\x91\x01\n" +
 	"\x13SessionCallsRequest\x12,\n" +
 	"\x05calls\x18\x01 \x03(\v2\x16.atomic.v1.SessionCallR\x05calls\x12!\n" +
 	"\n" +
@@ -8274,7 +8166,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x17CONSISTENCY_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18CONSISTENCY_LINEARIZABLE\x10\x01\x12\x15\n" +
 	"\x11CONSISTENCY_LEASE\x10\x02\x12\x16\n" +
-	"\x12CONSISTENCY_MEMBER\x10\x032\xea\f\n" +
+	"\x12CONSISTENCY_MEMBER\x10\x032\x99\f\n" +
 	"\rAtomicService\x124\n" +
 	"\x03Add\x12\x15.atomic.v1.AddRequest\x1a\x16.atomic.v1.AddResponse\x124\n" +
 	"\x03Get\x12\x15.atomic.v1.GetRequest\x1a\x16.atomic.v1.GetResponse\x12C\n" +
@@ -8291,7 +8183,6 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x10ListReservations\x12\".atomic.v1.ListReservationsRequest\x1a#.atomic.v1.ListReservationsResponse\x12L\n" +
 	"\vTransaction\x12\x1d.atomic.v1.TransactionRequest\x1a\x1e.atomic.v1.TransactionResponse\x12:\n" +
 	"\x05Batch\x12\x17.atomic.v1.BatchRequest\x1a\x18.atomic.v1.BatchResponse\x12O\n" +
-	"\fSessionBatch\x12\x1e.atomic.v1.SessionBatchRequest\x1a\x1f.atomic.v1.SessionBatchResponse\x12O\n" +
 	"\fSessionCalls\x12\x1e.atomic.v1.SessionCallsRequest\x1a\x1f.atomic.v1.SessionCallsResponse\x12[\n" +
 	"\x10SessionFollowUps\x12\".atomic.v1.SessionFollowUpsRequest\x1a#.atomic.v1.SessionFollowUpsResponse\x127\n" +
 	"\x04List\x12\x16.atomic.v1.ListRequest\x1a\x17.atomic.v1.ListResponse\x12C\n" +
@@ -8329,7 +8220,7 @@ func file_atomic_v1_atomic_proto_rawDescGZIP() []byte {
 }
 
 var file_atomic_v1_atomic_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
+var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
 var file_atomic_v1_atomic_proto_goTypes = []any{
 	(Consistency)(0),                   // 0: atomic.v1.Consistency
 	(OperationBatch_Kind)(0),           // 1: atomic.v1.OperationBatch.Kind
@@ -8368,96 +8259,94 @@ var file_atomic_v1_atomic_proto_goTypes = []any{
 	(*TransactionResponse)(nil),        // 34: atomic.v1.TransactionResponse
 	(*OperationResult)(nil),            // 35: atomic.v1.OperationResult
 	(*BatchRequest)(nil),               // 36: atomic.v1.BatchRequest
-	(*SessionBatchRequest)(nil),        // 37: atomic.v1.SessionBatchRequest
-	(*SessionBatchResponse)(nil),       // 38: atomic.v1.SessionBatchResponse
-	(*SessionCallsRequest)(nil),        // 39: atomic.v1.SessionCallsRequest
-	(*SessionCallsResponse)(nil),       // 40: atomic.v1.SessionCallsResponse
-	(*SessionFollowUpsRequest)(nil),    // 41: atomic.v1.SessionFollowUpsRequest
-	(*SessionFollowUpsResponse)(nil),   // 42: atomic.v1.SessionFollowUpsResponse
-	(*SessionCall)(nil),                // 43: atomic.v1.SessionCall
-	(*SessionCallResult)(nil),          // 44: atomic.v1.SessionCallResult
-	(*BatchResponse)(nil),              // 45: atomic.v1.BatchResponse
-	(*ListRequest)(nil),                // 46: atomic.v1.ListRequest
-	(*ListResponse)(nil),               // 47: atomic.v1.ListResponse
-	(*MemoryUsage)(nil),                // 48: atomic.v1.MemoryUsage
-	(*Counter)(nil),                    // 49: atomic.v1.Counter
-	(*DescribeRequest)(nil),            // 50: atomic.v1.DescribeRequest
-	(*DescribeResponse)(nil),           // 51: atomic.v1.DescribeResponse
-	(*RegisterSessionRequest)(nil),     // 52: atomic.v1.RegisterSessionRequest
-	(*RegisterSessionResponse)(nil),    // 53: atomic.v1.RegisterSessionResponse
-	(*CloseSessionRequest)(nil),        // 54: atomic.v1.CloseSessionRequest
-	(*CloseSessionResponse)(nil),       // 55: atomic.v1.CloseSessionResponse
-	(*SessionRequest)(nil),             // 56: atomic.v1.SessionRequest
-	(*FollowerEvidence)(nil),           // 57: atomic.v1.FollowerEvidence
-	(*OperationBatch)(nil),             // 58: atomic.v1.OperationBatch
-	(*SessionResponse)(nil),            // 59: atomic.v1.SessionResponse
-	(*BatchResult)(nil),                // 60: atomic.v1.BatchResult
-	(*OutcomeDetail)(nil),              // 61: atomic.v1.OutcomeDetail
-	(*GetStateHashRequest)(nil),        // 62: atomic.v1.GetStateHashRequest
-	(*GetStateHashResponse)(nil),       // 63: atomic.v1.GetStateHashResponse
-	(*GetDesiredSettingsRequest)(nil),  // 64: atomic.v1.GetDesiredSettingsRequest
-	(*GetDesiredSettingsResponse)(nil), // 65: atomic.v1.GetDesiredSettingsResponse
-	(*GetContinuityRequest)(nil),       // 66: atomic.v1.GetContinuityRequest
-	(*GetContinuityResponse)(nil),      // 67: atomic.v1.GetContinuityResponse
-	(*ListKeyspacesRequest)(nil),       // 68: atomic.v1.ListKeyspacesRequest
-	(*ListKeyspacesResponse)(nil),      // 69: atomic.v1.ListKeyspacesResponse
-	(*KeyspaceUsage)(nil),              // 70: atomic.v1.KeyspaceUsage
-	(*DeleteKeyspaceRequest)(nil),      // 71: atomic.v1.DeleteKeyspaceRequest
-	(*DeleteKeyspaceResponse)(nil),     // 72: atomic.v1.DeleteKeyspaceResponse
-	(*SequenceRule)(nil),               // 73: atomic.v1.SequenceRule
-	(*SequenceStatus)(nil),             // 74: atomic.v1.SequenceStatus
-	(*ListSequencesRequest)(nil),       // 75: atomic.v1.ListSequencesRequest
-	(*ListSequencesResponse)(nil),      // 76: atomic.v1.ListSequencesResponse
-	(*GrantRangeRequest)(nil),          // 77: atomic.v1.GrantRangeRequest
-	(*GrantRangeResponse)(nil),         // 78: atomic.v1.GrantRangeResponse
-	(*CloseSequencesRequest)(nil),      // 79: atomic.v1.CloseSequencesRequest
-	(*CloseSequencesResponse)(nil),     // 80: atomic.v1.CloseSequencesResponse
-	(*DeleteSequenceRequest)(nil),      // 81: atomic.v1.DeleteSequenceRequest
-	(*DeleteSequenceResponse)(nil),     // 82: atomic.v1.DeleteSequenceResponse
-	(*SetSequencesRequest)(nil),        // 83: atomic.v1.SetSequencesRequest
-	(*SequenceValue)(nil),              // 84: atomic.v1.SequenceValue
-	(*SetSequencesResponse)(nil),       // 85: atomic.v1.SetSequencesResponse
-	(*SetSequenceResult)(nil),          // 86: atomic.v1.SetSequenceResult
-	(*PrepareReopeningRequest)(nil),    // 87: atomic.v1.PrepareReopeningRequest
-	(*CounterRaise)(nil),               // 88: atomic.v1.CounterRaise
-	(*PrepareReopeningResponse)(nil),   // 89: atomic.v1.PrepareReopeningResponse
-	(*StageBackupRequest)(nil),         // 90: atomic.v1.StageBackupRequest
-	(*StageBackupResponse)(nil),        // 91: atomic.v1.StageBackupResponse
-	(*BackupRequest)(nil),              // 92: atomic.v1.BackupRequest
-	(*BackupResponse)(nil),             // 93: atomic.v1.BackupResponse
-	(*BackupElection)(nil),             // 94: atomic.v1.BackupElection
-	(*Reservation_HeldAmount)(nil),     // 95: atomic.v1.Reservation.HeldAmount
-	(*DescribeResponse_Field)(nil),     // 96: atomic.v1.DescribeResponse.Field
-	(*DescribeResponse_Rate)(nil),      // 97: atomic.v1.DescribeResponse.Rate
-	(*DescribeResponse_Sequence)(nil),  // 98: atomic.v1.DescribeResponse.Sequence
-	(*DescribeResponse_Holder)(nil),    // 99: atomic.v1.DescribeResponse.Holder
-	(*DescribeResponse_Waiter)(nil),    // 100: atomic.v1.DescribeResponse.Waiter
-	(*OperationBatch_Lock)(nil),        // 101: atomic.v1.OperationBatch.Lock
-	(*OperationBatch_Arrival)(nil),     // 102: atomic.v1.OperationBatch.Arrival
-	(*durationpb.Duration)(nil),        // 103: google.protobuf.Duration
+	(*SessionCallsRequest)(nil),        // 37: atomic.v1.SessionCallsRequest
+	(*SessionCallsResponse)(nil),       // 38: atomic.v1.SessionCallsResponse
+	(*SessionFollowUpsRequest)(nil),    // 39: atomic.v1.SessionFollowUpsRequest
+	(*SessionFollowUpsResponse)(nil),   // 40: atomic.v1.SessionFollowUpsResponse
+	(*SessionCall)(nil),                // 41: atomic.v1.SessionCall
+	(*SessionCallResult)(nil),          // 42: atomic.v1.SessionCallResult
+	(*BatchResponse)(nil),              // 43: atomic.v1.BatchResponse
+	(*ListRequest)(nil),                // 44: atomic.v1.ListRequest
+	(*ListResponse)(nil),               // 45: atomic.v1.ListResponse
+	(*MemoryUsage)(nil),                // 46: atomic.v1.MemoryUsage
+	(*Counter)(nil),                    // 47: atomic.v1.Counter
+	(*DescribeRequest)(nil),            // 48: atomic.v1.DescribeRequest
+	(*DescribeResponse)(nil),           // 49: atomic.v1.DescribeResponse
+	(*RegisterSessionRequest)(nil),     // 50: atomic.v1.RegisterSessionRequest
+	(*RegisterSessionResponse)(nil),    // 51: atomic.v1.RegisterSessionResponse
+	(*CloseSessionRequest)(nil),        // 52: atomic.v1.CloseSessionRequest
+	(*CloseSessionResponse)(nil),       // 53: atomic.v1.CloseSessionResponse
+	(*SessionRequest)(nil),             // 54: atomic.v1.SessionRequest
+	(*FollowerEvidence)(nil),           // 55: atomic.v1.FollowerEvidence
+	(*OperationBatch)(nil),             // 56: atomic.v1.OperationBatch
+	(*SessionResponse)(nil),            // 57: atomic.v1.SessionResponse
+	(*BatchResult)(nil),                // 58: atomic.v1.BatchResult
+	(*OutcomeDetail)(nil),              // 59: atomic.v1.OutcomeDetail
+	(*GetStateHashRequest)(nil),        // 60: atomic.v1.GetStateHashRequest
+	(*GetStateHashResponse)(nil),       // 61: atomic.v1.GetStateHashResponse
+	(*GetDesiredSettingsRequest)(nil),  // 62: atomic.v1.GetDesiredSettingsRequest
+	(*GetDesiredSettingsResponse)(nil), // 63: atomic.v1.GetDesiredSettingsResponse
+	(*GetContinuityRequest)(nil),       // 64: atomic.v1.GetContinuityRequest
+	(*GetContinuityResponse)(nil),      // 65: atomic.v1.GetContinuityResponse
+	(*ListKeyspacesRequest)(nil),       // 66: atomic.v1.ListKeyspacesRequest
+	(*ListKeyspacesResponse)(nil),      // 67: atomic.v1.ListKeyspacesResponse
+	(*KeyspaceUsage)(nil),              // 68: atomic.v1.KeyspaceUsage
+	(*DeleteKeyspaceRequest)(nil),      // 69: atomic.v1.DeleteKeyspaceRequest
+	(*DeleteKeyspaceResponse)(nil),     // 70: atomic.v1.DeleteKeyspaceResponse
+	(*SequenceRule)(nil),               // 71: atomic.v1.SequenceRule
+	(*SequenceStatus)(nil),             // 72: atomic.v1.SequenceStatus
+	(*ListSequencesRequest)(nil),       // 73: atomic.v1.ListSequencesRequest
+	(*ListSequencesResponse)(nil),      // 74: atomic.v1.ListSequencesResponse
+	(*GrantRangeRequest)(nil),          // 75: atomic.v1.GrantRangeRequest
+	(*GrantRangeResponse)(nil),         // 76: atomic.v1.GrantRangeResponse
+	(*CloseSequencesRequest)(nil),      // 77: atomic.v1.CloseSequencesRequest
+	(*CloseSequencesResponse)(nil),     // 78: atomic.v1.CloseSequencesResponse
+	(*DeleteSequenceRequest)(nil),      // 79: atomic.v1.DeleteSequenceRequest
+	(*DeleteSequenceResponse)(nil),     // 80: atomic.v1.DeleteSequenceResponse
+	(*SetSequencesRequest)(nil),        // 81: atomic.v1.SetSequencesRequest
+	(*SequenceValue)(nil),              // 82: atomic.v1.SequenceValue
+	(*SetSequencesResponse)(nil),       // 83: atomic.v1.SetSequencesResponse
+	(*SetSequenceResult)(nil),          // 84: atomic.v1.SetSequenceResult
+	(*PrepareReopeningRequest)(nil),    // 85: atomic.v1.PrepareReopeningRequest
+	(*CounterRaise)(nil),               // 86: atomic.v1.CounterRaise
+	(*PrepareReopeningResponse)(nil),   // 87: atomic.v1.PrepareReopeningResponse
+	(*StageBackupRequest)(nil),         // 88: atomic.v1.StageBackupRequest
+	(*StageBackupResponse)(nil),        // 89: atomic.v1.StageBackupResponse
+	(*BackupRequest)(nil),              // 90: atomic.v1.BackupRequest
+	(*BackupResponse)(nil),             // 91: atomic.v1.BackupResponse
+	(*BackupElection)(nil),             // 92: atomic.v1.BackupElection
+	(*Reservation_HeldAmount)(nil),     // 93: atomic.v1.Reservation.HeldAmount
+	(*DescribeResponse_Field)(nil),     // 94: atomic.v1.DescribeResponse.Field
+	(*DescribeResponse_Rate)(nil),      // 95: atomic.v1.DescribeResponse.Rate
+	(*DescribeResponse_Sequence)(nil),  // 96: atomic.v1.DescribeResponse.Sequence
+	(*DescribeResponse_Holder)(nil),    // 97: atomic.v1.DescribeResponse.Holder
+	(*DescribeResponse_Waiter)(nil),    // 98: atomic.v1.DescribeResponse.Waiter
+	(*OperationBatch_Lock)(nil),        // 99: atomic.v1.OperationBatch.Lock
+	(*OperationBatch_Arrival)(nil),     // 100: atomic.v1.OperationBatch.Arrival
+	(*durationpb.Duration)(nil),        // 101: google.protobuf.Duration
 }
 var file_atomic_v1_atomic_proto_depIdxs = []int32{
-	103, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
-	103, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
+	101, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
+	101, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
 	0,   // 2: atomic.v1.GetRequest.consistency:type_name -> atomic.v1.Consistency
-	103, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
+	101, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
 	3,   // 4: atomic.v1.ExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	103, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
+	101, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
 	3,   // 6: atomic.v1.CompareExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	103, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
-	103, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
-	103, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
-	103, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
-	103, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
-	103, // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
+	101, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
+	101, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
+	101, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
+	101, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
+	101, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
+	101, // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
 	19,  // 13: atomic.v1.ReserveRequest.holds:type_name -> atomic.v1.Hold
-	103, // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
-	103, // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
-	103, // 16: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
-	103, // 17: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
+	101, // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
+	101, // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
+	101, // 16: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
+	101, // 17: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
 	31,  // 18: atomic.v1.ListReservationsResponse.reservations:type_name -> atomic.v1.Reservation
-	103, // 19: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
-	95,  // 20: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
+	101, // 19: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
+	93,  // 20: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
 	33,  // 21: atomic.v1.TransactionRequest.operations:type_name -> atomic.v1.Operation
 	4,   // 22: atomic.v1.Operation.add:type_name -> atomic.v1.AddRequest
 	6,   // 23: atomic.v1.Operation.get:type_name -> atomic.v1.GetRequest
@@ -8474,143 +8363,138 @@ var file_atomic_v1_atomic_proto_depIdxs = []int32{
 	13,  // 34: atomic.v1.OperationResult.delete:type_name -> atomic.v1.DeleteResponse
 	15,  // 35: atomic.v1.OperationResult.expire:type_name -> atomic.v1.ExpireResponse
 	17,  // 36: atomic.v1.OperationResult.throttle:type_name -> atomic.v1.ThrottleResponse
-	61,  // 37: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
+	59,  // 37: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
 	33,  // 38: atomic.v1.BatchRequest.operations:type_name -> atomic.v1.Operation
-	33,  // 39: atomic.v1.SessionBatchRequest.operations:type_name -> atomic.v1.Operation
-	3,   // 40: atomic.v1.SessionBatchRequest.write_id:type_name -> atomic.v1.WriteId
-	35,  // 41: atomic.v1.SessionBatchResponse.results:type_name -> atomic.v1.OperationResult
-	43,  // 42: atomic.v1.SessionCallsRequest.calls:type_name -> atomic.v1.SessionCall
-	44,  // 43: atomic.v1.SessionCallsResponse.results:type_name -> atomic.v1.SessionCallResult
-	43,  // 44: atomic.v1.SessionFollowUpsRequest.calls:type_name -> atomic.v1.SessionCall
-	44,  // 45: atomic.v1.SessionFollowUpsResponse.results:type_name -> atomic.v1.SessionCallResult
-	36,  // 46: atomic.v1.SessionCall.batch:type_name -> atomic.v1.BatchRequest
-	32,  // 47: atomic.v1.SessionCall.transaction:type_name -> atomic.v1.TransactionRequest
-	18,  // 48: atomic.v1.SessionCall.reserve:type_name -> atomic.v1.ReserveRequest
-	21,  // 49: atomic.v1.SessionCall.settle:type_name -> atomic.v1.SettleRequest
-	23,  // 50: atomic.v1.SessionCall.extend:type_name -> atomic.v1.ExtendRequest
-	25,  // 51: atomic.v1.SessionCall.lock:type_name -> atomic.v1.LockRequest
-	27,  // 52: atomic.v1.SessionCall.unlock:type_name -> atomic.v1.UnlockRequest
-	45,  // 53: atomic.v1.SessionCallResult.batch:type_name -> atomic.v1.BatchResponse
-	34,  // 54: atomic.v1.SessionCallResult.transaction:type_name -> atomic.v1.TransactionResponse
-	20,  // 55: atomic.v1.SessionCallResult.reserve:type_name -> atomic.v1.ReserveResponse
-	22,  // 56: atomic.v1.SessionCallResult.settle:type_name -> atomic.v1.SettleResponse
-	24,  // 57: atomic.v1.SessionCallResult.extend:type_name -> atomic.v1.ExtendResponse
-	26,  // 58: atomic.v1.SessionCallResult.lock:type_name -> atomic.v1.LockResponse
-	28,  // 59: atomic.v1.SessionCallResult.unlock:type_name -> atomic.v1.UnlockResponse
-	61,  // 60: atomic.v1.SessionCallResult.rejection:type_name -> atomic.v1.OutcomeDetail
-	61,  // 61: atomic.v1.SessionCallResult.failure:type_name -> atomic.v1.OutcomeDetail
-	35,  // 62: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
-	49,  // 63: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
-	48,  // 64: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
-	103, // 65: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
-	96,  // 66: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
-	103, // 67: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
-	97,  // 68: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
-	98,  // 69: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
-	99,  // 70: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
-	100, // 71: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
-	58,  // 72: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
-	57,  // 73: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
-	0,   // 74: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
-	3,   // 75: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
-	1,   // 76: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
-	46,  // 77: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
-	29,  // 78: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
-	101, // 79: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
-	102, // 80: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
-	50,  // 81: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
-	60,  // 82: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
-	61,  // 83: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
-	47,  // 84: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
-	30,  // 85: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
-	51,  // 86: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
-	2,   // 87: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
-	73,  // 88: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
-	70,  // 89: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
-	74,  // 90: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
-	84,  // 91: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
-	86,  // 92: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
-	88,  // 93: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
-	94,  // 94: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
-	103, // 95: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
-	103, // 96: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
-	4,   // 97: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
-	6,   // 98: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
-	8,   // 99: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
-	10,  // 100: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
-	12,  // 101: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
-	14,  // 102: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
-	16,  // 103: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
-	18,  // 104: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
-	21,  // 105: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
-	23,  // 106: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
-	25,  // 107: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
-	27,  // 108: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
-	29,  // 109: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
-	32,  // 110: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
-	36,  // 111: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
-	37,  // 112: atomic.v1.AtomicService.SessionBatch:input_type -> atomic.v1.SessionBatchRequest
-	39,  // 113: atomic.v1.AtomicService.SessionCalls:input_type -> atomic.v1.SessionCallsRequest
-	41,  // 114: atomic.v1.AtomicService.SessionFollowUps:input_type -> atomic.v1.SessionFollowUpsRequest
-	46,  // 115: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
-	50,  // 116: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
-	56,  // 117: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
-	52,  // 118: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
-	54,  // 119: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
-	62,  // 120: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
-	64,  // 121: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
-	66,  // 122: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
-	92,  // 123: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
-	68,  // 124: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
-	71,  // 125: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
-	75,  // 126: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
-	77,  // 127: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
-	79,  // 128: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
-	81,  // 129: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
-	83,  // 130: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
-	87,  // 131: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
-	90,  // 132: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
-	5,   // 133: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
-	7,   // 134: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
-	9,   // 135: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
-	11,  // 136: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
-	13,  // 137: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
-	15,  // 138: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
-	17,  // 139: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
-	20,  // 140: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
-	22,  // 141: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
-	24,  // 142: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
-	26,  // 143: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
-	28,  // 144: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
-	30,  // 145: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
-	34,  // 146: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
-	45,  // 147: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
-	38,  // 148: atomic.v1.AtomicService.SessionBatch:output_type -> atomic.v1.SessionBatchResponse
-	40,  // 149: atomic.v1.AtomicService.SessionCalls:output_type -> atomic.v1.SessionCallsResponse
-	42,  // 150: atomic.v1.AtomicService.SessionFollowUps:output_type -> atomic.v1.SessionFollowUpsResponse
-	47,  // 151: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
-	51,  // 152: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
-	59,  // 153: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
-	53,  // 154: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
-	55,  // 155: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
-	63,  // 156: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
-	65,  // 157: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
-	67,  // 158: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
-	93,  // 159: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
-	69,  // 160: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
-	72,  // 161: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
-	76,  // 162: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
-	78,  // 163: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
-	80,  // 164: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
-	82,  // 165: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
-	85,  // 166: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
-	89,  // 167: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
-	91,  // 168: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
-	133, // [133:169] is the sub-list for method output_type
-	97,  // [97:133] is the sub-list for method input_type
-	97,  // [97:97] is the sub-list for extension type_name
-	97,  // [97:97] is the sub-list for extension extendee
-	0,   // [0:97] is the sub-list for field type_name
+	41,  // 39: atomic.v1.SessionCallsRequest.calls:type_name -> atomic.v1.SessionCall
+	42,  // 40: atomic.v1.SessionCallsResponse.results:type_name -> atomic.v1.SessionCallResult
+	41,  // 41: atomic.v1.SessionFollowUpsRequest.calls:type_name -> atomic.v1.SessionCall
+	42,  // 42: atomic.v1.SessionFollowUpsResponse.results:type_name -> atomic.v1.SessionCallResult
+	36,  // 43: atomic.v1.SessionCall.batch:type_name -> atomic.v1.BatchRequest
+	32,  // 44: atomic.v1.SessionCall.transaction:type_name -> atomic.v1.TransactionRequest
+	18,  // 45: atomic.v1.SessionCall.reserve:type_name -> atomic.v1.ReserveRequest
+	21,  // 46: atomic.v1.SessionCall.settle:type_name -> atomic.v1.SettleRequest
+	23,  // 47: atomic.v1.SessionCall.extend:type_name -> atomic.v1.ExtendRequest
+	25,  // 48: atomic.v1.SessionCall.lock:type_name -> atomic.v1.LockRequest
+	27,  // 49: atomic.v1.SessionCall.unlock:type_name -> atomic.v1.UnlockRequest
+	43,  // 50: atomic.v1.SessionCallResult.batch:type_name -> atomic.v1.BatchResponse
+	34,  // 51: atomic.v1.SessionCallResult.transaction:type_name -> atomic.v1.TransactionResponse
+	20,  // 52: atomic.v1.SessionCallResult.reserve:type_name -> atomic.v1.ReserveResponse
+	22,  // 53: atomic.v1.SessionCallResult.settle:type_name -> atomic.v1.SettleResponse
+	24,  // 54: atomic.v1.SessionCallResult.extend:type_name -> atomic.v1.ExtendResponse
+	26,  // 55: atomic.v1.SessionCallResult.lock:type_name -> atomic.v1.LockResponse
+	28,  // 56: atomic.v1.SessionCallResult.unlock:type_name -> atomic.v1.UnlockResponse
+	59,  // 57: atomic.v1.SessionCallResult.rejection:type_name -> atomic.v1.OutcomeDetail
+	59,  // 58: atomic.v1.SessionCallResult.failure:type_name -> atomic.v1.OutcomeDetail
+	35,  // 59: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
+	47,  // 60: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
+	46,  // 61: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
+	101, // 62: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
+	94,  // 63: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
+	101, // 64: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
+	95,  // 65: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
+	96,  // 66: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
+	97,  // 67: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
+	98,  // 68: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
+	56,  // 69: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
+	55,  // 70: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
+	0,   // 71: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
+	3,   // 72: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
+	1,   // 73: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
+	44,  // 74: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
+	29,  // 75: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
+	99,  // 76: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
+	100, // 77: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
+	48,  // 78: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
+	58,  // 79: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
+	59,  // 80: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
+	45,  // 81: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
+	30,  // 82: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
+	49,  // 83: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
+	2,   // 84: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
+	71,  // 85: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
+	68,  // 86: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
+	72,  // 87: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
+	82,  // 88: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
+	84,  // 89: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
+	86,  // 90: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
+	92,  // 91: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
+	101, // 92: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
+	101, // 93: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
+	4,   // 94: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
+	6,   // 95: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
+	8,   // 96: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
+	10,  // 97: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
+	12,  // 98: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
+	14,  // 99: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
+	16,  // 100: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
+	18,  // 101: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
+	21,  // 102: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
+	23,  // 103: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
+	25,  // 104: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
+	27,  // 105: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
+	29,  // 106: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
+	32,  // 107: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
+	36,  // 108: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
+	37,  // 109: atomic.v1.AtomicService.SessionCalls:input_type -> atomic.v1.SessionCallsRequest
+	39,  // 110: atomic.v1.AtomicService.SessionFollowUps:input_type -> atomic.v1.SessionFollowUpsRequest
+	44,  // 111: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
+	48,  // 112: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
+	54,  // 113: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
+	50,  // 114: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
+	52,  // 115: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
+	60,  // 116: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
+	62,  // 117: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
+	64,  // 118: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
+	90,  // 119: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
+	66,  // 120: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
+	69,  // 121: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
+	73,  // 122: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
+	75,  // 123: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
+	77,  // 124: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
+	79,  // 125: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
+	81,  // 126: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
+	85,  // 127: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
+	88,  // 128: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
+	5,   // 129: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
+	7,   // 130: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
+	9,   // 131: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
+	11,  // 132: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
+	13,  // 133: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
+	15,  // 134: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
+	17,  // 135: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
+	20,  // 136: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
+	22,  // 137: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
+	24,  // 138: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
+	26,  // 139: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
+	28,  // 140: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
+	30,  // 141: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
+	34,  // 142: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
+	43,  // 143: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
+	38,  // 144: atomic.v1.AtomicService.SessionCalls:output_type -> atomic.v1.SessionCallsResponse
+	40,  // 145: atomic.v1.AtomicService.SessionFollowUps:output_type -> atomic.v1.SessionFollowUpsResponse
+	45,  // 146: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
+	49,  // 147: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
+	57,  // 148: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
+	51,  // 149: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
+	53,  // 150: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
+	61,  // 151: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
+	63,  // 152: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
+	65,  // 153: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
+	91,  // 154: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
+	67,  // 155: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
+	70,  // 156: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
+	74,  // 157: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
+	76,  // 158: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
+	78,  // 159: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
+	80,  // 160: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
+	83,  // 161: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
+	87,  // 162: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
+	89,  // 163: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
+	129, // [129:164] is the sub-list for method output_type
+	94,  // [94:129] is the sub-list for method input_type
+	94,  // [94:94] is the sub-list for extension type_name
+	94,  // [94:94] is the sub-list for extension extendee
+	0,   // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_atomic_v1_atomic_proto_init() }
@@ -8660,7 +8544,7 @@ func file_atomic_v1_atomic_proto_init() {
 		(*OperationResult_Throttle)(nil),
 		(*OperationResult_Failure)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[40].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[38].OneofWrappers = []any{
 		(*SessionCall_Batch)(nil),
 		(*SessionCall_Transaction)(nil),
 		(*SessionCall_Reserve)(nil),
@@ -8669,7 +8553,7 @@ func file_atomic_v1_atomic_proto_init() {
 		(*SessionCall_Lock)(nil),
 		(*SessionCall_Unlock)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[41].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[39].OneofWrappers = []any{
 		(*SessionCallResult_Batch)(nil),
 		(*SessionCallResult_Transaction)(nil),
 		(*SessionCallResult_Reserve)(nil),
@@ -8680,29 +8564,29 @@ func file_atomic_v1_atomic_proto_init() {
 		(*SessionCallResult_Rejection)(nil),
 		(*SessionCallResult_Failure)(nil),
 	}
+	file_atomic_v1_atomic_proto_msgTypes[41].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[43].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[44].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[45].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[46].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[47].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[48].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[51].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[53].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[54].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[55].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[56].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[57].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[58].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[61].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[62].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[92].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[95].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[59].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[60].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[90].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[93].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[94].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[96].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[98].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_atomic_v1_atomic_proto_rawDesc), len(file_atomic_v1_atomic_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   100,
+			NumMessages:   98,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

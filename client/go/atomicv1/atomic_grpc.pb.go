@@ -70,7 +70,6 @@ const (
 	AtomicService_ListReservations_FullMethodName = "/atomic.v1.AtomicService/ListReservations"
 	AtomicService_Transaction_FullMethodName      = "/atomic.v1.AtomicService/Transaction"
 	AtomicService_Batch_FullMethodName            = "/atomic.v1.AtomicService/Batch"
-	AtomicService_SessionBatch_FullMethodName     = "/atomic.v1.AtomicService/SessionBatch"
 	AtomicService_SessionCalls_FullMethodName     = "/atomic.v1.AtomicService/SessionCalls"
 	AtomicService_SessionFollowUps_FullMethodName = "/atomic.v1.AtomicService/SessionFollowUps"
 	AtomicService_List_FullMethodName             = "/atomic.v1.AtomicService/List"
@@ -125,11 +124,9 @@ type AtomicServiceClient interface {
 	// that fails does not affect the others. This is the fastest way for a generated client to send
 	// many operations.
 	Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (*BatchResponse, error)
-	// Like Batch, with exactly-once writes that need no request ID. A malformed operation fails alone.
-	SessionBatch(ctx context.Context, in *SessionBatchRequest, opts ...grpc.CallOption) (*SessionBatchResponse, error)
 	// Runs up to 128 independent calls of any kind that does not wait, with exactly-once writes and a
-	// result for each. The Go and Python packages use it. A member before version 0.8.0 fails with
-	// UNIMPLEMENTED. If the attempts of all calls fail alike, the method fails in that way instead.
+	// result for each. The Go and Python packages use it. If the attempts of all calls fail alike,
+	// the method fails in that way instead.
 	SessionCalls(ctx context.Context, in *SessionCallsRequest, opts ...grpc.CallOption) (*SessionCallsResponse, error)
 	// Like SessionCalls, for `settle`, `extend` and `unlock` only. An overloaded member still serves it.
 	// Give these calls a session of their own, so that new work cannot fill their window.
@@ -308,16 +305,6 @@ func (c *atomicServiceClient) Batch(ctx context.Context, in *BatchRequest, opts 
 	return out, nil
 }
 
-func (c *atomicServiceClient) SessionBatch(ctx context.Context, in *SessionBatchRequest, opts ...grpc.CallOption) (*SessionBatchResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(SessionBatchResponse)
-	err := c.cc.Invoke(ctx, AtomicService_SessionBatch_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *atomicServiceClient) SessionCalls(ctx context.Context, in *SessionCallsRequest, opts ...grpc.CallOption) (*SessionCallsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SessionCallsResponse)
@@ -436,11 +423,9 @@ type AtomicServiceServer interface {
 	// that fails does not affect the others. This is the fastest way for a generated client to send
 	// many operations.
 	Batch(context.Context, *BatchRequest) (*BatchResponse, error)
-	// Like Batch, with exactly-once writes that need no request ID. A malformed operation fails alone.
-	SessionBatch(context.Context, *SessionBatchRequest) (*SessionBatchResponse, error)
 	// Runs up to 128 independent calls of any kind that does not wait, with exactly-once writes and a
-	// result for each. The Go and Python packages use it. A member before version 0.8.0 fails with
-	// UNIMPLEMENTED. If the attempts of all calls fail alike, the method fails in that way instead.
+	// result for each. The Go and Python packages use it. If the attempts of all calls fail alike,
+	// the method fails in that way instead.
 	SessionCalls(context.Context, *SessionCallsRequest) (*SessionCallsResponse, error)
 	// Like SessionCalls, for `settle`, `extend` and `unlock` only. An overloaded member still serves it.
 	// Give these calls a session of their own, so that new work cannot fill their window.
@@ -513,9 +498,6 @@ func (UnimplementedAtomicServiceServer) Transaction(context.Context, *Transactio
 }
 func (UnimplementedAtomicServiceServer) Batch(context.Context, *BatchRequest) (*BatchResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Batch not implemented")
-}
-func (UnimplementedAtomicServiceServer) SessionBatch(context.Context, *SessionBatchRequest) (*SessionBatchResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method SessionBatch not implemented")
 }
 func (UnimplementedAtomicServiceServer) SessionCalls(context.Context, *SessionCallsRequest) (*SessionCallsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SessionCalls not implemented")
@@ -829,24 +811,6 @@ func _AtomicService_Batch_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
-func _AtomicService_SessionBatch_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SessionBatchRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(AtomicServiceServer).SessionBatch(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: AtomicService_SessionBatch_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(AtomicServiceServer).SessionBatch(ctx, req.(*SessionBatchRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _AtomicService_SessionCalls_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SessionCallsRequest)
 	if err := dec(in); err != nil {
@@ -1028,10 +992,6 @@ var AtomicService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Batch",
 			Handler:    _AtomicService_Batch_Handler,
-		},
-		{
-			MethodName: "SessionBatch",
-			Handler:    _AtomicService_SessionBatch_Handler,
 		},
 		{
 			MethodName: "SessionCalls",

@@ -137,11 +137,6 @@ const COUNTER_CASES = [
     ),
   ]),
   method(
-    COUNTERS.sessionBatch,
-    longestList((n) => ({ $case: 'get', get: api.GetRequest.create({ name: longKey(n) }) })),
-    { ...LONG_KEYS, title: 'of reads' },
-  ),
-  method(
     COUNTERS.sessionCalls,
     () => {
       const get = (n: number) => ({ request: { $case: 'get', get: { id: BigInt(n) } } }) as const;

@@ -18,10 +18,7 @@ import { GROUP as group } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
 
 /** The version that added each method which the oldest peer release lacks, unless it is an operation. */
-export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
-  '/atomic.v1.AtomicService/SessionCalls': '0.8.0',
-  '/atomic.v1.AtomicService/SessionFollowUps': '0.8.0',
-};
+export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {};
 
 const COUNTERS = api.AtomicServiceService;
 const MAINTENANCE = api.MaintenanceServiceService;
@@ -53,8 +50,7 @@ export async function runGrpcCases(target: Target): Promise<void> {
   await runDescribeCases(target);
   await watch(target);
   await batch(target);
-  await sessionBatch(target);
-  if (target.memberHas('0.8.0')) await sessionCalls(target);
+  await sessionCalls(target);
 }
 
 async function watch({ member, keyspace, reader }: Target): Promise<void> {
@@ -148,21 +144,6 @@ async function batch(target: Target): Promise<void> {
   await check(COUNTERS.batch, api.BatchRequest.create({ operations: [get] }), { results: [three] });
 }
 
-/** Only the called member must know the method. */
-async function sessionBatch(target: Target): Promise<void> {
-  const check = checkerOf(target);
-  const { member, keyspace: user } = target;
-  const { sessionId } = await member.call(COUNTERS.registerSession, {}, { user });
-  const add = (name: string) => ({ request: { $case: 'add', add: { name, delta: 1n } } }) as const;
-  const writeId = { sessionId, sequence: 1, lowestPending: 1 };
-  const once = api.SessionBatchRequest.create({ operations: [add(''), add('numbered')], writeId });
-  const failure = { status: status.INVALID_ARGUMENT };
-  const results = [{ response: { failure } }, { response: { add: { value: 1n } } }];
-  await check(COUNTERS.sessionBatch, once, { results });
-  await check(COUNTERS.sessionBatch, once, { results });
-}
-
-/** Only the called member must know the methods. */
 async function sessionCalls(target: Target): Promise<void> {
   const check = checkerOf(target);
   const { member, keyspace: user } = target;

@@ -100,17 +100,6 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
     api.BatchRequest.create({ operations: [READ], requestId: 'c' }),
     ' of reads with a request ID',
   ),
-  {
-    ...write(
-      COUNTERS.sessionBatch,
-      api.SessionBatchRequest.create({
-        operations: [READ, WRITE],
-        writeId: { sessionId: 1, sequence: 1, lowestPending: 1 },
-      }),
-    ),
-    // The state machine finds no such session.
-    codeIfPermitted: status.FAILED_PRECONDITION,
-  },
   ...[COUNTERS.sessionCalls, COUNTERS.sessionFollowUps].map((method) => ({
     ...write(method, {
       calls: [{ sequence: 1, request: { $case: 'unlock', unlock: { token: reservationId } } }],
@@ -137,11 +126,6 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
     startsWithValue,
   ),
   read(COUNTERS.batch, api.BatchRequest.create({ operations: [READ] }), startsWithValue),
-  read(
-    COUNTERS.sessionBatch,
-    api.SessionBatchRequest.create({ operations: [READ] }),
-    startsWithValue,
-  ),
   read(
     COUNTERS.sessionCalls,
     api.SessionCallsRequest.create({

@@ -152,47 +152,6 @@ it('fails only the new keys when the memory is full', async () => {
   expect(await run(operations, 'full')).toEqual([FULL, 2n, FULL]);
 });
 
-describe('a batch in a session', () => {
-  async function start(offset: number) {
-    const member = await memberAt(offset);
-    const { sessionId } = await member.call(COUNTERS.registerSession, {}, SHOP);
-    const send = async (sequence: number, operations: api.Operation[], at = member) => {
-      const writeId = { sessionId, sequence, lowestPending: 1 };
-      return summaryOf(await at.call(COUNTERS.sessionBatch, { operations, writeId }, SHOP));
-    };
-    return { member, sessionId, send, [Symbol.dispose]: member[Symbol.dispose].bind(member) };
-  }
-  const INVALID = 'INVALID_ARGUMENT EINVAL';
-  const one = (name: string) => add(name, { delta: 1n });
-
-  it('is applied once at any member, and an invalid operation fails alone', async () => {
-    using session = await start(1);
-    using leader = await memberAt(0);
-    const operations = [one('numbered'), one(''), {}, one('numbered'), get('numbered')];
-    const results = [1n, INVALID, INVALID, 2n, 2n];
-    expect(await session.send(1, operations)).toEqual(results);
-    expect(await session.send(6, [one('')])).toEqual([INVALID]);
-    expect(await session.send(7, [one('numbered')])).toEqual([3n]);
-    expect(await session.send(1, operations, leader)).toEqual(results);
-    expect(await session.send(8, [get('numbered')])).toEqual([3n]);
-  });
-
-  it('is rejected once its session has ended', async () => {
-    using session = await start(0);
-    const { member, sessionId } = session;
-    await member.call(COUNTERS.closeSession, { sessionId }, SHOP);
-    await expect(session.send(1, [one('late')])).rejects.toThrow('session');
-  });
-
-  it('needs a write ID only for writes', async () => {
-    using member = await memberAt(1);
-    const send = (...operations: api.Operation[]) =>
-      member.call(COUNTERS.sessionBatch, { operations }, SHOP);
-    await expect(send(one('unnumbered'))).rejects.toThrow('write_id: is required');
-    expect(summaryOf(await send(get(''), get('unnumbered')))).toEqual([INVALID, 0n]);
-  });
-});
-
 it('returns the first results and failures for a request ID, also after a failover', async () => {
   using leader = await memberAt(0);
   using follower = await memberAt(1);

@@ -426,20 +426,6 @@ class BatchRequest(_message.Message):
     request_id: str
     def __init__(self, operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., request_id: _Optional[str] = ...) -> None: ...
 
-class SessionBatchRequest(_message.Message):
-    __slots__ = ("operations", "write_id")
-    OPERATIONS_FIELD_NUMBER: _ClassVar[int]
-    WRITE_ID_FIELD_NUMBER: _ClassVar[int]
-    operations: _containers.RepeatedCompositeFieldContainer[Operation]
-    write_id: WriteId
-    def __init__(self, operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., write_id: _Optional[_Union[WriteId, _Mapping]] = ...) -> None: ...
-
-class SessionBatchResponse(_message.Message):
-    __slots__ = ("results",)
-    RESULTS_FIELD_NUMBER: _ClassVar[int]
-    results: _containers.RepeatedCompositeFieldContainer[OperationResult]
-    def __init__(self, results: _Optional[_Iterable[_Union[OperationResult, _Mapping]]] = ...) -> None: ...
-
 class SessionCallsRequest(_message.Message):
     __slots__ = ("calls", "session_id", "lowest_pending")
     CALLS_FIELD_NUMBER: _ClassVar[int]
