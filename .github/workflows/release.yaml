@@ -222,7 +222,7 @@ jobs:
         run: |
           sha256sum --check <<<"$SHA256"
           tar -xf release.tar -C .. --wildcards 'dist/release/*.whl' 'dist/release/atomicraft-[0-9]*.tar.gz'
-      - uses: pypa/gh-action-pypi-publish@dc37677b2e1c63e2034f94d8a5b11f265b73ba33 # v1.14.2
+      - uses: pypa/gh-action-pypi-publish@7245906fb61fa33a13554f9d5fb856fe61758086 # v1.14.3
         with:
           packages-dir: dist/release
           skip-existing: true
