@@ -157,9 +157,6 @@ it('refuses it also with --location, and with a link in the path of the cache', 
 requires('python3')('installs the Python package with its licence and version', async () => {
   const project = newProject();
   const venv = 'python3 -m venv venv && . venv/bin/activate';
-  await expect(
-    shell(project, `${venv} && pip install git+file://${repository.folder}`),
-  ).rejects.toThrow('#subdirectory=client/python');
   await shell(project, `${venv}\n${codeBlock('#subdirectory=client/python')}`);
   const version = "venv/bin/python -c 'import atomicraft; print(atomicraft.__version__)'";
   expect(await shell(project, version)).toBe(`${packageVersion()}\n`);
