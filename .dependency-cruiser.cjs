@@ -117,9 +117,9 @@ module.exports = {
     ),
     forbid(
       'pure-folders',
-      'These folders have no dependencies, so that the Raft library and the client can share them.',
+      "These folders use only Node's CRC32C, so that the Raft library and the client can share them.",
       { path: PURE },
-      { pathNot: PURE },
+      { pathNot: [PURE, '^zlib$'] },
     ),
     forbid(
       'core-is-pure',

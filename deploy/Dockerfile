@@ -5,7 +5,7 @@
 #
 # To use your npm settings, such as a mirror and its token, add --secret id=npmrc,src=$HOME/.npmrc.
 
-# Any image with /bin/sh, Node 26 and npm.
+# Any image with /bin/sh, npm, and Node 26.14 or newer.
 ARG NODE_IMAGE=docker.io/library/node:26.15.1-bookworm-slim
 
 FROM ${NODE_IMAGE} AS runtime
@@ -42,7 +42,7 @@ COPY package.json package-lock.json ./
 # The lock file gives their versions.
 # npm's records of the download are removed, because the registry's URL may contain a credential.
 RUN --mount=type=secret,id=npmrc \
-  npm pkg delete devDependencies workspaces && \
+  npm pkg delete devDependencies && \
   npm pkg set 'dependencies.esbuild=*' 'dependencies[wasmoon-lua5.1]=*' && \
   npm ci --userconfig=/run/secrets/npmrc --cache=/tmp/npm --ignore-scripts --no-audit --no-fund && \
   rm -rf /tmp/npm node_modules/.package-lock.json

@@ -4,7 +4,10 @@ import { parseOperatorFlags } from './flags.ts';
 import { runOperator } from './run.ts';
 import { openStandardOutput } from '../common/process/log-output.ts';
 import { createProcessLogger } from '../common/process/process-logger.ts';
+import { checkNodeVersion } from '../common/process/node-version.ts';
 import { packageVersion } from '../common/process/version.ts';
+
+checkNodeVersion('atomic-operator', 1);
 
 const options = parseOperatorFlags(process.argv.slice(2), packageVersion());
 const output = openStandardOutput();

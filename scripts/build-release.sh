@@ -46,7 +46,7 @@ mkdir "$work/atomicraft"
 cp package.json package-lock.json .npmrc "$work/atomicraft"
 (
   cd "$work/atomicraft"
-  npm pkg delete devDependencies workspaces
+  npm pkg delete devDependencies
   # The server contains this package's build of Lua.
   npm pkg set 'dependencies[wasmoon-lua5.1]=*'
   npm install --silent --package-lock-only --offline --ignore-scripts

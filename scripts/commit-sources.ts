@@ -7,6 +7,7 @@ const ROOT = resolve(import.meta.dirname, '..');
 const INSTALL = [
   'ci',
   '--omit=dev',
+  // Up to 0.8.0, a workspace has a Node binary and the build tools.
   '--workspaces=false',
   '--ignore-scripts',
   '--prefer-offline',

@@ -7,6 +7,8 @@ const FOLDER = '.cache';
 
 /** Bundles the programs that tests start hundreds of times; see test/support/processes/programs.ts. */
 export default async function bundleProgramsForTests() {
+  // Each worker would warn about VM modules. Not in .npmrc, because Node 18 rejects this flag there.
+  env['NODE_OPTIONS'] = `--disable-warning=ExperimentalWarning ${env['NODE_OPTIONS'] ?? ''}`;
   // The programs that tests start would otherwise spend most of their time compiling.
   env['NODE_COMPILE_CACHE'] ??= resolve(FOLDER, 'compiled');
   // Go programs, such as esbuild, the compiler and the API server, then trade memory for CPU time.

@@ -10,7 +10,7 @@ selected=()
 summary_arguments=()
 background_groups=()
 
-# Puts the pinned Node first on the PATH.
+# Puts the programs of the packages on the PATH.
 install_node_packages() {
   node scripts/install.mjs && PATH=$PWD/node_modules/.bin:$PATH
 }

@@ -41,11 +41,7 @@ func (l *logLines) about(text string) (found string) {
 }
 
 func TestMain(m *testing.M) {
-	node := "../../node_modules/.bin/node"
-	if _, err := os.Stat(node); err != nil {
-		node = "node"
-	}
-	server := exec.Command(node, "../../server/main.ts", "--port=0", "--log-format=json")
+	server := exec.Command("node", "../../server/main.ts", "--port=0", "--log-format=json")
 	output, writer := io.Pipe()
 	server.Stdout, server.Stderr = writer, writer
 	if err := server.Start(); err != nil {

@@ -16,7 +16,7 @@ function callTheModel(signal: AbortSignal): Promise<bigint> {
 
 async function complete(tenant: string, user: string): Promise<string> {
   const month = new Date().toISOString().slice(0, 7);
-  const hold = await client.reserve(
+  await using hold = await client.reserve(
     [
       { key: `tokens:user:${user}:${month}`, amount: ESTIMATE, max: 8_000n, ttlMs: KEY_TTL_MS },
       {
@@ -29,14 +29,9 @@ async function complete(tenant: string, user: string): Promise<string> {
     { ttlMs: 60_000 },
   );
   if (!hold.applied) return `over the ${hold.failedIndex === 0 ? 'user' : 'tenant'} budget`;
-  // From Node 24, `await using hold = ...` replaces this try and finally.
-  try {
-    const tokens = await callTheModel(hold.signal);
-    if (!(await hold.settle(tokens))) return 'the reservation had expired; nothing was charged';
-    return `used ${tokens} tokens`;
-  } finally {
-    await hold.release();
-  }
+  const tokens = await callTheModel(hold.signal);
+  if (!(await hold.settle(tokens))) return 'the reservation had expired; nothing was charged';
+  return `used ${tokens} tokens`;
 }
 
 for (const user of ['ada', 'ada', 'ada', 'bob', 'bob']) {

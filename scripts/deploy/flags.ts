@@ -48,7 +48,10 @@ export function parseDeployFlags(argv: readonly string[]): DeployFlags {
     .description('Builds the image from this clone and installs or upgrades the operator.')
     .option('--registry <host/name>', 'image repository to push to; not used on kind', repository)
     .option('--insecure-registry', 'let podman or buildah push without verified TLS', false)
-    .option('--base-image <image>', 'image with Node 26; default: see deploy/Dockerfile')
+    .option(
+      '--base-image <image>',
+      'image with Node 26.14 or newer; default: see deploy/Dockerfile',
+    )
     .addOption(builder.choices(BUILDER_NAMES))
     .option('--platform <os/arch>', "default: the platform of the cluster's nodes")
     .option('--context <name>', 'kubeconfig context; default: the current context')

@@ -66,7 +66,7 @@ function replacementsFor(publisher: Publisher): Readonly<Record<string, string |
     'operator-chart': shell(operator, 'helm test atomic-operator -n atomicraft-system'),
     'cluster-chart': shell(`${cluster} --set storage.size=10Gi`, 'helm test counters'),
     'npm-server': hasNpm
-      ? paragraphs('With Node 26 or newer, start a group of one server:', server)
+      ? paragraphs('With Node 26.14 or newer, start a group of one server:', server)
       : undefined,
     'npm-client': hasNpm ? shell(npm('atomicraft-client')) : undefined,
     'npm-raft': hasNpm

@@ -1,9 +1,8 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { root } from './paths.mjs';
 
-const LOCK = join(root, '.cache', 'install.lock');
+const LOCK = join(import.meta.dirname, '../../.cache/install.lock');
 const POLL_MS = 200;
 
 /** Runs `work` while holding the installation lock, so that two first runs do not collide. */

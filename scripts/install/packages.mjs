@@ -1,13 +1,12 @@
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { withLock } from './lock.mjs';
-import { modules, pinnedNode, root, runtimePackage } from './paths.mjs';
-import { linkPinnedNode } from './pinned-node.mjs';
 
-const LOCK_FILE = join(root, 'package-lock.json');
+const ROOT = join(import.meta.dirname, '../..');
+const LOCK_FILE = join(ROOT, 'package-lock.json');
 /** npm writes this file at the very end, so the packages that it lists are complete. */
-const RECORD = join(modules, '.package-lock.json');
+const RECORD = join(ROOT, 'node_modules/.package-lock.json');
 
 // npm passes its flags to scripts through the environment. These override the ones that would change
 // the result, as in `npm pack --dry-run`.
@@ -39,11 +38,7 @@ export async function installPackages({ dev }) {
     console.error(`Installing the ${kind} dependencies (about a minute) ...`);
     // `npm ci` deletes node_modules first, so it suits only the first installation.
     const command = installed.size === 0 ? 'ci' : 'install';
-    if (command === 'install') {
-      removeUnfinished();
-      // Without the link, npm would replace the pinned Node while it is in use.
-      linkPinnedNode();
-    }
+    if (command === 'install') removeUnfinished();
     await npm([command, includesDev ? '--include=dev' : '--omit=dev', ...NPM_FLAGS]);
     if (unlockedPaths().length > 0) {
       throw new Error('package.json does not match package-lock.json: run npm install');
@@ -54,11 +49,8 @@ export async function installPackages({ dev }) {
 
 function isInstalled(dev) {
   const installed = readPackages(RECORD);
-  const isSatisfied = ([path, entry]) => {
-    if (path === `node_modules/${runtimePackage}`)
-      return installed.has(path) && existsSync(pinnedNode);
-    return installed.has(path) || entry.optional || entry.devOptional || (entry.dev && !dev);
-  };
+  const isSatisfied = ([path, entry]) =>
+    installed.has(path) || entry.optional || entry.devOptional || (entry.dev && !dev);
   return [...readPackages(LOCK_FILE)].every(isSatisfied) && unlockedPaths().length === 0;
 }
 
@@ -77,14 +69,13 @@ function unlockedPaths() {
  */
 function removeUnfinished() {
   const outdated = unlockedPaths();
-  if (!existsSync(pinnedNode)) outdated.push(`node_modules/${runtimePackage}`);
   const isCurrent = ([path]) => !outdated.some((folder) => `${path}/`.startsWith(`${folder}/`));
   const record = JSON.parse(readFileSync(RECORD, 'utf8'));
   const packages = Object.fromEntries(Object.entries(record.packages).filter(isCurrent));
   writeFileSync(`${RECORD}.new`, JSON.stringify({ ...record, packages }));
   renameSync(`${RECORD}.new`, RECORD);
   for (const path of readPackages(LOCK_FILE).keys()) {
-    if (!(path in packages)) rmSync(join(root, path), { recursive: true, force: true });
+    if (!(path in packages)) rmSync(join(ROOT, path), { recursive: true, force: true });
   }
 }
 
@@ -105,7 +96,7 @@ function npm(npmArgs) {
   const isNpm = cli !== undefined && basename(cli).startsWith('npm-cli');
   const [program, args] = isNpm ? [process.execPath, [cli, ...npmArgs]] : ['npm', npmArgs];
   // Send npm's output to stderr, so that stdout contains only the output of the requested program.
-  const child = spawn(program, args, { cwd: root, stdio: ['ignore', 2, 2] });
+  const child = spawn(program, args, { cwd: ROOT, stdio: ['ignore', 2, 2] });
   // npm must not outlive the installation lock.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(signal, () => child.kill(signal));

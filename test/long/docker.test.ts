@@ -174,7 +174,7 @@ describe('the build', () => {
 
   it('installs no development tools except the bundler', async () => {
     const installed = (await shell(`docker run --rm ${NAME}-build ls node_modules`)).split('\n');
-    const tools = /^(esbuild|jest|typescript|binaryen|node-linux-.*)$/;
+    const tools = /^(esbuild|jest|typescript|binaryen)$/;
     expect(installed.filter((name) => tools.test(name))).toEqual(['esbuild']);
   });
 

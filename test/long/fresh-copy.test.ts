@@ -21,17 +21,16 @@ import { requires } from '../support/requires.ts';
 
 const NOT_SOURCES = ['.git', '.cache', 'node_modules', 'dist', 'runtime', 'data'];
 const START_MIB_MAX = 452;
-const PINNED = `node_modules/node-linux-${process.arch}`;
+const RUNTIME_PACKAGE = 'node_modules/croner';
 const FAKE_TIMERS_TEST = 'test/unit/server/data-dir/backup-staging.test.ts';
 const SERVERS_TEST = 'test/integration/new-group.test.ts';
 const [START = '', TEST = ''] = readmeBlock('npm test').replaceAll(/ +#.*/g, '').split('\n');
 const it = requires('linux');
 
 describe.each([
-  { node: '20.20.0', npm: '10.8.2', usesPinnedNode: true },
-  { node: oldestNodeVersion('package.json'), npm: '11.19.1', usesPinnedNode: false },
-  { node: '26.15.1', npm: '12.2.3', usesPinnedNode: false },
-])('a fresh copy on Node $node with npm $npm', ({ node, npm, usesPinnedNode }) => {
+  { node: oldestNodeVersion('package.json'), npm: '11.19.1' },
+  { node: '26.15.1', npm: '12.2.3' },
+])('a fresh copy on Node $node with npm $npm', ({ node, npm }) => {
   const host = new Project();
   const copy = new Project();
   const cwd = copy.folder;
@@ -75,11 +74,6 @@ describe.each([
     );
   }
 
-  /** Returns the version of the Node that the npm scripts use. */
-  async function nodeOfScripts(): Promise<string> {
-    return (await shell("npx -c 'node --version'")).stdout.trim();
-  }
-
   beforeAll(async () => {
     port = leasePorts().first;
     cpSync('.', cwd, { recursive: true, filter: (path) => !NOT_SOURCES.includes(path) });
@@ -94,36 +88,16 @@ describe.each([
     host.remove();
   });
 
-  it('packs the client without installing the development tools', async () => {
-    await shell('cd client && npm pack --dry-run');
-    expect(existsSync(join(cwd, 'node_modules/jest'))).toBe(false);
-  });
-
-  it(`uses the ${usesPinnedNode ? 'pinned' : 'installed'} Node`, async () => {
-    if (!usesPinnedNode) {
-      // As on Alpine, which lacks the binary's loader.
-      writeFileSync(join(cwd, PINNED, 'bin/node'), '#!/missing/loader\n');
-      await shell('npm start -- --help');
-    }
-    const pinned = readFileSync('.nvmrc', 'utf8').trim();
-    expect(await nodeOfScripts()).toBe(`v${usesPinnedNode ? pinned : node}`);
-  });
-
   it('runs the product without installing the development tools', async () => {
     await startNpm(`${START} -- --port=${port}`).waitFor((output) =>
       /Increments: [1-9]/.test(output),
     );
-    for (const script of [
-      'atomic',
-      'atomic-server',
-      'atomic-operator',
-      'stop',
-      'deploy',
-      'cluster',
-    ]) {
+    for (const script of ['atomic', 'atomic-server', 'atomic-operator', 'migrate', 'stop']) {
       await shell(`npm run ${script} -- --help`);
     }
-    await shell('npm run build -- image-files && npm run build');
+    writeFileSync(join(cwd, 'sale.js'), readmeBlock('const sale').replace('8300', String(port)));
+    expect((await shell('node sale.js')).stdout).toBe('true\n');
+    expect(existsSync(join(cwd, 'node_modules/jest'))).toBe(false);
     const { stdout } = await shell('du -sm node_modules');
     expect(Number.parseInt(stdout, 10)).toBeLessThanOrEqual(START_MIB_MAX);
   });
@@ -144,12 +118,22 @@ describe.each([
   });
 
   it('keeps the tools when npm start installs a missing package', async () => {
-    rmSync(join(cwd, PINNED), { recursive: true });
+    rmSync(join(cwd, RUNTIME_PACKAGE), { recursive: true });
     const before = installedPackages();
     await shell('npm start -- --help');
     expect(installedPackages()).toEqual(
-      expect.arrayContaining([...before, expect.stringContaining(PINNED)]),
+      expect.arrayContaining([...before, expect.stringContaining(RUNTIME_PACKAGE)]),
     );
+  });
+
+  for (const command of ['cd client && npm pack --dry-run', 'npm run simulate -- --help']) {
+    it(`adds the tools for ${command}`, async () => {
+      await shell(`npm prune --omit=dev --ignore-scripts --no-save && ${command}`);
+    });
+  }
+
+  it('builds the package and the files of the image', async () => {
+    await shell('npm run build -- image-files && npm run build');
   });
 
   it('leaves the manifest and the lock file unchanged', () => {

@@ -27,9 +27,7 @@ const REQUIRES = `
 const project = new Project();
 
 beforeAll(async () => {
-  await project.installPacked('.');
-  await project.installPacked('client');
-  await project.install(...TOOLS);
+  await project.install(await project.pack('.'), await project.pack('client'), ...TOOLS);
 });
 
 afterAll(() => {

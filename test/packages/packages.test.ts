@@ -3,7 +3,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
+import { NODE_VERSION_MIN } from '../../common/process/node-version.ts';
 import { packageVersion } from '../../common/process/version.ts';
 import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
@@ -15,7 +16,7 @@ import { sourcesOf } from '../support/releases/commit-build.ts';
 import { LATEST_RELEASE } from '../support/releases/releases.ts';
 import { requires } from '../support/requires.ts';
 import { followRaftReadme, RAFT_README } from './raft-readme.ts';
-import { oldestNodeVersion, Project, type Output } from './project.ts';
+import { oldestNodeVersion, Project, run, type Output } from './project.ts';
 import { Registry } from './registry.ts';
 import { snippetsOf } from './snippets.ts';
 
@@ -31,11 +32,19 @@ const root = new Project();
 const client = new Project();
 const raft = new Project();
 const oldNode = new Project();
+/** The client needs no `zlib.crc32c`, so it allows a Node that is too old for the other packages. */
+const clientNode = new Project();
 const registry = new Registry();
 let secondAttempt: Output;
 
+async function installNodes(): Promise<void> {
+  if (process.platform !== 'linux') return;
+  await oldNode.installNode(oldestNodeVersion('package.json'));
+  await clientNode.installNode(oldestNodeVersion('client/package.json'));
+}
+
 beforeAll(async () => {
-  await Promise.all([registry.start(leasePort()), registry.pack('.')]);
+  await Promise.all([registry.start(leasePort()), registry.pack('.'), installNodes()]);
   // The first attempt fails after one package, because the next tarball is missing.
   await assert.rejects(registry.publish(), /ENOENT.*atomicraft-client/);
   await registry.pack('client');
@@ -46,13 +55,11 @@ beforeAll(async () => {
     registry.install('client', client),
     registry.install('server/library', raft),
   ]);
-  if (process.platform !== 'linux') return;
-  await oldNode.installNode(oldestNodeVersion('package.json'));
 });
 
 afterAll(async () => {
   await registry[Symbol.asyncDispose]();
-  for (const project of [root, client, raft, oldNode]) project.remove();
+  for (const project of [root, client, raft, oldNode, clientNode]) project.remove();
 });
 
 /** Returns a module that imports every entry point. */
@@ -213,13 +220,14 @@ describe('the installed packages', () => {
 });
 
 describe.each([
-  { version: 'current', node: process.execPath, test: requires() },
+  { version: 'current', node: process.execPath, nodeOfClient: process.execPath, test: requires() },
   {
     version: 'oldest',
     node: oldNode.bin('node'),
+    nodeOfClient: clientNode.bin('node'),
     test: requires('linux'),
   },
-])('on the $version Node', ({ node, test }) => {
+])('on the $version Node', ({ node, nodeOfClient, test }) => {
   test('import and require of the client return the same classes', async () => {
     client.write(
       'both.cjs',
@@ -234,7 +242,7 @@ describe.each([
         assert.throws(() => require('atomicraft-client').connect({ servers: 'no port' }), AtomicError);
       });`,
     );
-    expect(await client.run(node, 'both.cjs')).toEqual({ stdout: '', stderr: '' });
+    expect(await client.run(nodeOfClient, 'both.cjs')).toEqual({ stdout: '', stderr: '' });
   });
 
   test('the entry point for administration lists the members', async () => {
@@ -246,7 +254,7 @@ describe.each([
       await admin[Symbol.asyncDispose]();`,
     );
     await withServers(node, async ({ conf }) => {
-      expect((await client.run(node, 'admin.js', conf)).stdout).toBe('3\n');
+      expect((await client.run(nodeOfClient, 'admin.js', conf)).stdout).toBe('3\n');
     });
   });
 
@@ -327,6 +335,38 @@ describe.each([
   });
 });
 
+describe('on a Node that is too old,', () => {
+  const test = requires('linux');
+  const node = clientNode.bin('node');
+  const version = oldestNodeVersion('client/package.json');
+  const problem = `needs Node ${NODE_VERSION_MIN} or newer; this is Node ${version}\n`;
+  /** Returns all that a failed program has printed. */
+  const failureOf = (result: Promise<Output>) =>
+    result.then(
+      () => 'succeeded',
+      (error: unknown) => String(error).replace(/.* failed:\n/, ''),
+    );
+
+  for (const program of PROGRAMS) {
+    test(`${program} prints one sentence`, async () => {
+      const name = program.replace('kubectl-', 'kubectl ');
+      expect(await failureOf(root.run(node, root.bin(program)))).toBe(`${name} ${problem}`);
+    });
+  }
+
+  test('the Raft library names the version', async () => {
+    const loading = raft.run(node, '--require=atomicraft-raft', '--eval=0');
+    expect(await failureOf(loading)).toContain(`atomicraft-raft ${problem}`);
+  });
+
+  test('the npm scripts print one sentence', async () => {
+    const env = { PATH: [dirname(node), process.env['PATH']].join(delimiter) };
+    expect(
+      await failureOf(run('npm', ['start', '--silent', '--', '--help'], { cwd: '.', env })),
+    ).toBe(`atomicraft: Node ${version} is too old: install Node ${NODE_VERSION_MIN} or newer\n`);
+  });
+});
+
 it(`the program in the Raft library's README of ${LATEST_RELEASE.version} still works`, async () => {
   const page = join(await sourcesOf(LATEST_RELEASE.commit), RAFT_README);
   await followRaftReadme(raft, process.execPath, page);
@@ -334,7 +374,9 @@ it(`the program in the Raft library's README of ${LATEST_RELEASE.version} still 
 
 // The rest of the tests use the client on the current Node.
 describe('the oldest Node, with the snippets of the documents,', () => {
-  const node = process.platform === 'linux' ? oldNode.bin('node') : process.execPath;
+  const nodeIn = (project: Project) =>
+    process.platform === 'linux' ? project.bin('node') : process.execPath;
+  const [node, nodeOfClient] = [nodeIn(oldNode), nodeIn(clientNode)];
 
   it.each([
     ['server', [{}, { rsaBits: 1_024 }]],
@@ -355,7 +397,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
         process.exit();
       });`,
     );
-    const { stdout } = await client.run(node, 'weak.js');
+    const { stdout } = await client.run(nodeOfClient, 'weak.js');
     expect(stdout).not.toContain('accepted');
     expect(stdout).toContain('too weak');
   });
@@ -377,7 +419,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       await client.close();`,
     );
     await withServers(node, async ({ conf }) => {
-      const { stdout } = await client.run(node, 'parts.js', conf);
+      const { stdout } = await client.run(nodeOfClient, 'parts.js', conf);
       expect(stdout).toBe('true false\nreported\n');
     });
   });
@@ -391,7 +433,7 @@ describe('the oldest Node, with the snippets of the documents,', () => {
       if (extension === 'ts') await project.compile(ONLY_OWN_CODE, 'snippet.ts');
       await withServers(node, async () => {
         const file = extension === 'cjs' ? 'snippet.cjs' : 'snippet.js';
-        const { stdout } = await project.run(node, file);
+        const { stdout } = await project.run(project === root ? node : nodeOfClient, file);
         if (expectedLines.length > 0) expect(stdout.trimEnd().split('\n')).toEqual(expectedLines);
       });
     });

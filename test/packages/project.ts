@@ -39,11 +39,11 @@ export class Project {
     this.write('package.json', '{ "private": true, "type": "module" }');
   }
 
-  /** Runs `npm pack` in a folder of the repository and installs the tarball. */
-  async installPacked(source: string): Promise<void> {
+  /** Runs `npm pack` in a folder of the repository and returns the tarball's path in this project. */
+  async pack(source: string): Promise<string> {
     const pack = ['pack', '--silent', '--pack-destination', this.folder];
     const { stdout } = await run('npm', pack, { cwd: source });
-    await this.install(`./${stdout.trim()}`);
+    return `./${stdout.trim()}`;
   }
 
   /** Installs a Linux build of Node as `node_modules/.bin/node`. */

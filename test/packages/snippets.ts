@@ -17,7 +17,8 @@ export type Snippet = {
 
 /** Extracts the `js` and `ts` blocks of a Markdown file that import one of our packages. */
 export function snippetsOf(document: string): readonly Snippet[] {
-  const text = readFileSync(document, 'utf8');
+  // The README imports the client's sources, and names the package for the reader's own project.
+  const text = readFileSync(document, 'utf8').replace(/'\S+'; \/\/ in your own project: /, '');
   return [...text.matchAll(CODE_BLOCK)].flatMap(({ groups, index }) => {
     const code = groups?.['code'] ?? '';
     const packageName = OUR_IMPORT.exec(code)?.groups?.['name'];

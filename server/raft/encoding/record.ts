@@ -4,7 +4,7 @@ import { LogIndex, Term, type LogId } from '../../../common/model/ids.ts';
 import type { ConfigurationRecord } from '../core/membership.ts';
 import { RaftError } from '../../../common/model/error.ts';
 import { decodeConfiguration, encodeConfiguration } from './configuration-payload.ts';
-import { crc32cBetween } from '../../../common/files/crc32c.ts';
+import { crc32c } from '../../../common/files/crc32c.ts';
 import { murmurHash3 } from './murmur-hash3.ts';
 
 /**
@@ -212,8 +212,8 @@ export class RecordCursor {
   }
 
   #checksum(from: number, to: number): number {
-    if (this.#checksumType === CHECKSUM_CRC32C) return crc32cBetween(this.#view, from, to);
-    return murmurHash3(this.#bytes.subarray(from, to));
+    const bytes = this.#between(from, to);
+    return this.#checksumType === CHECKSUM_CRC32C ? crc32c(bytes) : murmurHash3(bytes);
   }
 
   #foreign(problem: string): 'corrupt' {
@@ -239,8 +239,8 @@ function encodeRecord(entry: LogEntry): Uint8Array {
   record[8] = KINDS.indexOf(entry.kind) + 1;
   record[9] = CHECKSUM_CRC32C;
   view.setUint32(12, payload.length);
-  view.setUint32(16, crc32cBetween(view, RECORD_HEADER_BYTES, record.length));
-  view.setUint32(20, crc32cBetween(view, 0, CHECKED_HEADER_BYTES));
+  view.setUint32(16, crc32c(payload));
+  view.setUint32(20, crc32c(record.subarray(0, CHECKED_HEADER_BYTES)));
   return record;
 }
 

@@ -1,6 +1,6 @@
 // Writes the fixtures of the version in package.json, unless that version is released.
 //
-//   npx -c 'node test/support/releases/main.ts'
+//   node test/support/releases/main.ts
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { NEWEST_FORMAT } from '../../../common/counters/format.ts';

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryFolder } from '../../../scripts/deploy/temporary-folder.ts';
 import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
-import { codeBlock, shell } from '../../support/documents/readme-commands.ts';
+import { codeBlock, readmeBlock, shell } from '../../support/documents/readme-commands.ts';
 import { openTerminal } from '../../support/documents/tutorial.ts';
 import { leasePorts } from '../../support/network/port-lease.ts';
 import { atomicShell } from '../../support/processes/atomic-shell.ts';
@@ -75,26 +75,33 @@ it('the SQL statement rejects a write with a lower fencing number', () => {
   expect(changes).toEqual([1, 1, 0]);
 });
 
-requires('valkey')('npm start counts, and continues while a server is killed', async () => {
-  using ports = leasePorts();
-  using folder = temporaryFolder();
-  const env = { ATOMIC_CONF: [0, 1, 2].map((at) => `127.0.0.1:${ports.at(at)}`).join() };
-  const runtime = `--runtime-dir=${folder.path}`;
-  const [start, ...steps] = codeBlock('npm run stop').replaceAll(/ +#.*/g, '').trim().split('\n');
-  const stop = steps.pop();
-  const command = `${start} -- --port=${ports.first} --resp-port=${ports.at(50)} ${runtime}`;
-  await using _terminal = await openTerminal({ command, output: /^Counting/m }, env);
-  const counting = steps.join('\n').replace('6379', String(ports.at(50)));
-  expect(await shell(counting, env)).toBe('1\n2\n');
+requires('valkey')(
+  "npm start serves the README's program, and continues while a server is killed",
+  async () => {
+    using ports = leasePorts();
+    using folder = temporaryFolder();
+    const env = { ATOMIC_CONF: [0, 1, 2].map((at) => `127.0.0.1:${ports.at(at)}`).join() };
+    const runtime = `--runtime-dir=${folder.path}`;
+    const [start, ...steps] = codeBlock('npm run stop').replaceAll(/ +#.*/g, '').trim().split('\n');
+    const stop = steps.pop();
+    const command = `${start} -- --port=${ports.first} --resp-port=${ports.at(50)} ${runtime}`;
+    await using _terminal = await openTerminal({ command, output: /^Counting/m }, env);
+    const counting = steps.join('\n').replace('6379', String(ports.at(50)));
+    expect(await shell(counting, env)).toBe('1\n2\n');
 
-  const failure = codeBlock('runtime/1/server.yaml').replaceAll('runtime/', `${folder.path}/`);
-  expect(await shell(failure, env)).toBe('3\n');
-  const isReady = () =>
-    fetch(`http://127.0.0.1:${ports.at(101)}/readyz`).then(
-      ({ ok }) => ok,
-      () => false,
-    );
-  await until(isReady, 'the server is back', OTHER_PROCESSES);
-  await shell(`${stop} -- ${runtime}`);
-  expect(await isReady()).toBe(false);
-});
+    // Node resolves the imports as it does for a file at the top of the clone.
+    const SALE = readmeBlock('const sale').replace('8300', String(ports.first));
+    expect(await shell('node --input-type=module --eval "$SALE"', { SALE })).toBe('true\n');
+
+    const failure = codeBlock('runtime/1/server.yaml').replaceAll('runtime/', `${folder.path}/`);
+    expect(await shell(failure, env)).toBe('3\n');
+    const isReady = () =>
+      fetch(`http://127.0.0.1:${ports.at(101)}/readyz`).then(
+        ({ ok }) => ok,
+        () => false,
+      );
+    await until(isReady, 'the server is back', OTHER_PROCESSES);
+    await shell(`${stop} -- ${runtime}`);
+    expect(await isReady()).toBe(false);
+  },
+);
