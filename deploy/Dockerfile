@@ -17,8 +17,6 @@ LABEL org.opencontainers.image.title="atomicraft" \
   org.opencontainers.image.version="${VERSION}" \
   org.opencontainers.image.revision="${REVISION}"
 ENV NODE_ENV=production
-# These reduce memory use; see scripts/server-environment.ts.
-ENV MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=1048576
 WORKDIR /app
 USER 65532:65532
 # The ports of `server --dev`: gRPC, HTTP and the Redis protocol.

@@ -1,4 +1,7 @@
 // Entry point of the image. The first argument selects the program to run.
+import { fileURLToPath } from 'node:url';
+import { relaunchWith } from '../common/process/launch.ts';
+
 const PROGRAMS = {
   server: '../dist/atomic-server/main.cjs',
   client: '../dist/atomic/main.js',
@@ -43,7 +46,9 @@ function chosenCommand(given) {
 async function run(name, args) {
   // Selects the server's defaults for a container; see server/config/server-options.ts.
   process.env.ATOMIC_IN_IMAGE = 'true';
-  process.argv = [process.argv[0], `atomicraft ${name}`, ...args];
+  process.argv = [process.argv[0], fileURLToPath(import.meta.resolve(PROGRAMS[name])), ...args];
+  // The operator and Jobs have memory limits too. The server relaunches itself, with its own flags.
+  if (name !== 'server') relaunchWith([]);
   await import(PROGRAMS[name]);
 }
 

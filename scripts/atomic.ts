@@ -28,6 +28,6 @@ for (const [variable, flag] of Object.entries(FLAGS)) {
 }
 
 // Without the cache, a command spends most of its time removing the types from its modules.
-enableCompileCache(resolve('.cache/compiled'));
+enableCompileCache(resolve(import.meta.dirname, '../.cache/compiled'));
 process.chdir(process.env['INIT_CWD'] ?? '.');
 await import('../server/cli/main.ts');

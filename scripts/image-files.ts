@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { bundleStandalonePrograms } from './bundle-programs.ts';
+import { bundle, bundleStandalonePrograms } from './bundle-programs.ts';
 import { NOTICES_FILE, thirdPartyNotices } from './third-party-notices.ts';
 
 /**
@@ -19,7 +19,8 @@ import { NOTICES_FILE, thirdPartyNotices } from './third-party-notices.ts';
  */
 export const IMAGE_FILES_FOLDER = 'dist/image';
 
-const ATOMIC_COMMAND = '#!/bin/sh\nexec node /app/deploy/entrypoint.mjs client "$@"\n';
+const ENTRY_POINT = 'deploy/entrypoint.mjs';
+const ATOMIC_COMMAND = `#!/bin/sh\nexec node /app/${ENTRY_POINT} client "$@"\n`;
 
 /** Replaces the contents of `IMAGE_FILES_FOLDER`. */
 export async function buildImageFiles(): Promise<void> {
@@ -46,7 +47,8 @@ export async function writeImageFiles(root: string): Promise<void> {
   const inputs = await bundleStandalonePrograms(join(app, 'dist'));
   writeFileSync(join(app, NOTICES_FILE), thirdPartyNotices(inputs));
   writeFileSync(join(app, 'package.json'), runtimeManifest());
-  for (const file of ['LICENSE', 'deploy/entrypoint.mjs']) cpSync(file, join(app, file));
+  cpSync('LICENSE', join(app, 'LICENSE'));
+  await bundle({ entryPoints: [ENTRY_POINT], outfile: join(app, ENTRY_POINT), format: 'esm' });
   const atomic = join(root, 'usr/bin/atomic');
   mkdirSync(dirname(atomic), { recursive: true });
   writeFileSync(atomic, ATOMIC_COMMAND);

@@ -14,7 +14,6 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { bundle } from '../bundle-programs.ts';
 import { createDataFolder, writeImageFiles } from '../image-files.ts';
-import { SERVER_ASSIGNMENTS } from '../server-environment.ts';
 import { run, succeeds } from './command.ts';
 import { packImage, type Image } from './image.ts';
 import { IMAGES_FOLDER } from './paths.ts';
@@ -54,7 +53,7 @@ export async function packImages(): Promise<void> {
   await pack({ reference: PAUSE_IMAGE, config: pause }, copyBusybox);
   const config = {
     Entrypoint: ['node', '/app/deploy/entrypoint.mjs'],
-    Env: [PATH, 'NODE_ENV=production', ...SERVER_ASSIGNMENTS],
+    Env: [PATH, 'NODE_ENV=production'],
     WorkingDir: '/app',
     User: '65532:65532',
   };

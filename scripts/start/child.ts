@@ -3,7 +3,6 @@ import { closeSync, openSync, writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { join } from 'node:path';
-import { SERVER_ENVIRONMENT } from '../server-environment.ts';
 import type { LocalServer } from './runtime-folder.ts';
 import { restartCommand } from './runtime-folder.ts';
 
@@ -32,7 +31,7 @@ export function startServer(server: LocalServer, options: { readonly isNewGroup:
   const child = spawn(process.execPath, args, {
     detached: true,
     stdio: ['ignore', log, log],
-    env: { ...childEnvironment(), ...SERVER_ENVIRONMENT },
+    env: childEnvironment(),
   });
   closeSync(log);
   return childOf(`server ${String(server.number)}`, child);

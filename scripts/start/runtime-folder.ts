@@ -5,7 +5,6 @@ import { stringify } from 'yaml';
 import { readRestoreRequest } from '../../server/data-dir/restore.ts';
 import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
 import { readIdentity } from '../../server/raft/storage/meta/identity-file.ts';
-import { SERVER_ASSIGNMENTS } from '../server-environment.ts';
 import type { StartFlags } from './start-flags.ts';
 
 const HTTP_PORT_OFFSET = 100;
@@ -98,8 +97,7 @@ export function lastLines(server: LocalServer, count: number): readonly string[]
 export function restartCommand(server: LocalServer): string {
   const config = relative(process.cwd(), server.configFile);
   const log = relative(process.cwd(), server.log);
-  const environment = SERVER_ASSIGNMENTS.join(' ');
-  return `${environment} npm run -s atomic-server -- --config=${config} >>${log} 2>&1 &`;
+  return `npm run -s atomic-server -- --config=${config} >>${log} 2>&1 &`;
 }
 
 function isEmpty(folder: string): boolean {

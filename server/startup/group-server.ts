@@ -48,7 +48,7 @@ import { throttled } from '../raft/transport/snapshot/throttle.ts';
 import type { NetworkTransport } from '../raft/transport/peer/network-transport.ts';
 import type { MemberChannels } from '../raft/transport/member-channels.ts';
 import { PreparationFile } from '../data-dir/preparation-file.ts';
-import { collectGarbage } from './tune-engine.ts';
+import { collectGarbage } from './garbage.ts';
 import { Calls } from '../ports/calls/calls.ts';
 import { asMember } from '../../common/grpc/unary-call.ts';
 

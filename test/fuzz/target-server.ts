@@ -79,7 +79,7 @@ export class TargetServer implements AsyncDisposable {
   }> {
     const cluster: ClusterProcess = new ClusterProcess({
       size: 3,
-      nodeFlags: ['--expose-gc', '--inspect=0'],
+      nodeFlags: ['--inspect=0'],
       flagsOf: (number) => (number === 0 ? flagsOfFirst(ports, tls) : []),
     });
     const lease = cluster.ports;
@@ -170,7 +170,9 @@ export class TargetServer implements AsyncDisposable {
       return this.#descriptors() <= max;
     });
     const descriptors = this.#descriptors();
-    const [url = ''] = /ws:\S+/.exec(readFileSync(this.#cluster.server(0).log, 'utf8')) ?? [];
+    // The inspector gets another address when the server relaunches itself.
+    const log = readFileSync(this.#cluster.server(0).log, 'utf8');
+    const url = log.match(/ws:\S+/g)?.at(-1) ?? '';
     return { descriptors, heldMiB: Number(await evaluateIn(url, HELD)) / MIB };
   }
 

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { memoryPlan } from '../../common/model/memory-plan.ts';
 import { temporaryFolder } from '../../scripts/deploy/temporary-folder.ts';
 import { createDataFolder, writeImageFiles } from '../../scripts/image-files.ts';
-import { SERVER_ASSIGNMENTS } from '../../scripts/server-environment.ts';
 import { requires } from '../support/requires.ts';
 import { runInVirtualMachine } from '../support/virtual-machine/boot.ts';
 
@@ -22,8 +21,7 @@ requires('qemu')(
     createDataFolder(root);
     cpSync('test/support/virtual-machine/fill-server.ts', join(root, 'fill-server.mts'));
 
-    const settings = ['NODE_ENV=production', ...SERVER_ASSIGNMENTS].join(' ');
-    const command = `${settings} node /fill-server.mts ${LIMIT_BYTES}`;
+    const command = `NODE_ENV=production node /fill-server.mts ${LIMIT_BYTES}`;
     const output = await runInVirtualMachine(folder.path, command);
 
     expect(output).toContain('RESULT ');

@@ -6,7 +6,6 @@ import type { MembershipClient } from '../../../client/admin/membership-client.t
 import { ruleText } from '../../../common/counters/sequences.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { keyOf } from '../../ports/resp/commands/arguments.ts';
-import { limitYoungGeneration } from '../../startup/tune-engine.ts';
 import { EXIT, ExitError } from '../exit-code.ts';
 import { pauseFor, type Terminal } from '../terminal.ts';
 import { AtomicraftStore } from './atomicraft-store.ts';
@@ -39,8 +38,6 @@ const ROUNDS_MAX = 4;
 /** The least time between the first scan and the last. A small copy would fit between two writes. */
 const OBSERVATION_MS = 2_000;
 const PROGRESS_INTERVAL_MS = 2_000;
-/** V8's default would double the memory of a copy, which may share the limit of a member's pod. */
-const SEMI_SPACE_GROWTH_BYTES_MAX = 12 * (1 << 20);
 const DIFFERENT_KEYS =
   'some keys have different values at the target; add --replace to overwrite them. Do not ' +
   'add it if applications already use the target, because a lowered counter repeats ' +
@@ -55,7 +52,6 @@ export async function copyKeys(options: CopyOptions, terminal: Terminal): Promis
   const { from, to, signal } = options;
   if (from.database === undefined && to.database !== undefined)
     throw new ExitError('only --to names a database; name one in --from too', EXIT.badInput);
-  limitYoungGeneration(SEMI_SPACE_GROWTH_BYTES_MAX);
   using connections = new DisposableStack();
   let copy: Copy | undefined;
   try {

@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SERVER_ENVIRONMENT } from '../../../scripts/server-environment.ts';
 import { slowDiskFile } from '../disk/slow-disk.ts';
 import { leasePorts, type PortLease } from '../network/port-lease.ts';
 import { programFile, TEST_NODE_FLAGS } from './programs.ts';
@@ -232,7 +231,7 @@ export class ClusterProcess {
   }
 
   #environment(): NodeJS.ProcessEnv {
-    return { ...process.env, ...SERVER_ENVIRONMENT, ...this.#options.env };
+    return { ...process.env, ...this.#options.env };
   }
 
   #launch(number: number, extra: readonly string[], last: readonly string[] = []): ServerProcess {

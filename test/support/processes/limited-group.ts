@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { ALLOCATOR_SETTINGS } from '../../../common/process/launch.ts';
 import { writeTlsFolder } from '../../../scripts/certificate-authority.ts';
-import { SERVER_ENVIRONMENT } from '../../../scripts/server-environment.ts';
 import { ClusterProcess, type ServerProcess } from './cluster-process.ts';
 import { MemoryCgroup } from './memory-cgroup.ts';
 import { programFile } from './programs.ts';
@@ -82,7 +82,7 @@ export class LimitedGroup implements AsyncDisposable {
   async runJob(...args: readonly string[]): Promise<void> {
     const command = [process.execPath, programFile('server/cli/main.ts'), 'admin', ...args];
     const [program = '', ...rest] = this.#within(MEMBERS, command);
-    await promisify(execFile)(program, rest, { env: { ...process.env, ...SERVER_ENVIRONMENT } });
+    await promisify(execFile)(program, rest, { env: { ...process.env, ...ALLOCATOR_SETTINGS } });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,11 +1,14 @@
-import { join } from 'node:path';
 import { env } from 'node:process';
 
-/** Node's flags for a server under Jest. The benchmark and the fault tests run it as users do. */
+/**
+ * Makes the V8 of a server under Jest optimize only very hot functions. Most of these processes live for
+ * seconds, in which compiling costs more processor time than it saves. The benchmark and the fault
+ * tests run a server as users do.
+ */
 export const TEST_NODE_FLAGS: readonly string[] =
   env['TEST_BUNDLES'] === undefined
     ? []
-    : ['--require', join(import.meta.dirname, '../../../scripts/late-optimization.cjs')];
+    : ['--invocation-count-for-maglev=5000', '--invocation-count-for-turbofan=30000'];
 
 /**
  * Returns the file to run for a program, given the path of its entry point from the project root.

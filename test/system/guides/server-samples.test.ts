@@ -14,7 +14,7 @@ const CONF = '10.0.0.1:8100,10.0.0.2:8100,10.0.0.3:8100';
 
 /** Returns the guide's command for the first start of the server on 10.0.0.`host`. */
 const firstStart = (host: number): string =>
-  codeBlock('export MALLOC_')
+  codeBlock('--data-path=/var/lib/atomic --cluster-id=c1 --initial-state=new')
     .replace('--peer=10.0.0.1', `--peer=10.0.0.${host}`)
     .replace('/var/lib/atomic', `data-${host}`)
     .trimEnd();

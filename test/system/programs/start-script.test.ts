@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { StartOutput } from '../../../scripts/start/start-output.ts';
-import { SERVER_ASSIGNMENTS } from '../../../scripts/server-environment.ts';
 import { Redis } from 'ioredis';
 import { connect } from '../../../client/index.ts';
 import { INT64_MAX } from '../../../common/counters/operation.ts';
@@ -164,7 +163,7 @@ describe('npm start', () => {
     await startAndCount();
     process.kill(pidOf(1), 'SIGKILL');
     await waitFor('the restart command is printed', () =>
-      printed.includes(`${SERVER_ASSIGNMENTS.join(' ')} npm run -s atomic-server -- --config=`),
+      printed.includes('npm run -s atomic-server -- --config='),
     );
     expect(printed).toContain(`server 1 (127.0.0.1:${ports.at(1)}) was killed`);
     // The printed command uses a path relative to the project directory.

@@ -3,8 +3,6 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { programFiles } from '../../../scripts/bundle-programs.ts';
 import { IMAGE_FILES_FOLDER } from '../../../scripts/image-files.ts';
-import { SERVER_ASSIGNMENTS } from '../../../scripts/server-environment.ts';
-import { codeBlock } from '../../support/documents/readme-commands.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const lines = (path: string): readonly string[] =>
@@ -51,11 +49,10 @@ describe('the Dockerfile', () => {
     expect(dockerfile).toContain(`ARG VERSION=${version}`);
   });
 
-  it('sets the environment of a server, as the guide for other servers does', () => {
-    const assignments = SERVER_ASSIGNMENTS.join(' ');
-    const settings = dockerfile.filter((line) => line.startsWith('ENV '));
-    expect(settings).toEqual(['ENV NODE_ENV=production', `ENV ${assignments}`]);
-    expect(codeBlock('export MALLOC_').split('\n')).toContain(`export ${assignments}`);
+  it('sets the environment that the image of the test cluster has', () => {
+    expect(dockerfile.filter((line) => line.startsWith('ENV '))).toEqual([
+      'ENV NODE_ENV=production',
+    ]);
   });
 
   it('runs commands only in the build stage, so other platforms need no emulator', () => {
