@@ -1,5 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { BODY_FILE } from '../../../scripts/bundle-programs.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 import { HealthClient } from '../../support/network/health-client.ts';
 import { programFile } from '../../support/processes/programs.ts';
@@ -44,7 +46,8 @@ it('counts and serves probes without loading reflection, the proto loader, YAML 
 });
 
 it("leaves zod's translations out of the server's bundle", () => {
-  const bundle = readFileSync(programFile('server/main.ts'), 'utf8').replaceAll('\\\n', '');
+  const file = join(programFile('server/main.ts'), '..', BODY_FILE);
+  const bundle = readFileSync(file, 'utf8').replaceAll('\\\n', '');
   // English and French.
   const messages = ['Invalid input', String.raw`Entr\xE9e invalide`];
   expect(messages.map((message) => bundle.includes(message))).toEqual([true, false]);
