@@ -47,6 +47,15 @@ install_s3_server() {
     micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge seaweedfs=4.18
 }
 
+# has_java MAJOR
+# Succeeds if the compiler, and the JDK that Maven uses, have at least that version.
+has_java() {
+  local compiler maven
+  compiler=$(javac --version 2>/dev/null | sed -nE 's/^javac ([0-9]+).*/\1/p')
+  maven=$(mvn --batch-mode --version 2>/dev/null | sed -nE 's/^Java version: ([0-9]+).*/\1/p')
+  [ "${compiler:-0}" -ge "$1" ] && [ "${maven:-0}" -ge "$1" ]
+}
+
 # Puts Go, Java, Python, grpcurl and Traefik on the PATH, from conda-forge if the machine lacks them.
 install_language_tools() {
   local prefix=$PWD/.cache/language-tools packages=()
@@ -56,7 +65,12 @@ install_language_tools() {
   command -v grpcurl >/dev/null || packages+=(grpcurl=1.9.3)
   command -v traefik >/dev/null || packages+=(traefik=3.7.1)
   scripts/install-packages.sh haproxy || return
-  command -v javac >/dev/null && command -v mvn >/dev/null || packages+=(openjdk=25 maven)
+  if ! has_java 25; then
+    PATH=$prefix/bin:$PATH
+    # Maven prefers this variable to the PATH.
+    export JAVA_HOME=$prefix/lib/jvm
+    [ -x "$prefix/bin/mvn" ] || packages+=(openjdk=25 maven)
+  fi
   if ! python3 -c 'import ensurepip, pip, sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; then
     PATH=$prefix/bin:$PATH
     [ -x "$prefix/bin/python3" ] || packages+=(python=3.15 pip)
