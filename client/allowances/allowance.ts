@@ -14,7 +14,8 @@ export type AllowanceOptions = {
 };
 
 /**
- * The result of `AtomicClient.allowance`. Its timer does not keep the process alive.
+ * The result of `AtomicClient.allowance`. Its timer does not keep the process alive. A process that
+ * ends normally first returns its unused slices, which takes up to a minute in an outage.
  *
  * Slices grow with the load, until a slice lasts 0.2 to 1 second. A slice takes at most an eighth of
  * the remaining quota, unless the waiting calls need more. The counter includes the slices, so `max`
@@ -27,7 +28,7 @@ export type AllowanceOptions = {
  *
  * In these cases, an unused slice stays charged until the window ends, or until you subtract it:
  *
- * - The process exits without `close`.
+ * - The process crashes, is ended by a signal or calls `process.exit`, without `close`.
  * - The process cannot reach the group for a minute, or while it closes.
  * - The request for the slice times out.
  * - With `exactlyOnce: false`, a failover happens while the slice is requested or returned.

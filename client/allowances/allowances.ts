@@ -1,3 +1,4 @@
+import { onProcessEnd } from '../settlements/process-end.ts';
 import { briefly } from '../waiting/briefly.ts';
 import { Stock, type Group, type Terms } from './stock.ts';
 
@@ -14,6 +15,7 @@ export class Allowances {
   /** The closed stocks that have not returned everything yet, by name. */
   readonly #returning = new Map<string, Promise<void>>();
   #timer: NodeJS.Timeout | undefined;
+  #unwatchProcess: (() => void) | undefined;
   #isClosed = false;
 
   constructor(group: Group) {
@@ -29,6 +31,7 @@ export class Allowances {
     const stock = new Stock(this.#group, terms);
     this.#stocks.set(name, stock);
     this.#timer ??= setInterval(this.#check, CHECK_MS).unref();
+    this.#unwatchProcess ??= onProcessEnd(this.#closeStocks);
     return stock;
   }
 
@@ -42,7 +45,7 @@ export class Allowances {
   /** As `giveBack` for all stocks. Returns undefined if there is nothing to wait for. */
   close(): Promise<void> | undefined {
     this.#isClosed = true;
-    for (const name of this.#stocks.keys()) this.#close(name);
+    this.#closeStocks();
     return this.#returning.size === 0 ? undefined : briefly(Promise.all(this.#returning.values()));
   }
 
@@ -57,7 +60,14 @@ export class Allowances {
     if (this.#stocks.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
+    this.#unwatchProcess?.();
+    this.#unwatchProcess = undefined;
   }
+
+  /** Their settlements keep the process alive until they are answered or time out. */
+  readonly #closeStocks = (): void => {
+    for (const name of this.#stocks.keys()) this.#close(name);
+  };
 
   readonly #check = (): void => {
     for (const [name, stock] of this.#stocks) if (!stock.check()) this.#close(name);

@@ -1,4 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { MembershipClient } from '../../client/admin/index.ts';
 import { connect, type Allowance } from '../../client/index.ts';
 import { leasePort } from '../support/network/port-lease.ts';
@@ -33,6 +35,20 @@ async function allAreSettled(key: string): Promise<void> {
     return (await client.reservations({ key }).next()).done === true;
   });
 }
+
+it('returns the unused slices of a process that ends without closing its client', async () => {
+  const program = `
+    import { connect } from './client/index.ts';
+    const client = connect(${JSON.stringify(options)});
+    const takeFrom = async (key) => {
+      for (let call = 0; call < 5_000; call++) await client.allowance(key, { max: 1e6 }).take();
+    };
+    await Promise.all(['exit-1', 'exit-2'].map(takeFrom));
+    // A listener of the application can still take, after the first slices have been returned.
+    process.once('beforeExit', () => takeFrom('exit-2'));`;
+  await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program]);
+  expect([await client.get('exit-1'), await client.get('exit-2')]).toEqual([5_000n, 10_000n]);
+});
 
 it.each([
   ['quota', undefined],
