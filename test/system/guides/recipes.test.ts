@@ -85,6 +85,19 @@ describe('the patterns of the guides', () => {
     expect(warned).toHaveLength(2);
   });
 
+  it('serve a charged request although its warning fails', async () => {
+    type Recipe = { chargeAndWarn: (key: string, cost: bigint, max: bigint) => Promise<boolean> };
+    const failure = new Error('the mail server is down');
+    const logged: unknown[] = [];
+    const { chargeAndWarn } = await functionsOf<Recipe>(codeBlock('function chargeAndWarn'), {
+      client,
+      console: { error: (...parts: unknown[]) => logged.push(...parts) },
+      sendWarning: () => Promise.reject(failure),
+    });
+    expect(await chargeAndWarn('quota:fay', 900n, 1_000n)).toBe(true);
+    expect(logged).toContain(failure);
+  });
+
   it('report what is spent in a month', async () => {
     const usage = { 'quota:2027-01:a': 9n, 'quota:2027-01:b': 10n, 'quota:2026-12:c': 99n };
     for (const [key, value] of Object.entries(usage)) await client.add(key, value);

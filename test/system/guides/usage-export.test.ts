@@ -12,7 +12,7 @@ import { functionsOf } from '../../support/documents/recipes.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 
 const RECIPE = codeBlock('function exportUsage');
-const KEY = 'usage:2027-01:acme';
+const KEY = 'quota:2027-01:acme';
 /** No call is denied, and no reservation expires, so the callers know exactly what they were charged. */
 const MAX = 10n ** 15n;
 const HOUR_MS = 3_600_000;
@@ -74,7 +74,7 @@ async function takeFromAllowance(client: AtomicClient): Promise<bigint> {
   return amount;
 }
 
-type Item = { id: string; customer: string; month: string; amount: bigint };
+type Item = { id: string; customer: string; month: string; amount: bigint; timestamp?: Date };
 type Recipe = { exportUsage: (bill: (item: Item) => void) => Promise<void> };
 
 /** A receiver that ignores the IDs that it has stored. */
@@ -131,9 +131,9 @@ async function allProgress(all: readonly Callers[]): Promise<void> {
 it('bills once although the exporter crashes, and returns after the request window', async () => {
   await using client = open();
   const billing = new Billing();
-  const key = 'usage:2027-01:org:ada';
+  const key = 'quota:2027-01:org:ada';
   await client.add(key, 100n);
-  await client.add('usage:without-month', 1n);
+  await client.add('quota:without-month', 1n);
   const late = await client.reserve([{ key, amount: 4_000n, max: MAX }], { ttlMs: HOUR_MS });
 
   // The first item is lost with its exporter. The second crash comes after billing has stored it.
@@ -149,8 +149,28 @@ it('bills once although the exporter crashes, and returns after the request wind
   await exportUsage(client, billing);
   expect([billing.totalOf('org:ada'), await client.get(key)]).toEqual([123n, 123n]);
   expect((await client.listPage({ prefix: 'unbilled:' })).counters).toEqual([]);
-  expect(reported).toContainEqual(expect.stringContaining('usage:without-month is not billed'));
-  await client.delete('usage:without-month');
+  expect(reported).toContainEqual(expect.stringContaining('quota:without-month is not billed'));
+  await client.delete('quota:without-month');
+});
+
+it("bills what the guide's quota has charged, at a time in the month of the usage", async () => {
+  await using client = open();
+  type Quota = { charge: (customer: string, cost: number) => Promise<unknown> };
+  const { charge } = await functionsOf<Quota>(codeBlock('async function charge(customer'), {
+    client,
+  });
+  const start = new Date();
+  await charge('bea', 600);
+  await client.add('quota:2024-02:cy', 5n);
+  const items: Item[] = [];
+  const recipe = await functionsOf<Recipe>(RECIPE, { client, console });
+  await recipe.exportUsage((item) => void items.push(item));
+
+  const [present, past] = ['bea', 'cy'].map((name) => items.find((one) => one.customer === name));
+  expect([present?.amount, past?.amount]).toEqual([600n, 5n]);
+  expect(Number(present?.timestamp)).toBeGreaterThanOrEqual(Number(start));
+  expect(Number(present?.timestamp)).toBeLessThanOrEqual(Date.now());
+  expect(past?.timestamp?.toISOString()).toBe('2024-02-29T23:59:59.999Z');
 });
 
 it('exports exactly what reservations and allowances have charged, while leaders are killed', async () => {
