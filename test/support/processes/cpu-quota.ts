@@ -1,17 +1,18 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const ROOT = '/sys/fs/cgroup';
 const V1 = join(ROOT, 'cpu');
 /** With the default of 100 ms, a small quota acts like long pauses instead of a slow processor. */
-export const QUOTA_PERIOD_MS = 20;
+const PERIOD_US = 20_000;
+
+/** What core-speed.ts prints for the reference core. */
+const REFERENCE_CALL_US = 50;
 
 export type CpuQuotaOptions = {
-  /** The share of one core. */
+  /** The share of the reference core. A slower machine gets more time, and so does the same work. */
   readonly percent: number;
-  readonly periodMs?: number;
-  /** For a program that has no main thread. */
-  readonly isForAllThreads?: boolean;
 };
 
 const isV1 = (): boolean => existsSync(join(V1, 'cpu.cfs_quota_us'));
@@ -28,16 +29,14 @@ export function hasCpuCgroups(): boolean {
 export class CpuQuota implements Disposable {
   readonly #undo = new DisposableStack();
 
-  constructor(pid: number, options: CpuQuotaOptions) {
-    const { percent, periodMs = QUOTA_PERIOD_MS, isForAllThreads = false } = options;
+  constructor(pid: number, { percent }: CpuQuotaOptions) {
     if (!hasCpuCgroups()) throw new Error('this machine has no CPU cgroups; use Linux, as root');
-    const periodUs = periodMs * 1_000;
-    const quotaUs = Math.round((periodUs * percent) / 100);
+    const quotaUs = Math.round((PERIOD_US * percent * slowness()) / 100);
     if (isV1()) {
       const folder = this.#create(V1, 'tasks');
-      write(folder, 'cpu.cfs_period_us', periodUs);
+      write(folder, 'cpu.cfs_period_us', PERIOD_US);
       write(folder, 'cpu.cfs_quota_us', quotaUs);
-      write(folder, isForAllThreads ? 'cgroup.procs' : 'tasks', pid);
+      write(folder, 'tasks', pid);
       return;
     }
     // Version 2 separates threads only below a cgroup that holds their whole process.
@@ -45,9 +44,9 @@ export class CpuQuota implements Disposable {
     const folder = this.#create(domain, 'cgroup.threads');
     write(folder, 'cgroup.type', 'threaded');
     write(domain, 'cgroup.subtree_control', '+cpu');
-    write(folder, 'cpu.max', `${quotaUs} ${periodUs}`);
+    write(folder, 'cpu.max', `${quotaUs} ${PERIOD_US}`);
     write(domain, 'cgroup.procs', pid);
-    write(folder, isForAllThreads ? 'cgroup.procs' : 'cgroup.threads', pid);
+    write(folder, 'cgroup.threads', pid);
   }
 
   [Symbol.dispose](): void {
@@ -64,6 +63,14 @@ export class CpuQuota implements Disposable {
     });
     return folder;
   }
+}
+
+let callUs: number | undefined;
+
+/** Returns how many times as long as the reference core this machine needs. The first call takes seconds. */
+function slowness(): number {
+  callUs ??= Number(execFileSync(process.execPath, [join(import.meta.dirname, 'core-speed.ts')]));
+  return callUs / REFERENCE_CALL_US;
 }
 
 function write(folder: string, file: string, value: number | string): void {

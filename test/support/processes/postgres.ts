@@ -5,7 +5,7 @@ import { installCondaPackages } from '../../../scripts/local-kubernetes/conda.ts
 export function installPostgres(): Promise<string> {
   return installCondaPackages(['postgresql=17'], {
     folder: resolve(import.meta.dirname, '../../../.cache'),
-    alternative: 'omit the tests and the benchmark that need PostgreSQL',
+    alternative: 'omit the tests that need PostgreSQL',
     print: (line) => process.stderr.write(`${line}\n`),
   });
 }
