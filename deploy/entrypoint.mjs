@@ -47,8 +47,8 @@ async function run(name, args) {
   // Selects the server's defaults for a container; see server/config/server-options.ts.
   process.env.ATOMIC_IN_IMAGE = 'true';
   process.argv = [process.argv[0], fileURLToPath(import.meta.resolve(PROGRAMS[name])), ...args];
-  // The operator and Jobs have memory limits too. The server relaunches itself, with its own flags.
-  if (name !== 'server') relaunchWith([]);
+  // The operator and its Jobs have memory limits too. The server and a copy relaunch themselves.
+  if (name === 'operator' || (name === 'client' && args[0] === 'admin')) relaunchWith([]);
   await import(PROGRAMS[name]);
 }
 

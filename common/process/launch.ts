@@ -17,22 +17,34 @@ const YOUNG_GENERATION = /^(?:(?:min|max)-semi-space-size|max-heap-size)$/;
 /** A file that the shell has opened for the program, as in `<(command)`. */
 const INHERITED_FILE = /(?:^|=)\/(?:dev|proc\/self)\/fd\/\d/;
 
+/** Marks the second process. The settings cannot, because glibc drops them for a Node with capabilities. */
+const RELAUNCHED = 'RELAUNCHED_WITH_SETTINGS';
+
 /**
- * Runs the program again with these flags of Node and with `ALLOCATOR_SETTINGS`, and returns if it
- * already has them. The process keeps its ID and its standard streams. Whatever the user has set in
+ * Runs the program again with these flags of Node and with `ALLOCATOR_SETTINGS`, and returns in that
+ * second run. The process keeps its ID and its standard streams. Whatever the user has set in
  * NODE_OPTIONS, on Node's command line or in the environment wins.
  *
- * Call it before the program does anything else, because that is repeated. The program must also work
- * without the settings: Windows cannot replace a process, and inherited files would be closed.
+ * Call it once, before the program does anything else, because that is repeated. It also returns if the
+ * process cannot be replaced, so the program must work without the settings.
  */
 export function relaunchWith(nodeFlags: readonly string[]): void {
   const { argv, argv0, env, execArgv, execPath } = process;
-  if (process.platform === 'win32' || argv.some((word) => INHERITED_FILE.test(word))) return;
+  const isRelaunched = RELAUNCHED in env;
+  // The program's children need their own relaunch.
+  Reflect.deleteProperty(env, RELAUNCHED);
+  if (isRelaunched || !canReplaceProcess()) return;
   const given = new Set([...execArgv, ...(env['NODE_OPTIONS'] ?? '').split(' ')].map(subjectOf));
   const missing = nodeFlags.filter((flag) => !given.has(subjectOf(flag)));
-  if (missing.length === 0 && Object.keys(ALLOCATOR_SETTINGS).every((name) => name in env)) return;
   const args = [argv0, ...missing, ...execArgv, ...argv.slice(1)];
-  process.execve?.(execPath, args, { ...ALLOCATOR_SETTINGS, ...env });
+  process.execve?.(execPath, args, { ...ALLOCATOR_SETTINGS, ...env, [RELAUNCHED]: 'true' });
+}
+
+function canReplaceProcess(): boolean {
+  if (process.platform === 'win32') return false;
+  if ('permission' in process && !process.permission.has('child')) return false;
+  // A replacement closes the channel to a parent that has forked it, and every other inherited file.
+  return process.channel === undefined && !process.argv.some((word) => INHERITED_FILE.test(word));
 }
 
 /** Returns what a flag sets, which is the same for `--no-x-y`, `--x_y` and `"--x-y=1"`. */

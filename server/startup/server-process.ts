@@ -28,6 +28,10 @@ const LOOPBACK_WARNING =
   "published ports cannot reach this server, because it listens on the container's loopback " +
   'address; for development run "server --dev", or see docs/start/local.md';
 
+const NO_FLAGS_WARNING =
+  'this server could not restart itself with its settings for V8, so it needs more memory; start it ' +
+  'on Linux or macOS, and without fork(), --permission or a /dev/fd argument';
+
 /** Exit codes, as --help lists them. */
 const EXIT = { failed: 1, usage: 64, port: 69, data: 74, foreignData: 78 } as const;
 
@@ -66,6 +70,7 @@ async function run(options: ServerOptions): Promise<void> {
     logger.warn(DEV_WARNING, { ...devUrls(options), dataPath: options.groups[0].dataPath });
   if (isInImage() && isLoopback(options.listenAddress))
     logger.warn(LOOPBACK_WARNING, { listenAddress: options.listenAddress, port: options.port });
+  if (globalThis.gc === undefined) logger.warn(NO_FLAGS_WARNING);
   if (options.pidFile !== '') writePidFile(options.pidFile, logger);
   void server.failed.then((reason) => {
     logger.error('stopping after a failure', { reason });

@@ -28,4 +28,4 @@ for (let round = 0; round < ROUNDS; round++) {
 }
 session.close();
 server.close();
-console.log(costsUs.toSorted((a, b) => a - b)[ROUNDS >> 1]);
+process.stdout.write(`${costsUs.toSorted((a, b) => a - b)[ROUNDS >> 1]}\n`);

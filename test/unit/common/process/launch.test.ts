@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { ALLOCATOR_SETTINGS } from '../../../../common/process/launch.ts';
 
 const MODULE = new URL('../../../../common/process/launch.ts', import.meta.url).href;
@@ -62,4 +63,25 @@ it('closes no file that the shell has opened for the program', () => {
   expect(launch({ args: ['copy', '--auth-secret-file=/dev/fd/3'] })).toMatchObject({
     input: 'inherited\n',
   });
+});
+
+it('relaunches only once, although the allocator settings do not arrive', () => {
+  const dropSetting = '--import=data:text/javascript,delete process.env.MALLOC_ARENA_MAX';
+  const { env, flags } = launch({ nodeFlags: [dropSetting] });
+  expect(flags).toEqual([...FLAGS, dropSetting]);
+  expect(Object.keys(env as object).join()).not.toContain('RELAUNCHED');
+});
+
+it("runs without the settings under Node's permission model", () => {
+  const nodeFlags = ['--permission', '--allow-fs-read=*', '--no-warnings'];
+  expect(launch({ nodeFlags })).toMatchObject({ flags: nodeFlags });
+});
+
+it('keeps the channel to a parent that has forked it', async () => {
+  const program = `import { relaunchWith } from '${MODULE}'; relaunchWith([]); process.send('up');`;
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', program], {
+    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+  });
+  const [first] = (await Promise.race([once(child, 'message'), once(child, 'close')])) as unknown[];
+  expect(first).toBe('up');
 });
