@@ -1,13 +1,15 @@
 #!/usr/bin/env node
 import { messageOf } from '../common/model/error.ts';
-import { parseOperatorFlags } from './flags.ts';
-import { runOperator } from './run.ts';
 import { openStandardOutput } from '../common/process/log-output.ts';
 import { createProcessLogger } from '../common/process/process-logger.ts';
 import { checkNodeVersion } from '../common/process/node-version.ts';
 import { packageVersion } from '../common/process/version.ts';
 
 checkNodeVersion('atomic-operator', 1);
+
+// Imported after the version check, because older versions of Node cannot load them.
+const { parseOperatorFlags } = await import('./flags.ts');
+const { runOperator } = await import('./run.ts');
 
 const options = parseOperatorFlags(process.argv.slice(2), packageVersion());
 const output = openStandardOutput();

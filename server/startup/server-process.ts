@@ -12,6 +12,7 @@ import { chosenFormat, createProcessLogger } from '../../common/process/process-
 import { AUDIT_MESSAGE } from '../ports/grpc/listener/audit-log.ts';
 import { RaftError, type Logger, type RaftErrorCode } from '../raft/index.ts';
 import { isOutOfSpace } from '../raft/storage/storage-error.ts';
+import { messageOf } from '../../common/model/error.ts';
 import { packageVersion } from '../../common/process/version.ts';
 import { ListenError } from '../ports/resources/listen.ts';
 import { NO_ACCESS_EXIT_CODE } from '../../common/files/access-denial.ts';
@@ -100,7 +101,10 @@ function writePidFile(path: string, logger: Logger): void {
   try {
     writeFileSync(path, `${process.pid}\n`);
   } catch (error) {
-    if (!isOutOfSpace(error)) throw error;
+    if (!isOutOfSpace(error)) {
+      const remedy = 'give a file in a directory that exists and is writable';
+      throw new UsageError(`cannot write --pid-file (${messageOf(error)}); ${remedy}`);
+    }
     logger.warn('cannot write the PID file because its volume is full', { path });
   }
 }

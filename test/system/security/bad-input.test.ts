@@ -36,6 +36,7 @@ describe('a server that cannot start exits with a one-line error', () => {
       64,
       /tls-path.*--tls-mode=off/,
     ],
+    ['a PID file without a directory', ['--port=0', '--pid-file=/absent/pid'], 64, /pid-file/],
     ['a witness', ['--peer=127.0.0.1:8100:0:1'], 64, /witness/],
   ])('%s', async (_, flags, code, message) => {
     const result = await server(...flags);
