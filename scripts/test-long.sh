@@ -12,7 +12,7 @@ source scripts/stages.sh
 export TEST_BUDGET=long
 
 readonly REPORTS=.cache/long
-readonly STAGES=(local cluster kubernetes namespaced jest cgroup budgets faults coverage fuzz soak simulation mutants quiet)
+readonly STAGES=(local cluster kubernetes namespaced thorough jest cgroup budgets faults coverage fuzz soak simulation mutants quiet)
 readonly LOCAL_TEST=test/long/local-deploy.test.ts
 readonly CGROUP_TEST=test/long/cgroup-v2.test.ts
 readonly NAMESPACED_TESTS=test/cluster/long/namespaced/
@@ -28,6 +28,7 @@ readonly LIBRARY_PACKAGES=(
 )
 
 start_mutants() {
+  start_idle_job unmodified npm run --silent mutants -- --unmodified
   start_idle_job mutants npm run --silent mutants
 }
 
@@ -116,6 +117,12 @@ stage_namespaced() {
     run_tests cluster/long/namespaced npm run --silent test:cluster -- "$NAMESPACED_TESTS" --maxWorkers=3 "$TIMEOUT"
 }
 
+# The files of test/system and test/languages that CI leaves out. The stage `budgets` has their long forms.
+stage_thorough() {
+  install_suite_tools &&
+    TEST_BUDGET=short run_tests system,languages system_jest --selectProjects=thorough --maxWorkers=2
+}
+
 # test/long/docker.test.ts unpacks its own Docker engine if the machine has none.
 stage_jest() {
   install_suite_tools && scripts/install-packages.sh iproute2=ip "${LIBRARY_PACKAGES[@]}" &&
@@ -159,7 +166,7 @@ stage_simulation() {
 }
 
 stage_mutants() {
-  start_mutants && finish_jobs mutants
+  start_mutants && finish_jobs unmodified mutants
 }
 
 # One test permits no election at the default timeout, one needs a failover to end within the

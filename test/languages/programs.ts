@@ -8,8 +8,8 @@ import { packageVersion } from '../../common/process/version.ts';
 
 export const run = promisify(execFile);
 
-/** A copy of the sources, so that the generated stubs stay out of the working tree. */
-const FOLDER = resolve('.cache/languages');
+/** For builds and copies of the sources. Each worker of Jest has its own, so that files can run together. */
+const FOLDER = resolve('.cache/languages', process.env['JEST_WORKER_ID'] ?? '1');
 
 const LIMITERS = 'test/languages/limiters';
 

@@ -1,4 +1,4 @@
-// Solves staged incidents with the commands of the runbook. test/cluster/operator.test.ts has the report.
+// Solves staged incidents with the commands of the runbook. test/cluster/long/operator.test.ts has the report.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { stageIncidents } from '../support/incidents/staged-incidents.ts';

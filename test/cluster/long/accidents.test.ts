@@ -1,21 +1,21 @@
 // Ordinary accidents, which the operator must not make worse. test/operator/accidents combines them at random.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
-import { PRODUCT_IMAGE } from '../../scripts/local-kubernetes/images.ts';
-import { codeBlock } from '../support/documents/readme-commands.ts';
-import { requires } from '../support/requires.ts';
-import { externalKubeconfig } from './support/cluster-access.ts';
-import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { runCommands } from './support/helm.ts';
-import { installCrds } from './support/install.ts';
-import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
-import { confinedTo, OperatorProcess } from './support/operator-process.ts';
-import { withOperatorBlocked } from './support/partition.ts';
+import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
+import { codeBlock } from '../../support/documents/readme-commands.ts';
+import { requires } from '../../support/requires.ts';
+import { externalKubeconfig } from '../support/cluster-access.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { runCommands } from '../support/helm.ts';
+import { installCrds } from '../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
+import { confinedTo, OperatorProcess } from '../support/operator-process.ts';
+import { withOperatorBlocked } from '../support/partition.ts';
 import {
   guardApprovals,
   RecoveriesUnderTest,
   unguardApprovals,
-} from './support/recoveries-under-test.ts';
-import { stepsOf } from './support/steps.ts';
+} from '../support/recoveries-under-test.ts';
+import { stepsOf } from '../support/steps.ts';
 
 const NAMESPACE = 'accidents';
 const MINUTES = 60_000;

@@ -2,26 +2,26 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { programFile } from '../support/processes/programs.ts';
-import { requires } from '../support/requires.ts';
-import { readReport } from '../support/operator/report-archive.ts';
-import { runInCluster } from './support/cluster-access.ts';
-import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { installCrds } from './support/install.ts';
+import { programFile } from '../../support/processes/programs.ts';
+import { requires } from '../../support/requires.ts';
+import { readReport } from '../../support/operator/report-archive.ts';
+import { runInCluster } from '../support/cluster-access.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { installCrds } from '../support/install.ts';
 import {
   apply,
   defaultsOnlyLimitRange,
   kubectlError,
   restrictedNamespace,
-} from './support/kubectl.ts';
-import { startLoadPod, underLoad } from './support/load.ts';
-import { OperatorProcess } from './support/operator-process.ts';
-import { forwardPort } from './support/port-forward.ts';
-import { loseWriteOfMajority } from './support/stale-majority.ts';
-import { whileStockClientAdds } from './support/stock-client.ts';
+} from '../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../support/load.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
+import { forwardPort } from '../support/port-forward.ts';
+import { loseWriteOfMajority } from '../support/stale-majority.ts';
+import { whileStockClientAdds } from '../support/stock-client.ts';
 
 const NAMESPACE = 'operator-test';
-const PLUGIN = resolve(import.meta.dirname, '../../operator/plugin/main.ts');
+const PLUGIN = resolve(import.meta.dirname, '../../../operator/plugin/main.ts');
 const MINUTES = 60_000;
 
 const cluster = new ClusterUnderTest(NAMESPACE);

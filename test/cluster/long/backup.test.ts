@@ -1,4 +1,4 @@
-// The short form of the backup drill in long/backup-drill.test.ts.
+// The short form of the backup drill in backup-drill.test.ts.
 import { describe, expect } from '@jest/globals';
 import {
   createNamespace,
@@ -9,9 +9,9 @@ import {
   setUpBackupTests,
   storedKeys,
   workload,
-} from './support/backup-fixture.ts';
-import { BackupsUnderTest } from './support/backups-under-test.ts';
-import { ClusterUnderTest } from './support/cluster-under-test.ts';
+} from '../support/backup-fixture.ts';
+import { BackupsUnderTest } from '../support/backups-under-test.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 
 const COUNTERS = 3_000;
 
