@@ -47,7 +47,7 @@ function canReplaceProcess(): boolean {
   return process.channel === undefined && !process.argv.some((word) => INHERITED_FILE.test(word));
 }
 
-/** Returns what a flag sets, which is the same for `--no-x-y`, `--x_y` and `"--x-y=1"`. */
+/** Returns what a flag sets, regardless of its value, a `no-`, quotes, or underscores for hyphens. */
 function subjectOf(flag: string): string {
   const name = flag.replaceAll('_', '-').replaceAll(/^"?--(?:no-)?|[="].*/g, '');
   return YOUNG_GENERATION.test(name) ? 'young-generation' : name;
