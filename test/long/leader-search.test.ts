@@ -19,7 +19,7 @@ it('serves every client after a failover, although their search could keep the s
   for (const client of clients) await client.add('before', 1);
 
   for (const server of cluster.servers) {
-    if (server !== leader) running.use(new CpuQuota(server.child.pid ?? NaN, { percent: 12 }));
+    if (server !== leader) running.use(new CpuQuota(server.child.pid ?? NaN, { percent: 5 }));
   }
   await cluster.kill(leader);
   const results = await Promise.allSettled(clients.map((client) => client.add('after', 1)));

@@ -63,7 +63,7 @@ async function writeCredentials(folder: string, hasTls: boolean) {
 
 /** Starts three members, limits the leader's processor time, and measures the capacity. */
 async function startGroup(running: AsyncDisposableStack, setup: Setup = {}) {
-  const { percent = 35, operation = 'add', hasTls = false, isAtFollowers = false } = setup;
+  const { percent = 15, operation = 'add', hasTls = false, isAtFollowers = false } = setup;
   const peers = await buildPeers(() => undefined);
   const folder = running.use(mkdtempDisposableSync(join(tmpdir(), 'overload-'))).path;
   const { flags, access } = await writeCredentials(folder, hasTls);
