@@ -30,7 +30,7 @@ import type {
 } from './counter-service.ts';
 import type { SimulationRandom } from '../random.ts';
 import { drawTextRows } from './text-workload.ts';
-import { uniqueValue } from './write-identity.ts';
+import { COUNTERS, uniqueValue } from './write-identity.ts';
 import { drawLockWrite } from '../locks/workload.ts';
 
 export type ClientProfile = {
@@ -69,8 +69,6 @@ export type ClientProfile = {
   readonly writesCanary: boolean;
 };
 
-/** Several clients may write the same value to these IDs, unlike to a register. */
-const COUNTERS = [100n, 101n] as const;
 /** Transactions connect these keys. `'101'` is also a counter. */
 const STOCK = ['stock/a', 'stock/é', '101'] as const;
 /** Short-lived keys of different sizes, which compete for a small memory budget. */

@@ -13,6 +13,9 @@ const HUGE_SHIFT = 56n;
 const SHIFT = 40n;
 const UNIQUE_MIN = 1n << SHIFT;
 
+/** Clients increment these keys by compare-exchange, so two of them can send the same write. */
+export const COUNTERS = [100n, 101n] as const;
+
 /** Returns a value that identifies one write attempt of one client. */
 export function uniqueValue(author: {
   readonly client: number;
@@ -34,7 +37,11 @@ export const SEPARATOR = { type: 'get', key: -UNIQUE_MIN } as const;
 /** Returns whether no other write has the same identity. */
 export function isUnique({ operations }: Write): boolean {
   return operations.some((operation) => {
-    if (operation.type === 'compareExchange') return operation.newValue >= UNIQUE_MIN;
+    if (operation.type === 'compareExchange') {
+      // A counter can be large too: when it has become a rate, its value is a time.
+      const isIncrement = COUNTERS.some((key) => key === operation.key);
+      return !isIncrement && operation.newValue >= UNIQUE_MIN;
+    }
     if (operation.type === 'exchange') return operation.value >= UNIQUE_MIN;
     return isMarker(operation);
   });
