@@ -1,7 +1,7 @@
 # One image with the server, the operator and the client. Build it in the project's root with docker,
 # podman or buildah:
 #
-#   docker build -f deploy/Dockerfile -t atomicraft:0.8.0 .
+#   docker build -f deploy/Dockerfile -t atomicraft:0.9.0 .
 #
 # To use your npm settings, such as a mirror and its token, add --secret id=npmrc,src=$HOME/.npmrc.
 
@@ -9,7 +9,7 @@
 ARG NODE_IMAGE=docker.io/library/node:26.15.1-bookworm-slim
 
 FROM ${NODE_IMAGE} AS runtime
-ARG VERSION=0.8.0
+ARG VERSION=0.9.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="atomicraft" \
   org.opencontainers.image.description="Replicated atomic counters: server, operator and client" \

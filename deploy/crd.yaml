@@ -78,7 +78,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 33
+          title: Schema revision 34
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -114,6 +114,11 @@ spec:
                   minLength: 1
                   maxLength: 128
                   pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]*$
+                keepFormat:
+                  description: Keep the data in this format, so that you can go back to an older version; 0.8.0 has format 8. Set it with the upgrade, or before. Data that already has a later format stays in that format. A change restarts the members, one at a time.
+                  type: integer
+                  minimum: 8
+                  maximum: 255
                 image:
                   default:
                     pullPolicy: IfNotPresent
@@ -4483,6 +4488,9 @@ spec:
                   description: Last version that was fully rolled out; used if spec.version is unset.
                   type: string
                   maxLength: 128
+                dataFormat:
+                  description: Data format of the group. Only a version that supports it can run.
+                  type: integer
                 imageRepository:
                   description: Repository that belongs to version; used if spec.image.repository is unset.
                   type: string
@@ -5137,7 +5145,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 33
+          title: Schema revision 34
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5741,7 +5749,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 33
+          title: Schema revision 34
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -27,6 +27,10 @@ export const FORMAT_OF = {
 
   /** Release 0.6.0. A rate stays a rate, and no write detaches open reservations from their counter. */
   strictKinds: 8,
+
+  // Release 0.9.0.
+  /** A reservation records the usage that its holder reports, and its expiry charges that usage. */
+  recordedUsage: 9,
 } as const;
 
 export type Feature = keyof typeof FORMAT_OF;

@@ -296,6 +296,7 @@ export type GroupView = {
   /** True if the log has another entry, or none, at the position of the recorded watermark. */
   readonly lacksWatermark?: boolean | undefined;
   readonly configurationIndex: number;
+  readonly dataFormat?: number;
   /** True if the configuration is committed and not joint. */
   readonly stable: boolean;
   /** True if the leader is in read-only mode. */

@@ -24,8 +24,10 @@ export type ValidateContent = (
 ) => Promise<number>;
 
 /** Loads the parser of snapshots on demand, because it would slow down every other command. */
-export const validateContent: ValidateContent = async (names, read) =>
-  (await import('../atomic/snapshot/files.ts')).validateSnapshotStreams(names, read);
+export const validateContent: ValidateContent = async (names, read) => {
+  const { validateSnapshotStreams } = await import('../atomic/snapshot/files.ts');
+  return (await validateSnapshotStreams(names, read)).counters;
+};
 
 /**
  * Writes a backup, reads it back and validates it, and only then stores its manifest. On failure,

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { FIXED_BYTES } from '../../common/model/memory-plan.ts';
 import { groupNameRejection } from '../../common/model/group-name.ts';
+import { KEEP_FORMAT_VARIABLE, OLDEST_PEER_RELEASE } from '../../common/model/oldest-release.ts';
 import { ELECTION_TIMEOUT_MS_MIN } from '../raft/admin/cli-service.ts';
 import { parsePeerId, parsePeers } from '../raft/index.ts';
 import { boolean, choice, integer, list, text, section } from './flag-kinds.ts';
@@ -133,6 +134,17 @@ const STORAGE_FLAGS = section('Data and log', {
       check: (value) => (value === '' ? 'expected a folder, got nothing' : undefined),
     },
     "The data directory, which holds the Raft log, the snapshots and this member's vote.",
+  ),
+  keepFormat: text(
+    {
+      fallback: '',
+      placeholder: 'number',
+      shownDefault: `the environment variable ${KEEP_FORMAT_VARIABLE}, otherwise none`,
+      check: checkKeptFormat,
+    },
+    'Keep the group in this data format while this server is a member, so that you can go back ' +
+      `to an older release; ${OLDEST_PEER_RELEASE.version} has format ${OLDEST_PEER_RELEASE.format}. ` +
+      'Data that already has a later format still opens, and stays in that format.',
   ),
   raftMaxSegmentSize: integer(
     { min: 4096, max: GIB, fallback: 8 * MIB },
@@ -393,6 +405,12 @@ function checkGroups(values: readonly string[]): string | undefined {
 
 function checkClusterId(value: string): string | undefined {
   return value.length <= 200 ? undefined : 'must not be longer than 200 characters';
+}
+
+function checkKeptFormat(value: string): string | undefined {
+  const { format, version } = OLDEST_PEER_RELEASE;
+  if (value === '' || (/^\d{1,3}$/.test(value) && Number(value) >= format)) return undefined;
+  return `expected a data format of at least ${format}, which is that of ${version}, got "${value.slice(0, 80)}"`;
 }
 
 function checkPortOrAuto(value: string): string | undefined {

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { isIPv4 } from 'node:net';
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
+import { KEEP_FORMAT_VARIABLE } from '../../common/model/oldest-release.ts';
 import { withoutBrackets } from '../../common/model/host-port.ts';
 import {
   readCommandLine,
@@ -100,11 +101,14 @@ export async function parseServerFlags(
   const path = given['config'];
   const fromFile: GivenFlags =
     typeof path === 'string' && path !== '' ? await readConfigFile(serverFlagsSchema, path) : {};
-  const where = (name: string) =>
-    given[name] === undefined && fromFile[name] !== undefined
-      ? `${String(path)}: ${kebabCase(name)}`
-      : `--${kebabCase(name)}`;
-  const chosen = { ...fromFile, ...given };
+  const keepFormat = process.env[KEEP_FORMAT_VARIABLE];
+  const fromEnvironment: GivenFlags = keepFormat === undefined ? {} : { keepFormat };
+  const where = (name: string): string => {
+    if (name in given) return `--${kebabCase(name)}`;
+    if (name in fromFile) return `${String(path)}: ${kebabCase(name)}`;
+    return name in fromEnvironment ? KEEP_FORMAT_VARIABLE : `--${kebabCase(name)}`;
+  };
+  const chosen = { ...fromEnvironment, ...fromFile, ...given };
   const empty = NONEMPTY_FLAGS.find((name) => chosen[name] === '');
   if (empty !== undefined)
     throw new UsageError(`${where(empty)}: the value is empty; give a path, or omit the flag`);

@@ -58,10 +58,10 @@ export async function restoreIfRequested(
   const lineage = restoredLineage(request, peersText(options.conf));
   const unlock = await lockDirectory(dataPath);
   try {
-    await checkStagedFiles(dataPath, request);
+    const dataFormat = await checkStagedFiles(dataPath, request);
     // No server has run here while the request exists.
     for (const name of LEFTOVERS) await rm(join(dataPath, name), { recursive: true, force: true });
-    await writeInitialState({ ...request, lineage }, group, options);
+    await writeInitialState({ ...request, lineage, dataFormat }, group, options);
     const { rangeEnds: ends } = request;
     if (ends !== undefined) await new PreparationFile(dataPath).write({ lineage, ends });
     await rename(join(dataPath, RESTORE_REQUEST_FILE), join(dataPath, RESTORE_RECORD_FILE));
@@ -169,7 +169,8 @@ function checkMatchesFlags(
   }
 }
 
-async function checkStagedFiles(dataPath: string, { files }: RestoreRequest): Promise<void> {
+/** Returns the data format of the staged backup. */
+async function checkStagedFiles(dataPath: string, { files }: RestoreRequest): Promise<number> {
   const folder = join(dataPath, RESTORE_FOLDER);
   const expected = files.map(({ name, size, crc32c }) => ({ name, size, checksum: crc32c }));
   try {
@@ -180,7 +181,8 @@ async function checkStagedFiles(dataPath: string, { files }: RestoreRequest): Pr
   }
   try {
     const names = files.map(({ name }) => name);
-    await validateSnapshotStreams(names, (name) => createReadStream(join(folder, name)));
+    const read = (name: string) => createReadStream(join(folder, name));
+    return (await validateSnapshotStreams(names, read)).format;
   } catch (cause) {
     if (cause instanceof OlderFormatError) throw new OlderFormatError(`the backup in ${folder}`);
     const text = `the content of ${folder} is invalid: ${messageOf(cause)}`;
@@ -189,7 +191,7 @@ async function checkStagedFiles(dataPath: string, { files }: RestoreRequest): Pr
 }
 
 async function writeInitialState(
-  request: RestoreRequest & { readonly lineage: Lineage },
+  request: RestoreRequest & { readonly lineage: Lineage; readonly dataFormat: number },
   group: ServerGroup,
   options: ServerOptions,
 ): Promise<void> {
@@ -204,7 +206,8 @@ async function writeInitialState(
   const { lastIncludedIndex, lastIncludedTerm } = request;
   const meta = {
     lastIncluded: { index: LogIndex(lastIncludedIndex), term: Term(lastIncludedTerm) },
-    configuration: initialRecord(options.conf),
+    // A group that keeps an earlier format must still know that its data has this one.
+    configuration: { ...initialRecord(options.conf), formatVersion: request.dataFormat },
     configurationIndex: LogIndex(0),
   };
   const term = Term(lastIncludedTerm + 1);

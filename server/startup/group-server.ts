@@ -197,6 +197,7 @@ export async function startGroup(
       formatVersionMin: OLDEST_PEER_RELEASE.format,
       oldestRelease: OLDEST_PEER_RELEASE.version,
       formatVersionMax: NEWEST_FORMAT,
+      formatVersionKept: options.keepFormat === '' ? undefined : Number(options.keepFormat),
       electionTimeoutMs: options.electionTimeoutMs,
       catchUpTimeoutMs: options.catchUpTimeoutMs,
       clockDriftMaxMs: options.maxClockDriftMs,

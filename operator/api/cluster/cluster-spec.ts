@@ -310,6 +310,17 @@ export const atomicClusterSpecSchema = z
           "Version to run (the image tag). If unset, a new cluster gets the operator's version, " +
           'and an existing one keeps its version.',
       }),
+    keepFormat: z
+      .int()
+      .min(8)
+      .max(255)
+      .optional()
+      .meta({
+        description:
+          'Keep the data in this format, so that you can go back to an older version; 0.8.0 has ' +
+          'format 8. Set it with the upgrade, or before. Data that already has a later format ' +
+          'stays in that format. A change restarts the members, one at a time.',
+      }),
     image: imageSchema.prefault({}),
     storage: storageSchema.prefault({}),
     raft: raftSchema.prefault({}),

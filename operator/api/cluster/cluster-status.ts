@@ -153,6 +153,9 @@ export const atomicClusterStatusSchema = z
       128,
       'Last version that was fully rolled out; used if spec.version is unset.',
     ),
+    dataFormat: z.int().optional().meta({
+      description: 'Data format of the group. Only a version that supports it can run.',
+    }),
     imageRepository: optionalText(
       255,
       'Repository that belongs to version; used if spec.image.repository is unset.',

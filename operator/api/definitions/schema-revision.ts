@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 33,
-  hash: '1e694f67eb6672ec2ec46b8cc61fcb2a69ed13420d5f692535fb3df50c242de5',
+  revision: 34,
+  hash: 'c794750108a127cb62a92daa3cdae65ab52f2b78dba715f81014c4149d29ea51',
 };

@@ -44,6 +44,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
   const plan = reportedPlan(observed, next);
   const { name, namespace, status, group, pods } = observed;
   const clusterID = clusterIdOf(observed);
+  const dataFormat = group?.dataFormat ?? status.dataFormat;
   const backup = observed.backup === undefined ? status.backup : observed.backup.summary;
   return {
     observedGeneration: observed.generation,
@@ -55,6 +56,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
     ...groupStatus(observed),
     ...placementStatus(observed, plan),
     ...(status.version !== undefined && { version: status.version }),
+    ...(dataFormat !== undefined && { dataFormat }),
     ...(status.defaultMemory !== undefined && { defaultMemory: status.defaultMemory }),
     ...(status.tlsMode !== undefined && { tlsMode: status.tlsMode }),
     selector: Object.entries(selectorLabels(name))

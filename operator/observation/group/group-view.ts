@@ -39,6 +39,7 @@ export function groupView(cluster: ClusterName, status: ReplicaStatus): GroupVie
     commitPosition: status.commitPosition,
     lacksWatermark: status.lacksPosition,
     configurationIndex: status.committedConfigurationIndex,
+    dataFormat: status.formatVersion,
     stable: committed && status.outgoingPeers.length === 0,
     readOnly: status.readonly,
     sendsSnapshot: followers.some((one) => one.installingSnapshot && hasResponded(one)),

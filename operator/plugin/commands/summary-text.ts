@@ -103,6 +103,7 @@ function groupText(
     faultTolerance === undefined ? undefined : `fault tolerance ${faultTolerance}`,
     !withCommitIndex || committedIndex === undefined ? undefined : `committed ${committedIndex}`,
     version === undefined ? undefined : `version ${version}`,
+    summary.dataFormat === undefined ? undefined : `format ${summary.dataFormat}`,
     tlsMode === undefined ? undefined : `TLS mode ${tlsMode}`,
   ];
   return parts.filter((part) => part !== undefined).join(', ');

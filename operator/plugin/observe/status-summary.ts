@@ -25,6 +25,7 @@ export type StatusSummary = {
   readonly faultTolerance?: number;
   readonly committedIndex?: number;
   readonly version?: string;
+  readonly dataFormat?: number;
   /** The effective TLS mode. */
   readonly tlsMode?: string;
   readonly operation?: NonNullable<AtomicClusterStatus['operation']>;
@@ -56,6 +57,7 @@ export function statusSummary(observation: ClusterObservation): StatusSummary {
     ...groupSummary(observation, members),
     ...omitUndefined({ version: recorded.version, operation: recorded.operation }),
     ...omitUndefined({
+      dataFormat: recorded.dataFormat,
       tlsMode: recorded.tlsMode,
       backup: recorded.backup,
       sequences: recorded.sequences,

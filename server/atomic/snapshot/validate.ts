@@ -1,4 +1,6 @@
+import { OLDEST_STORED_FORMAT } from '../../../common/counters/format.ts';
 import { TableDigest, combinedHash, type KeyspaceDigests } from '../state/digest.ts';
+import { formatOfOpening } from '../state/opening.ts';
 import { KeyedHashing, type Hashing } from '../state/table/hashing.ts';
 import { KEY_AT, compareKeys, valueAt } from '../state/table/record.ts';
 import { SessionDigest, type SessionImage } from '../state/retries/session.ts';
@@ -16,27 +18,40 @@ import {
 /** Words of a record's header and the longest key that the header can describe. */
 const KEY_WORDS_MAX = KEY_AT + 256;
 
+export type SnapshotSummary = {
+  /** The number of counters in all keyspaces. */
+  readonly counters: number;
+  /** The data format. */
+  readonly format: number;
+};
+
 /**
  * Checks that a file in this server's format can be loaded and matches its state hash. It holds
- * one block and the session IDs in memory, and builds no state. Returns the number of counters
- * in all keyspaces.
+ * one block and the session IDs in memory, and builds no state.
  *
  * @throws SnapshotFormatError if the file is corrupt or incomplete.
  */
-export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): Promise<number> {
+export async function validateSnapshot(
+  chunks: FileChunks,
+  budget: TurnBudget,
+): Promise<SnapshotSummary> {
   const keyspaces: KeyspaceDigests[] = [];
-  await parseSnapshot(chunks, budget, (header) => ({
-    addKeyspace: ({ name }): KeyspaceSink => {
-      const hashing = new KeyedHashing(header.seed);
-      const tables = perTable(() => new RecordValidator(hashing));
-      const sessions = new SessionValidator();
-      const digests = perTable((table) => tables[table].digest);
-      keyspaces.push({ name, sessions: sessions.digest, ...digests });
-      return { ...tables, sessions };
-    },
-    hash: () => combinedHash(keyspaces, header),
-  }));
-  return keyspaces.reduce((total, { counters }) => total + counters.size, 0);
+  let format = OLDEST_STORED_FORMAT;
+  await parseSnapshot(chunks, budget, (header) => {
+    format = formatOfOpening(header.sequences);
+    return {
+      addKeyspace: ({ name }): KeyspaceSink => {
+        const hashing = new KeyedHashing(header.seed);
+        const tables = perTable(() => new RecordValidator(hashing));
+        const sessions = new SessionValidator();
+        const digests = perTable((table) => tables[table].digest);
+        keyspaces.push({ name, sessions: sessions.digest, ...digests });
+        return { ...tables, sessions };
+      },
+      hash: () => combinedHash(keyspaces, header),
+    };
+  });
+  return { counters: keyspaces.reduce((total, { counters }) => total + counters.size, 0), format };
 }
 
 /** Requires strictly ascending keys, which rules out duplicates without remembering the keys. */

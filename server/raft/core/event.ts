@@ -66,6 +66,7 @@ export type Event =
       readonly peer: PeerId;
       readonly incarnation: Incarnation;
       readonly formatVersionMax: number;
+      readonly formatVersionKept?: number | undefined;
     }
   | {
       readonly type: 'changeMembership';

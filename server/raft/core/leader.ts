@@ -10,6 +10,7 @@ import type {
   InstallSnapshotResponse,
   Message,
 } from './message.ts';
+import { wantedFormat } from './format-version.ts';
 import type { Outbox } from './outbox.ts';
 import { becomeProbe, becomeReplicate, type Progress } from './progress.ts';
 import { confirmRounds, heardQuorum, startRound } from './reads.ts';
@@ -159,7 +160,7 @@ export function tickLeader(state: RaftState, out: Outbox, leader: Leader, lateBy
   }
   for (const progress of leader.progress.values()) trackLag(state, progress);
   if (state.now >= leader.nextHeartbeatAt) startRound(state, out, leader);
-  const mayRaise = state.configurations.latest().formatVersion < state.options.formatVersionMax;
+  const mayRaise = state.configurations.latest().formatVersion < wantedFormat(state.options);
   if (expireTransfer(state, out, leader) || mayRaise) refreshConfiguration(state, out, leader);
   advanceCatchUp(state, out, leader);
 }

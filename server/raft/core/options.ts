@@ -36,7 +36,12 @@ export type CoreOptions = {
   readonly oldestRelease?: string | undefined;
   /** The highest format version that this program can read. */
   readonly formatVersionMax: number;
+  /** While this node is a member, no leader raises the group's format version above this one. */
+  readonly formatVersionKept?: number | undefined;
 };
+
+/** What a node tells its peers about the format versions that it reads and wants. */
+export type AnnouncedFormats = Pick<CoreOptions, 'formatVersionMax' | 'formatVersionKept'>;
 
 /** Default values of the core options. */
 export const CORE_DEFAULTS: Omit<CoreOptions, 'id' | 'incarnation' | 'seed'> = {

@@ -20,7 +20,7 @@ import {
 import { RaftLog } from './log.ts';
 import type { Configuration, ConfigurationOperation, IndexedConfiguration } from './membership.ts';
 import type { DisruptedLeader, ReadIndexRequest, SnapshotMeta } from './message.ts';
-import type { CoreOptions } from './options.ts';
+import type { AnnouncedFormats, CoreOptions } from './options.ts';
 import { createPrng, type Prng } from './prng.ts';
 import type { Progress } from './progress.ts';
 import type { Recovered } from './recovered.ts';
@@ -200,8 +200,8 @@ export type RaftState = {
     epoch: number | undefined;
     readonly byRequestId: Map<RequestId, MemberRead>;
   };
-  /** The highest format version that each peer has announced. */
-  readonly announcedFormats: Map<PeerId, number>;
+  /** The format versions that each peer has announced. */
+  readonly announcedFormats: Map<PeerId, AnnouncedFormats>;
   /** The last `leaseEpoch` assigned. Only increases. */
   leaseEpochs: number;
   /** See `LogContinuity.breaks`. */

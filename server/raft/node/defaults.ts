@@ -51,6 +51,7 @@ export function coreOptionsOf<Context>(
     formatVersionMin: Math.min(options.formatVersionMin ?? 1, formatVersionMaxOf(options)),
     oldestRelease: options.oldestRelease,
     formatVersionMax: formatVersionMaxOf(options),
+    formatVersionKept: options.formatVersionKept,
     recentBytesMax: options.recentBytesMax ?? defaults.recentBytesMax,
   };
 }

@@ -267,11 +267,12 @@ export class NodeEngine<Context> {
   }
 
   /** Records the incarnation and supported formats that a peer sent in its handshake. */
-  announced(peer: PeerId, { incarnation, formatVersionMax }: PeerAnnouncement): void {
+  announced(peer: PeerId, announcement: PeerAnnouncement): void {
+    const { incarnation, formatVersionMax } = announcement;
     this.messages.recordIncarnation(peer, incarnation);
     if (!this.messages.mayRemember(this.state.announcedFormats, peer)) return;
-    const isKnown = this.state.announcedFormats.get(peer) === formatVersionMax;
-    this.driver.submit({ type: 'peerAnnounced', peer, incarnation, formatVersionMax });
+    const isKnown = this.state.announcedFormats.get(peer)?.formatVersionMax === formatVersionMax;
+    this.driver.submit({ type: 'peerAnnounced', peer, ...announcement });
     if (formatVersionMax < this.state.options.formatVersionMin) {
       // A rejected handshake is repeated several times per second.
       if (!isKnown) this.#options.logger.warn(tooOldMessage(this.state, peer, formatVersionMax));

@@ -82,6 +82,11 @@ export type NodeOptions<Context> = {
    */
   readonly formatVersionMax?: number;
   /**
+   * While this node is a member, the group's version is not raised above this one, so that you can
+   * return to an older program. A group that already has a later version keeps it. Default: no limit.
+   */
+  readonly formatVersionKept?: number | undefined;
+  /**
    * The version in which a new group starts, limited to `formatVersionMax`. The transport rejects
    * servers whose `formatVersionMax` is lower. Default: 1.
    */

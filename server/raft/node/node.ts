@@ -101,8 +101,9 @@ export class Node<Context = unknown> {
     this.#requireStarting();
     this.#engine = engine;
     this.#lifecycle = 'active';
-    const { incarnation, formatVersionMin, formatVersionMax } = engine.state.options;
-    const announcement = { incarnation, formatVersionMin, formatVersionMax };
+    const { incarnation, formatVersionMin, formatVersionMax, formatVersionKept } =
+      engine.state.options;
+    const announcement = { incarnation, formatVersionMin, formatVersionMax, formatVersionKept };
     const local = { group: this.group, peer: this.peer, announcement };
     this.#unregister = options.transport.register(local, this.#receiver(engine));
     engine.start();

@@ -53,6 +53,7 @@ export type PeerAnnouncement = {
   readonly incarnation: Incarnation;
   readonly formatVersionMin: number;
   readonly formatVersionMax: number;
+  readonly formatVersionKept?: number | undefined;
 };
 
 /** The files of an offered snapshot, as served to a follower. */

@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/name: atomic-cluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-cluster-0.8.0
+    helm.sh/chart: atomic-cluster-0.9.0
   annotations:
     team: storage
 spec:

@@ -8,11 +8,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 ---
 # Source: atomic-operator/templates/image.yaml
 # The chart atomic-cluster reads this to run its test with the installed image.
@@ -24,15 +24,15 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
   annotations:
     config.kubernetes.io/local-config: "true"
 data:
-  image: registry.example/atomicraft:0.8.0
+  image: registry.example/atomicraft:0.9.0
 
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
@@ -71,11 +71,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 rules:
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
@@ -90,11 +90,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -114,11 +114,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -137,11 +137,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters]
@@ -224,11 +224,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -247,11 +247,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -273,8 +273,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: atomic-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: atomic-operator-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: atomic-operator
@@ -295,11 +295,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 spec:
   replicas: 1
   selector:
@@ -314,8 +314,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: atomic-operator
         app.kubernetes.io/part-of: atomicraft
-        app.kubernetes.io/version: 0.8.0
-        helm.sh/chart: atomic-operator-0.8.0
+        app.kubernetes.io/version: 0.9.0
+        helm.sh/chart: atomic-operator-0.9.0
       annotations:
         prometheus.io/port: "8081"
         prometheus.io/scrape: "true"
@@ -337,7 +337,7 @@ spec:
               app.kubernetes.io/instance: release
       containers:
         - name: operator
-          image: registry.example/atomicraft:0.8.0
+          image: registry.example/atomicraft:0.9.0
           imagePullPolicy: IfNotPresent
           args:
             - operator
@@ -828,8 +828,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator-test
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: atomic-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: atomic-operator-0.9.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -844,7 +844,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: registry.example/atomicraft:0.8.0
+      image: registry.example/atomicraft:0.9.0
       imagePullPolicy: IfNotPresent
       command:
         - node

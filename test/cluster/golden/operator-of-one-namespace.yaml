@@ -8,11 +8,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 ---
 # Source: atomic-operator/templates/image.yaml
 # The chart atomic-cluster reads this to run its test with the installed image.
@@ -24,15 +24,15 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
   annotations:
     config.kubernetes.io/local-config: "true"
 data:
-  image: registry.example/atomicraft:0.8.0
+  image: registry.example/atomicraft:0.9.0
 
 ---
 # Source: atomic-operator/templates/rbac.yaml
@@ -44,11 +44,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -67,11 +67,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters]
@@ -154,11 +154,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -177,11 +177,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -204,8 +204,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: atomic-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: atomic-operator-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: atomic-operator
@@ -226,11 +226,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 spec:
   replicas: 1
   selector:
@@ -245,8 +245,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: atomic-operator
         app.kubernetes.io/part-of: atomicraft
-        app.kubernetes.io/version: 0.8.0
-        helm.sh/chart: atomic-operator-0.8.0
+        app.kubernetes.io/version: 0.9.0
+        helm.sh/chart: atomic-operator-0.9.0
       annotations:
         prometheus.io/port: "8081"
         prometheus.io/scrape: "true"
@@ -268,7 +268,7 @@ spec:
               app.kubernetes.io/instance: release
       containers:
         - name: operator
-          image: registry.example/atomicraft:0.8.0
+          image: registry.example/atomicraft:0.9.0
           imagePullPolicy: IfNotPresent
           args:
             - operator
@@ -336,8 +336,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator-test
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: atomic-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: atomic-operator-0.9.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -352,7 +352,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: registry.example/atomicraft:0.8.0
+      image: registry.example/atomicraft:0.9.0
       imagePullPolicy: IfNotPresent
       command:
         - node

@@ -8,11 +8,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 spec:
   minAvailable: 1
   selector:
@@ -30,11 +30,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 ---
 # Source: atomic-operator/templates/image.yaml
 # The chart atomic-cluster reads this to run its test with the installed image.
@@ -46,11 +46,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
   annotations:
     config.kubernetes.io/local-config: "true"
 data:
@@ -92,11 +92,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters]
@@ -188,11 +188,11 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters, atomicclusterrecoveries, atomicbackups]
@@ -208,11 +208,11 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters, atomicclusters/scale, atomicclusterrecoveries, atomicbackups]
@@ -227,11 +227,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -251,11 +251,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
   annotations:
     config.kubernetes.io/local-config: "true"
 rules:
@@ -273,11 +273,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -296,11 +296,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
   annotations:
     config.kubernetes.io/local-config: "true"
 roleRef:
@@ -322,11 +322,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -348,8 +348,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: atomic-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: atomic-operator-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: atomic-operator
@@ -369,11 +369,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.8.0
+    helm.sh/chart: atomic-operator-0.9.0
 spec:
   replicas: 2
   selector:
@@ -388,8 +388,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: atomic-operator
         app.kubernetes.io/part-of: atomicraft
-        app.kubernetes.io/version: 0.8.0
-        helm.sh/chart: atomic-operator-0.8.0
+        app.kubernetes.io/version: 0.9.0
+        helm.sh/chart: atomic-operator-0.9.0
       annotations:
         prometheus.io/port: "8081"
         prometheus.io/scrape: "true"
@@ -489,8 +489,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: atomic-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: atomic-operator-0.9.0
 spec:
   selector:
     matchLabels:
@@ -926,8 +926,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator-test
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: atomic-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: atomic-operator-0.9.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

@@ -111,6 +111,7 @@ export class FakeAtomicNode implements Pick<
   formats: FormatStatus = {
     version: NEWEST_FORMAT,
     older: [],
+    keeping: [],
     unknown: [],
     unbound: [],
     others: [OTHER],

@@ -47,6 +47,8 @@ export interface Hello {
    * stream, and must end the stream at a frame or envelope that it cannot decode.
    */
   omitsEnvelopes: boolean;
+  /** The sender asks that the group's format version is not raised above this one. */
+  formatVersionKept?: number | undefined;
 }
 
 export interface HelloNode {
@@ -329,7 +331,7 @@ export const PeerFrame: MessageFns<PeerFrame> = {
 };
 
 function createBaseHello(): Hello {
-  return { formatVersionMin: 0, formatVersionMax: 0, nodes: [], omitsEnvelopes: false };
+  return { formatVersionMin: 0, formatVersionMax: 0, nodes: [], omitsEnvelopes: false, formatVersionKept: undefined };
 }
 
 export const Hello: MessageFns<Hello> = {
@@ -345,6 +347,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.omitsEnvelopes !== false) {
       writer.uint32(32).bool(message.omitsEnvelopes);
+    }
+    if (message.formatVersionKept !== undefined) {
+      writer.uint32(40).uint32(message.formatVersionKept);
     }
     return writer;
   },
@@ -394,6 +399,14 @@ export const Hello: MessageFns<Hello> = {
             message.omitsEnvelopes = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.formatVersionKept = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -415,6 +428,7 @@ export const Hello: MessageFns<Hello> = {
     message.formatVersionMax = object.formatVersionMax ?? 0;
     message.nodes = object.nodes?.map((e) => HelloNode.fromPartial(e)) || [];
     message.omitsEnvelopes = object.omitsEnvelopes ?? false;
+    message.formatVersionKept = object.formatVersionKept ?? undefined;
     return message;
   },
 };

@@ -2,7 +2,7 @@ import { NEWEST_FORMAT } from '../../../../common/counters/format.ts';
 import { notProposed, type Failure } from '../../../../common/counters/failure.ts';
 import { formatOfRows } from '../../../../common/counters/row-reader.ts';
 import type { Rows } from '../../../../common/counters/rows.ts';
-import type { Term } from '../../../raft/index.ts';
+import type { PeerId, Term } from '../../../raft/index.ts';
 import type { ServiceNode } from '../service-node.ts';
 import { shortPeerIds } from '../../../../common/model/peer-id.ts';
 
@@ -31,17 +31,25 @@ export class FormatCheck {
   check(rows: Rows, term: Term | undefined): Failure | undefined {
     if (term === this.#upgradedTerm) return undefined;
     const needed = this.#formats.ofRows(rows);
-    const { version, older, unknown } = this.#node.formatStatus(needed);
+    const { version, older, keeping, unknown } = this.#node.formatStatus(needed);
     if (version >= this.#formats.newest) this.#upgradedTerm = term;
     if (version >= needed) return undefined;
-    const awaited = shortPeerIds([...older, ...unknown].join(', '));
-    const remedy = awaited === '' ? 'try again shortly' : `upgrade, start or remove ${awaited}`;
     return notProposed({
       code: 'precondition',
       reason: 'UPGRADE_PENDING',
       message:
         `the operation needs format version ${needed}, and the group keeps version ${version} ` +
-        `until every member supports a later one: ${remedy}`,
+        causeOfDelay(keeping, [...older, ...unknown]),
     });
   }
+}
+
+function causeOfDelay(keeping: readonly PeerId[], awaited: readonly PeerId[]): string {
+  if (keeping.length > 0) {
+    const members = shortPeerIds(keeping.join(', '));
+    return `because an administrator has delayed it: remove spec.keepFormat, or --keep-format from ${members}`;
+  }
+  const members = shortPeerIds(awaited.join(', '));
+  const remedy = members === '' ? 'try again shortly' : `upgrade, start or remove ${members}`;
+  return `until every member supports a later one: ${remedy}`;
 }

@@ -187,6 +187,7 @@ const COLUMNS: readonly (readonly [string, (status: MemberStatus) => string | nu
   ['SNAPSHOT', ({ snapshotIndex }) => snapshotIndex],
   ['READONLY', ({ readonly }) => (readonly ? 'yes' : 'no')],
   ['VOTERS', ({ peers, outgoingPeers }) => voters(peers.length, outgoingPeers.length)],
+  ['FORMAT', ({ formatVersion }) => formatVersion],
 ];
 
 function tableOf(rows: readonly Row[]): string {

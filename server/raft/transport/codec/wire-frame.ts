@@ -6,6 +6,7 @@ import type { BatchEnvelope } from './wire.ts';
 export type Hello = {
   readonly formatVersionMin: number;
   readonly formatVersionMax: number;
+  readonly formatVersionKept?: number | undefined;
   readonly nodes: readonly HelloNode[];
   /** Whether the server supports batches that omit a repeated envelope. */
   readonly omitsEnvelopes?: boolean;

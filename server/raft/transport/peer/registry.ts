@@ -53,10 +53,12 @@ export class Registry {
   hello(): Hello {
     const all = [...this.#byGroup.values()].flatMap((members) => [...members.values()]);
     const announcements = all.map(({ announcement }) => announcement);
+    const kept = announcements.flatMap((each) => each.formatVersionKept ?? []);
     return {
       formatVersionMin: Math.max(0, ...announcements.map((each) => each.formatVersionMin)),
       formatVersionMax:
         all.length === 0 ? 0 : Math.min(...announcements.map((each) => each.formatVersionMax)),
+      formatVersionKept: kept.length === 0 ? undefined : Math.min(...kept),
       nodes: all.map(({ group, peer, announcement }) => ({
         group,
         peer,
@@ -66,9 +68,9 @@ export class Registry {
   }
 
   /** Passes each node in a received Hello to the local nodes of its group. */
-  announce({ nodes, formatVersionMin, formatVersionMax }: Hello): void {
+  announce({ nodes, formatVersionMin, formatVersionMax, formatVersionKept }: Hello): void {
     for (const { group, peer, incarnation } of nodes) {
-      const announcement = { incarnation, formatVersionMin, formatVersionMax };
+      const announcement = { incarnation, formatVersionMin, formatVersionMax, formatVersionKept };
       for (const local of [...(this.#byGroup.get(group)?.values() ?? [])]) {
         if (local.peer !== peer) local.receiver.announced(peer, announcement);
       }

@@ -143,7 +143,9 @@ describe('keyspaces', () => {
     if (first === undefined || second === undefined) throw new Error('no groups');
     const file = await first.snapshot();
     expect(await second.snapshot()).toEqual(file);
-    expect(await validateSnapshotStreams(['counters.bin'], () => Readable.from([file]))).toBe(4);
+    expect(
+      await validateSnapshotStreams(['counters.bin'], () => Readable.from([file])),
+    ).toMatchObject({ counters: 4 });
 
     const sessionId = first.busySession('b', 3);
     const [hash, summaries] = [first.state.hash(), first.state.keyspaces.summaries()];

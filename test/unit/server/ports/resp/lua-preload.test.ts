@@ -19,7 +19,14 @@ function startedLeader(othersHaveLua: boolean) {
     node: {
       peer: peer('a'),
       leaderId: () => peer('a'),
-      formatStatus: () => ({ version: 7, older: [], unknown: [], unbound: [], others }),
+      formatStatus: () => ({
+        version: 7,
+        older: [],
+        keeping: [],
+        unknown: [],
+        unbound: [],
+        others,
+      }),
     },
     evaluator,
     exchange: (member, hasLua) => {

@@ -65,6 +65,32 @@ describe('the format version', () => {
     expect(versionOf(cluster)).toBe(3);
   });
 
+  it('is not raised while the leader keeps an earlier one, also in a new group', () => {
+    const core = { formatVersionMax: 3, formatVersionKept: 2 };
+    const cluster = electedWith({ b: 3, c: 3 }, new CoreCluster('abc', { core }));
+    cluster.run(5_000);
+    expect(formatStatus(cluster.state('a'))).toMatchObject({
+      version: 2,
+      older: [],
+      keeping: [peer('a')],
+    });
+  });
+
+  it('is not raised while a follower keeps an earlier one, and is never lowered for it', () => {
+    const cluster = electedWith({ b: 2, c: 1 });
+    const keep = (): void => {
+      const announced = { formatVersionMax: 2, formatVersionKept: 1, incarnation: diskOf('c') };
+      cluster.event('a', { type: 'peerAnnounced', peer: peer('c'), ...announced });
+      cluster.run(5_000);
+    };
+    keep();
+    expect(formatStatus(cluster.state('a'))).toMatchObject({ version: 1, keeping: [peer('c')] });
+    announce(cluster, { c: 2 });
+    expect(versionOf(cluster)).toBe(2);
+    keep();
+    expect(versionOf(cluster)).toBe(2);
+  });
+
   it('waits for an old learner', () => {
     const cluster = electedWith({ b: 2, c: 1, d: 1 });
     cluster.change('a', { target: { type: 'addLearner', peer: peer('d') } });
