@@ -453,7 +453,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is running out of numbers, because no new range is being reserved. It has {{ $value | humanizePercentage }} of a step left.
+          summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is running out of numbers, because no new range is being reserved. It has less than half a step left.
       - alert: AtomicSequenceRunningOut
         expr: min by (namespace, atomicraft_dev_cluster, keyspace, prefix) (atomic_sequence_remaining / atomic_sequence_step and ignoring (keyspace, prefix) last_over_time(raft_is_leader[90s]) == 1) < 0.1
         for: 1m
