@@ -41,6 +41,8 @@ import {
   checkType,
   consistencyOf,
   DIALECT,
+  drawRows,
+  isDraw,
   listQuery,
   methodOperation,
   misplacedOption,
@@ -55,7 +57,7 @@ import {
 } from './api/arguments.ts';
 import { settingsOf, type ConnectOptions } from './api/connect-options.ts';
 import { checkNames, invalidArgument } from './api/option-names.ts';
-import { counterPage, transactionResult, valueOf } from './api/results.ts';
+import { counterPage, valueOf } from './api/results.ts';
 import { withSpentAmounts } from './api/spent.ts';
 import type {
   AddOptions,
@@ -70,6 +72,7 @@ import type {
   CreateResult,
   DeleteOptions,
   DescribeOptions,
+  DrawResult,
   ExchangeOptions,
   GetOptions,
   Hold,
@@ -79,12 +82,14 @@ import type {
   LockOptions,
   LookupResult,
   OnceAddResult,
+  OnceDrawResult,
   OnceOptions,
   OnceTransactionResult,
   OperationResults,
   ReservationsOptions,
   ReserveOptions,
   SetOptions,
+  Source,
   ThrottleOptions,
   ThrottleRate,
   ThrottleResult,
@@ -108,7 +113,13 @@ import {
   type ClientRequest,
 } from './pipeline/call.ts';
 import { ClientRoute } from './pipeline/client-route.ts';
-import { hasOnce, onceAddResult, onceRequest, onceTransactionResult } from './pipeline/once.ts';
+import {
+  drawCallResult,
+  hasOnce,
+  onceAddResult,
+  transactionRequest,
+  transactionResult,
+} from './pipeline/transaction.ts';
 import { Reservation, type ReservationTerms } from './reservation.ts';
 import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
@@ -309,11 +320,13 @@ export class AtomicClient implements AsyncDisposable {
    * Adds `delta`, which may be negative, and returns the new value. A sum outside `min` or `max` is
    * not an error: nothing changes, and the result has `applied: false` and the current value.
    * `ttlMs` is set only if the key has no TTL, so repeated calls form a fixed window. With
-   * `saturate`, a sum beyond a bound or int64 is stored as that limit, and `added` gives the change.
+   * `saturate`, the value stops at a bound or at the limit of int64, and `added` gives the change. A
+   * value that is already beyond a bound only moves back, and by no more than `delta`.
    *
    * With `once` and `onceTtlMs`, a repeat of the event changes nothing, and has `duplicate: true`.
    *
-   * @throws AtomicError `overflow` if the sum is outside int64.
+   * @throws AtomicError `overflow` if the sum is outside int64, or `alreadyCounted` if the event was
+   * counted with other keys.
    */
   add(key: Key, delta: Int64, options: AddOptions & OnceOptions): Promise<OnceAddResult>;
   add(key: Key, delta?: Int64, options?: AddOptions): Promise<AddResult>;
@@ -327,13 +340,43 @@ export class AtomicClient implements AsyncDisposable {
       return Promise.reject(invalidArgument('delta', text));
     }
     if (options !== NO_OPTIONS && hasOnce(options)) {
-      const request = (): ClientRequest => {
+      const request = (): ClientRequest<RowOperation> => {
         const operation = methodOperation({ type: 'add', key, delta }, options);
-        return { ...onceRequest([operation], options), method: 'add' };
+        return { ...transactionRequest([operation], options), method: 'add' };
       };
       return this.#submit(request, options, onceAddResult);
     }
     return this.#run({ type: 'add', key, delta }, options, CLIENT_OPERATIONS.add.api.result);
+  }
+
+  /**
+   * Takes `amount` from 1 to 16 counters in order, and returns what each has given. A source counts up
+   * to its `max`, counts down to its `min`, or counts up without a bound. One that is at or beyond its
+   * bound gives 0, and is not written. Amounts that reservations hold count as used. Too little in all
+   * sources is not an error: nothing changes, and the result has `applied: false`.
+   *
+   * With `once` and `onceTtlMs`, a repeat of the event changes nothing, and has `duplicate: true`.
+   *
+   * @throws AtomicError `invalidArgument` if a source is a sequence, a rate or a lock, or counts down and
+   * has open reservations, even if the amount does not reach it; `upgradePending` before data format 9;
+   * or as `add` does.
+   */
+  draw(
+    sources: readonly Source[],
+    amount: Int64,
+    options: WriteOptions & OnceOptions,
+  ): Promise<OnceDrawResult>;
+  draw(sources: readonly Source[], amount: Int64, options?: WriteOptions): Promise<DrawResult>;
+  draw(
+    sources: readonly Source[],
+    amount: Int64,
+    options: WriteOptions = NO_OPTIONS,
+  ): Promise<DrawResult | OnceDrawResult> {
+    const request = (): ClientRequest<RowOperation> => {
+      checkNames('options', options, OPTION_NAMES.transaction);
+      return { ...transactionRequest(drawRows({ sources, amount }), options), method: 'draw' };
+    };
+    return this.#submit(request, options, drawCallResult);
   }
 
   /**
@@ -607,6 +650,11 @@ export class AtomicClient implements AsyncDisposable {
     given: TransactionOperation,
     options: GetOptions | WriteOptions = {},
   ): Promise<object> {
+    if (isDraw(given)) {
+      checkNames('options', options, OPTION_NAMES.write);
+      const request = { ...transactionRequest(drawRows(given), options), method: 'draw' };
+      return this.#submit(() => request, options, drawCallResult);
+    }
     const operation = objectOperation(given);
     checkNames('options', options, isRead(operation) ? OPTION_NAMES.read : OPTION_NAMES.write);
     const convert = CLIENT_OPERATIONS[operation.type].api.result;
@@ -617,11 +665,11 @@ export class AtomicClient implements AsyncDisposable {
    * Runs 1 to 128 operations in order, all or nothing. A failed bound or condition is not an error:
    * the result then has `applied: false` and the position of that operation.
    *
-   * With `once` and `onceTtlMs`, it takes up to 127 operations. A repeat of the event changes nothing,
-   * and has `duplicate: true`.
+   * With `once` and `onceTtlMs`, a repeat of the event changes nothing, and has `duplicate: true`.
+   * `once` and each source of a draw count as one of the 128.
    *
-   * @throws AtomicError `overflow` or `memoryFull`, whose message names the operation. Nothing has
-   * changed then.
+   * @throws AtomicError `overflow` or `memoryFull`, whose message names the operation, or
+   * `alreadyCounted` if the event was counted with other keys. Nothing has changed then.
    */
   transaction<const Operations extends readonly TransactionOperation[]>(
     operations: Operations,
@@ -635,18 +683,11 @@ export class AtomicClient implements AsyncDisposable {
     given: readonly TransactionOperation[],
     options: WriteOptions = {},
   ): Promise<TransactionResult> {
-    const request = (): ClientRequest => {
+    const request = (): ClientRequest<RowOperation> => {
       checkNames('options', options, OPTION_NAMES.transaction);
-      const operations = transactionOperations(given);
-      if (hasOnce(options)) return onceRequest(operations, options);
-      const requestId = requestIdOf(options);
-      const path = operations.every(isRead) ? 'linearizable' : 'write';
-      return { operations, path, transaction: true, requestId };
+      return transactionRequest(transactionOperations(given), options);
     };
-    if (hasOnce(options)) return this.#submit(request, options, onceTransactionResult);
-    return this.#submit(request, options, (results, at, { operations }) =>
-      transactionResult(operations, (index) => resultAt(results, at + index)),
-    );
+    return this.#submit(request, options, transactionResult);
   }
 
   /**
@@ -884,7 +925,7 @@ export class AtomicClient implements AsyncDisposable {
       let isApplied = false;
       const record = (results: ResultColumns, at: number): Value => {
         isApplied = request.operations.every(
-          (_, row) => row < (request.markers ?? 0) || results.statuses[at + row] !== NOT_APPLIED,
+          ({ type }, row) => type === 'once' || results.statuses[at + row] !== NOT_APPLIED,
         );
         return convert(results, at, request);
       };

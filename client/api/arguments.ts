@@ -1,5 +1,6 @@
 // Validates the arguments of calls, including their types, and converts them to operations. Every
 // function throws an AtomicError with the code `invalidArgument`.
+import { drawOperations, type DrawArguments } from '../../common/counters/draws.ts';
 import {
   NAME_BYTES_MAX,
   REQUEST_ID_BYTES_MAX,
@@ -7,6 +8,7 @@ import {
   type Operation,
   type RowOperation,
 } from '../../common/counters/operation.ts';
+import { withDirection } from '../../common/counters/operations/add.ts';
 import {
   OPERATION_TYPES,
   layoutOf,
@@ -27,8 +29,10 @@ import { AtomicError } from '../errors/atomic-error.ts';
 import { checkNames, invalidArgument } from './option-names.ts';
 import type {
   CallOptions,
+  DrawOperation,
   GetOptions,
   Key,
+  KeyOperation,
   ListOptions,
   ReadConsistency,
   ThrottleOptions,
@@ -85,6 +89,8 @@ const NAMES = new Map(
 );
 
 const HOLD_NAMES = new Set(['key', ...layoutOf('hold').clientFields.map(({ name }) => name)]);
+const SOURCE_NAMES = new Set(['key', ...layoutOf('source').clientFields.map(({ name }) => name)]);
+const DRAW_NAMES = new Set(['type', 'amount', 'sources']);
 
 export const DIALECT = {
   nameOf: (field) => field,
@@ -111,16 +117,16 @@ export function methodOperation(unchecked: UncheckedOperation, options: CallOpti
     checkNames('options', options, names.options);
     copy(names.optionFields, options, unchecked);
   }
-  return operationOf(unchecked, DIALECT);
+  return withDirection(operationOf(unchecked, DIALECT));
 }
 
 /** Converts an operation that is given as one object, as in a transaction. */
-export function objectOperation(given: TransactionOperation): Operation {
+export function objectOperation(given: KeyOperation): Operation {
   const names = namesOf(given);
   checkNames('this type of operation', given, names.properties);
   const unchecked = { type: given.type, key: given.key };
   copy(names.fields, given, unchecked);
-  return operationOf(unchecked, DIALECT);
+  return withDirection(operationOf(unchecked, DIALECT));
 }
 
 export function checkedKey(key: Key): Key {
@@ -140,6 +146,22 @@ export function reservationOperations(given: ReserveArguments): RowOperation[] {
   return reserveOperations(given, DIALECT);
 }
 
+/** Converts the arguments of `draw`. */
+export function drawRows(given: DrawArguments): RowOperation[] {
+  checkNames('this type of operation', given, DRAW_NAMES);
+  const { sources }: { readonly sources: unknown } = given;
+  if (Array.isArray(sources)) {
+    for (const [index, one] of sources.entries())
+      checkNames(`sources[${index}]`, one, SOURCE_NAMES);
+  }
+  return drawOperations(given, DIALECT);
+}
+
+/** JavaScript may pass anything, which `objectOperation` then rejects. */
+export function isDraw(given: TransactionOperation | undefined): given is DrawOperation {
+  return given?.type === 'draw';
+}
+
 function copy(
   names: readonly string[],
   from: Readonly<Record<string, unknown>>,
@@ -154,7 +176,7 @@ function copy(
 function namesOf(given: { readonly type: OperationType } | undefined) {
   const names = given && NAMES.get(given.type);
   if (names) return names;
-  const types = OPERATION_TYPES.join(', ');
+  const types = [...OPERATION_TYPES, 'draw'].join(', ');
   throw invalidArgument('type', `got ${String(given?.type)}; use one of ${types}`);
 }
 
@@ -171,7 +193,7 @@ export function misplacedOption(values: object): AtomicError | undefined {
   return undefined;
 }
 
-export function transactionOperations(operations: readonly TransactionOperation[]): Operation[] {
+export function transactionOperations(operations: readonly TransactionOperation[]): RowOperation[] {
   const given: unknown = operations;
   if (!Array.isArray(given)) {
     throw invalidArgument('operations', `expected an array, got ${typeName(given)}`);
@@ -182,12 +204,12 @@ export function transactionOperations(operations: readonly TransactionOperation[
   }
   return Array.from(operations, (operation, index) => {
     try {
-      return objectOperation(operation);
+      return isDraw(operation) ? drawRows(operation) : objectOperation(operation);
     } catch (error) {
       if (!(error instanceof AtomicError)) throw error;
       throw new AtomicError(error.code, `operations[${index}].${error.message}`);
     }
-  });
+  }).flat();
 }
 
 /** Returns the request ID, or undefined if there is none. */

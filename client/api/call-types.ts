@@ -1,10 +1,11 @@
 // The arguments and results of the counter calls.
 import type { KeyKind, MemoryUsage } from '../../common/counters/descriptions.ts';
+import type { DrawArguments, DrawResult, Source } from '../../common/counters/draws.ts';
 import type { AddResult } from '../../common/counters/operations/add.ts';
 import type { Arguments } from '../../common/counters/operations/define.ts';
 import type { CLIENT_OPERATIONS, OperationType } from '../../common/counters/operations/table.ts';
 
-export type { AddResult };
+export type { AddResult, DrawResult, Source };
 export type { CompareExchangeResult } from '../../common/counters/operations/compare-exchange.ts';
 export type { ChangeResult } from '../../common/counters/operations/exchange.ts';
 export type { LookupResult } from '../../common/counters/operations/get.ts';
@@ -52,11 +53,12 @@ export type WriteOptions = CallOptions & {
   readonly requestId?: string | undefined;
 };
 
-/** The options with which `add` and `transaction` count an event only once. */
+/** The options with which `add`, `draw` and `transaction` count an event only once. */
 export type OnceOptions = {
   /**
-   * The event's ID, in 1 to 512 bytes. A later call with this ID and the same keys changes nothing,
-   * whatever its amounts. A call that is not applied does not use up the ID.
+   * The event's ID, in 1 to 512 bytes, which must be unique in the keyspace. A later call with this ID
+   * changes nothing. It is a duplicate if it has the same keys, whatever its amounts, and otherwise
+   * rejects with `alreadyCounted`. A call that is not applied does not use up the ID.
    */
   readonly once: string;
   /**
@@ -70,6 +72,16 @@ export type OnceOptions = {
 export type OnceAddResult =
   | (AddResult & { readonly duplicate: false })
   | { readonly applied: true; readonly duplicate: true; readonly value: undefined };
+
+/** The result of a `draw` with `once`. The group does not remember what the sources gave to a duplicate. */
+export type OnceDrawResult =
+  | (DrawResult & { readonly duplicate: false })
+  | {
+      readonly applied: true;
+      readonly duplicate: true;
+      readonly amounts: undefined;
+      readonly values: undefined;
+    };
 
 /** The result of a `transaction` with `once`. A duplicate has no results. */
 export type OnceTransactionResult<
@@ -206,15 +218,21 @@ export type CreateResult = {
   readonly value: bigint;
 };
 
-/** One operation of a transaction. The fields are those of the method with the same name. */
-export type TransactionOperation = {
+/** An operation on one key. The fields are those of the method with the same name. */
+export type KeyOperation = {
   [Type in OperationType]: { readonly type: Type; readonly key: Key } & OperationArguments<Type>;
 }[OperationType];
+
+/** `{ type: 'draw', sources, amount }`. See `AtomicClient.draw`. @interface */
+export type DrawOperation = { readonly type: 'draw' } & DrawArguments;
+
+/** One operation of a transaction. */
+export type TransactionOperation = KeyOperation | DrawOperation;
 
 /** The result of each type of operation within a transaction. */
 export type OperationResults = {
   readonly [Type in OperationType]: ReturnType<(typeof CLIENT_OPERATIONS)[Type]['api']['result']>;
-};
+} & { readonly draw: DrawResult };
 
 export type TransactionResult<
   Operations extends readonly TransactionOperation[] = readonly TransactionOperation[],

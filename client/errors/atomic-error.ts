@@ -12,7 +12,8 @@
  * - `memoryFull`: A new key or reservation does not fit in the keyspace's memory.
  * - `rangeExhausted`: A sequence has no numbers left until it gets its next range; retry later.
  * - `requestIdReused`: The request ID was used with other arguments within the request window.
- * - `upgradePending`: The call needs a version that not all members run yet.
+ * - `alreadyCounted`: The event of `once` was counted with other keys. Acknowledge it, and do not retry.
+ * - `upgradePending`: The call needs a version that not all members run yet, or a delayed data format.
  * - `busy`: The client's queue, or the group's storage for request IDs or waiters, is full.
  * - `sessionExpired`: The exactly-once session of this write no longer exists.
  * - `lineageMismatch`: All servers belong to an unexpected cluster or lineage.
@@ -36,6 +37,7 @@ export type AtomicErrorCode =
   | 'memoryFull'
   | 'rangeExhausted'
   | 'requestIdReused'
+  | 'alreadyCounted'
   | 'upgradePending'
   | 'busy'
   | 'sessionExpired'

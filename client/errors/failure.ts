@@ -17,6 +17,9 @@ const CODES_BY_REASON: Partial<Record<Failure['reason'], AtomicErrorCode>> = {
   EHOSTUNREACH: 'connectionLost',
 };
 
+/** The errors with which a server of 0.8.0 rejects a later operation, or a later field of one. */
+const UNKNOWN_OPERATION = /^operations\[\d+\]: the (code|field bits) \d/;
+
 /** For a client without TLS whose server requires it. */
 export const TLS_REMEDY = "use a URL with atomicrafts:// and the cluster's CA";
 
@@ -34,6 +37,10 @@ export function withClientAdvice({ cause, message }: Failure): string {
 /** Converts the final failure of a call. */
 export function errorOf(failure: ClientFailure): AtomicError {
   const { outcome, code, errorCode } = failure;
+  if (UNKNOWN_OPERATION.test(failure.message)) {
+    const message = 'a server lacks this operation; upgrade the servers before their clients';
+    return new AtomicError('upgradePending', message, { outcome, reason: failure.reason });
+  }
   const reason =
     errorCode !== undefined && failure.reason === 'ECANCELED' ? undefined : failure.reason;
   const otherwise = code === 'unknown' ? 'lostLeadership' : 'rejected';

@@ -13,18 +13,10 @@ import (
 // Options: [WithMin], [WithMax], [WithSaturate], [WithTTL], [WithOnce], [WithRequestID].
 func (c *Client) Add(ctx context.Context, key string, delta int64, options ...Option) (AddResult, error) {
 	op := OpAdd(key, delta, options...)
-	if op.once == nil || op.failure != nil {
+	if op.once == nil {
 		return execute[AddResult](ctx, c, op)
 	}
-	result, failure := c.transact(ctx, []Op{op}, op.once, op.requestID)
-	if failure != nil {
-		failure.Message = positionPrefix.ReplaceAllString(failure.Message, "")
-		return AddResult{}, failure
-	}
-	if result.Duplicate {
-		return AddResult{Applied: true, Duplicate: true}, nil
-	}
-	return resultAs[AddResult](result.Results[0])
+	return transactOne(ctx, c, op, AddResult{Applied: true, Duplicate: true})
 }
 
 // Get returns a counter's value, which includes every write that was acknowledged before the call.
@@ -89,7 +81,8 @@ func (c *Client) Throttle(ctx context.Context, key string, count int64, period t
 	return execute[ThrottleResult](ctx, c, OpThrottle(key, count, period, options...))
 }
 
-// Transaction runs 1 to 128 operations in order, all or nothing. [WithOnce] takes up one of them.
+// Transaction runs 1 to 128 operations in order, all or nothing. [WithOnce] and each source of a draw
+// count as one of them.
 //
 // Options: [WithOnce], [WithRequestID].
 func (c *Client) Transaction(ctx context.Context, ops []Op, options ...Option) (TransactionResult, error) {
@@ -113,11 +106,11 @@ func (c *Client) Transaction(ctx context.Context, ops []Op, options ...Option) (
 func (c *Client) transact(ctx context.Context, ops []Op, once *event, requestID string) (TransactionResult, *Error) {
 	result := TransactionResult{FailedIndex: -1}
 	if once != nil {
-		marker := once.marker(ops)
-		if marker.failure != nil {
-			return result, marker.failure
+		first := once.op()
+		if first.failure != nil {
+			return result, first.failure
 		}
-		return withoutMarker(c.transact(ctx, append([]Op{marker}, ops...), nil, requestID))
+		return withoutOnce(c.transact(ctx, append([]Op{first}, ops...), nil, requestID))
 	}
 	l, operations := c.reads, make([]*atomicv1.Operation, len(ops))
 	for i, op := range ops {
@@ -145,7 +138,27 @@ func (c *Client) transact(ctx context.Context, ops []Op, once *event, requestID 
 
 func transactionCall(operations []*atomicv1.Operation, requestID string) (*call, *Error) {
 	transaction := &atomicv1.TransactionRequest{Operations: operations, RequestId: requestID}
-	return newCall(&atomicv1.SessionCall{Request: &atomicv1.SessionCall_Transaction{Transaction: transaction}}, len(operations))
+	numbers := len(operations)
+	for _, operation := range operations {
+		numbers += len(operation.GetDraw().GetSources())
+	}
+	return newCall(&atomicv1.SessionCall{Request: &atomicv1.SessionCall_Transaction{Transaction: transaction}}, numbers)
+}
+
+// transactOne runs an operation as a transaction that its caller does not know of.
+func transactOne[Result any](ctx context.Context, c *Client, op Op, ofDuplicate Result) (none Result, _ error) {
+	if op.failure != nil {
+		return none, op.failure
+	}
+	result, failure := c.transact(ctx, []Op{op}, op.once, op.requestID)
+	if failure != nil {
+		failure.Message = positionPrefix.ReplaceAllString(failure.Message, "")
+		return none, failure
+	}
+	if result.Duplicate {
+		return ofDuplicate, nil
+	}
+	return resultAs[Result](result.Results[0])
 }
 
 func batchOf(operation *atomicv1.Operation, requestID string) *atomicv1.SessionCall {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -30,7 +31,8 @@ const (
 	ErrMemoryFull       Code = "memoryFull"       // A new key or reservation does not fit.
 	ErrRangeExhausted   Code = "rangeExhausted"   // A sequence has no numbers left; retry later.
 	ErrRequestIDReused  Code = "requestIdReused"  // The ID was used with other arguments.
-	ErrUpgradePending   Code = "upgradePending"   // The members must be upgraded.
+	ErrAlreadyCounted   Code = "alreadyCounted"   // The event was counted with other keys; acknowledge it.
+	ErrUpgradePending   Code = "upgradePending"   // The members must be upgraded, or a data format is delayed.
 	ErrBusy             Code = "busy"             // A queue or the table of request IDs is full.
 	ErrSessionExpired   Code = "sessionExpired"   // The group has lost the result of a write.
 	ErrLineageMismatch  Code = "lineageMismatch"  // The servers belong to another group.
@@ -103,6 +105,7 @@ var codesByReason = map[string]Code{
 	"UPGRADE_PENDING":   ErrUpgradePending,
 	"HISTORY_LOST":      ErrHistoryLost,
 	"REQUEST_ID_REUSED": ErrRequestIDReused,
+	"ALREADY_COUNTED":   ErrAlreadyCounted,
 	"RANGE_EXHAUSTED":   ErrRangeExhausted,
 	"UNAUTHENTICATED":   ErrUnauthenticated,
 	"EACCES":            ErrPermissionDenied,
@@ -117,6 +120,9 @@ var codesByStatus = map[codes.Code]Code{
 	codes.PermissionDenied: ErrPermissionDenied,
 }
 
+// unknownOperation matches the errors with which a server of 0.8.0 rejects a later operation.
+var unknownOperation = regexp.MustCompile(`^operations\[\d+\]: (is empty; set one of|the (code|field bits) \d)`)
+
 func failureOfDetail(detail *atomicv1.OutcomeDetail) *Error {
 	failure := &Error{
 		Code:         ErrRejected,
@@ -127,6 +133,8 @@ func failureOfDetail(detail *atomicv1.OutcomeDetail) *Error {
 	}
 	if detail.GetCause() == "memoryFull" {
 		failure.Code = ErrMemoryFull
+	} else if unknownOperation.MatchString(detail.Message) {
+		failure.Code, failure.Message = ErrUpgradePending, "a server lacks this operation; upgrade the servers before their clients"
 	} else if code, ok := codesByReason[detail.Reason]; ok {
 		failure.Code = code
 	} else if code, ok := codesByStatus[failure.status]; ok {

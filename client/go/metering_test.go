@@ -215,7 +215,7 @@ func TestCloseLogsWhatItCannotRelease(t *testing.T) {
 	expect(t, strings.Contains(logged.about(lock.Name), "lost"), true)
 }
 
-func TestOnceCountsAnEventOnceForItsKeys(t *testing.T) {
+func TestOnceCountsAnEventOnceWhateverItsKeys(t *testing.T) {
 	ctx, client := t.Context(), connect(t, address)
 	once := atomicraft.WithOnce("evt_1", time.Hour)
 	var ops []atomicraft.Op
@@ -226,16 +226,17 @@ func TestOnceCountsAnEventOnceForItsKeys(t *testing.T) {
 	expect(t, [4]any{first.Applied, first.Duplicate, first.FailedIndex, len(first.Results)}, [4]any{true, false, -1, 5})
 	expect(t, [4]any{repeat.Applied, repeat.Duplicate, repeat.FailedIndex, len(repeat.Results)}, [4]any{true, true, -1, 0})
 	expect(t, must(client.Get(ctx, "a")), 2)
-	// All clients derive this key.
-	expect(t, must(client.Lookup(ctx, "once:FGYh-p2MXzwaxKKW2Uol8A")).TTL <= time.Hour, true)
+	_, err := client.Add(ctx, t.Name(), 5, once)
+	expectError(t, err, atomicraft.ErrAlreadyCounted, false)
 
+	once = atomicraft.WithOnce("evt_2", time.Hour)
 	bounded := []atomicraft.Op{atomicraft.OpAdd(t.Name(), 5, atomicraft.WithMax(1))}
 	expect(t, must(client.Transaction(ctx, bounded, once)).FailedIndex, 0)
 	expect(t, must(client.Add(ctx, t.Name(), 5, atomicraft.WithMax(1), once)).Applied, false)
 	expect(t, must(client.Add(ctx, t.Name(), 5, once)).Value, 5)
 	expect(t, must(client.Add(ctx, t.Name(), 5, once)), atomicraft.AddResult{Applied: true, Duplicate: true})
 
-	_, err := client.Transaction(ctx, []atomicraft.Op{atomicraft.OpAdd("", 1)}, once)
+	_, err = client.Transaction(ctx, []atomicraft.Op{atomicraft.OpAdd("", 1)}, once)
 	expect(t, strings.Contains(err.Error(), "operations[0]"), true)
 	for _, invalid := range []atomicraft.Option{atomicraft.WithOnce("", time.Hour), atomicraft.WithOnce("id", 0), atomicraft.WithOnce("id", 3600)} {
 		_, err = client.Add(ctx, t.Name(), 1, invalid)
@@ -243,6 +244,29 @@ func TestOnceCountsAnEventOnceForItsKeys(t *testing.T) {
 	}
 	_, err = client.Transaction(ctx, []atomicraft.Op{atomicraft.OpAdd("a", 1, once)})
 	expectError(t, err, atomicraft.ErrInvalidArgument, false)
+}
+
+func TestDrawTakesFromItsSourcesInOrder(t *testing.T) {
+	ctx, client, once := t.Context(), connect(t, address), atomicraft.WithOnce(t.Name(), time.Hour)
+	plan, credit, overage := t.Name()+"/plan", t.Name()+"/credit", t.Name()+"/overage"
+	must(client.Add(ctx, credit, 30))
+	sources := []atomicraft.Source{
+		atomicraft.From(plan, atomicraft.WithMax(10), atomicraft.WithTTL(time.Hour)),
+		atomicraft.From(credit, atomicraft.WithMin(0)),
+		atomicraft.From(overage),
+	}
+	ops := []atomicraft.Op{atomicraft.OpAdd(overage, 1), atomicraft.OpDraw(sources[:2], 41)}
+	expect(t, must(client.Transaction(ctx, ops)).FailedIndex, 1)
+	drawn := must(client.Draw(ctx, sources, 45, once))
+	expect(t, [2][3]int64{[3]int64(drawn.Amounts), [3]int64(drawn.Values)}, [2][3]int64{{10, 30, 5}, {10, 0, 5}})
+	expect(t, must(client.Draw(ctx, sources, 45, once)).Duplicate, true)
+	expect(t, must(client.Lookup(ctx, plan)).TTL <= time.Hour, true)
+	// The next call's sequence numbers follow those of the sources.
+	expect(t, must(client.Add(ctx, overage, 1)).Value, 6)
+	for _, invalid := range [][]atomicraft.Source{nil, {{}}, {atomicraft.From("\xff")}, {atomicraft.From(plan, once)}} {
+		_, err := client.Draw(ctx, invalid, 1)
+		expectError(t, err, atomicraft.ErrInvalidArgument, false)
+	}
 }
 
 func TestReportLeavesOutHeldAmounts(t *testing.T) {

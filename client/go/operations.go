@@ -1,6 +1,7 @@
 package atomicraft
 
 import (
+	"cmp"
 	"time"
 	"unicode/utf8"
 
@@ -23,10 +24,14 @@ type Op struct {
 
 // newOp checks only what could fail a whole batch. The server checks the rest.
 func newOp(key string, o options, failure *Error, operation *atomicv1.Operation) Op {
+	return Op{operation, key, o.requestID, o.once, cmp.Or(checkKey(key), failure)}
+}
+
+func checkKey(key string) *Error {
 	if len(key) > keyBytesMax || !utf8.ValidString(key) {
-		failure = errorf(ErrInvalidArgument, "the key is too long or not UTF-8; use 1 to %d bytes of UTF-8", keyBytesMax)
+		return errorf(ErrInvalidArgument, "the key is too long or not UTF-8; use 1 to %d bytes of UTF-8", keyBytesMax)
 	}
-	return Op{operation, key, o.requestID, o.once, failure}
+	return nil
 }
 
 func (op Op) call() (*call, *Error) {
@@ -42,7 +47,10 @@ func (op Op) call() (*call, *Error) {
 // OpAdd is [Client.Add]. Its result is an [AddResult].
 func OpAdd(key string, delta int64, options ...Option) Op {
 	o, failure := optionsOf(options, "WithMin", "WithMax", "WithSaturate", "WithTTL", "WithOnce", "WithRequestID")
-	add := &atomicv1.AddRequest{Name: key, Delta: &delta, Min: o.min, Max: o.max, Saturate: o.saturate, Ttl: o.ttl}
+	add := &atomicv1.AddRequest{Name: key, Delta: &delta, Min: o.min, Max: o.max, Ttl: o.ttl}
+	if o.saturate {
+		return newOp(key, o, failure, &atomicv1.Operation{Request: &atomicv1.Operation_SaturatingAdd{SaturatingAdd: add}})
+	}
 	return newOp(key, o, failure, &atomicv1.Operation{Request: &atomicv1.Operation_Add{Add: add}})
 }
 

@@ -36,22 +36,25 @@ func WithRequestID(id string) Option {
 	return Option{"WithRequestID", func(o *options) { o.requestID = id }}
 }
 
-// WithOnce counts an event once. For the time ttl, a call with the same ID and keys changes nothing, and
-// its result has Applied and Duplicate set, and no values. A write that a bound rejects is not remembered.
+// WithOnce counts an event once. Its ID must be unique in the keyspace. For the time ttl, a call with the
+// same ID changes nothing. If it has the same keys, its result has Applied and Duplicate set, and no
+// values. Otherwise it fails with [ErrAlreadyCounted]. A write that a bound rejects is not remembered.
 //
 // Each event takes up a key for that time: three events a second for seven days fill the default
-// cluster. The write then fails with [ErrMemoryFull], and no event is forgotten early.
+// cluster. A new event fails with [ErrMemoryFull] once less than a tenth of the keyspace's memory is
+// free, and no event is forgotten early.
 func WithOnce(id string, ttl time.Duration) Option {
 	return Option{"WithOnce", func(o *options) { o.once = &event{id, ttl} }}
 }
 
-// WithMin sets the lowest value that an add may leave.
+// WithMin sets the lowest value that an add may leave, or to which a [Source] counts down.
 func WithMin(value int64) Option { return Option{"WithMin", func(o *options) { o.min = &value }} }
 
-// WithMax sets the highest value that an add may leave.
+// WithMax sets the highest value that an add may leave, or to which a [Source] counts up.
 func WithMax(value int64) Option { return Option{"WithMax", func(o *options) { o.max = &value }} }
 
-// WithSaturate makes an add stop at its bound, instead of changing nothing.
+// WithSaturate makes an add stop at its bound, instead of changing nothing. A value that is already
+// beyond a bound only moves back, and by no more than the delta.
 func WithSaturate() Option { return Option{"WithSaturate", func(o *options) { o.saturate = true }} }
 
 // WithTTL sets the time until a key expires, or for which a lock outlives a dead holder.

@@ -76,6 +76,9 @@ func resultOf(result *atomicv1.OperationResult) any {
 	case *atomicv1.OperationResult_Add:
 		r := response.Add
 		return AddResult{r.GetApplied(), r.GetValue(), r.GetAdded(), r.GetExists(), durationOf(r.GetTtl()), false}
+	case *atomicv1.OperationResult_Draw:
+		r := response.Draw
+		return DrawResult{r.GetApplied(), r.GetAmounts(), r.GetValues(), false}
 	case *atomicv1.OperationResult_Get:
 		r := response.Get
 		return LookupResult{r.GetValue(), r.GetExists(), durationOf(r.GetTtl())}

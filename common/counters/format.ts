@@ -31,6 +31,12 @@ export const FORMAT_OF = {
   // Release 0.9.0.
   /** A reservation records the usage that its holder reports, and its expiry charges that usage. */
   recordedUsage: 9,
+  /** The operation `once`, which identifies an event by its ID alone. */
+  events: 9,
+  /** The operation `draw`. */
+  draws: 9,
+  /** A saturating add can leave a value beyond its bound. */
+  directedSaturation: 9,
 } as const;
 
 export type Feature = keyof typeof FORMAT_OF;

@@ -5,7 +5,7 @@ import type { Arguments } from './operations/define.ts';
 import { HOLDS_MAX, type hold } from './operations/reservation-rows.ts';
 import { NOT_A_BUCKET_TEXT } from './operations/throttle.ts';
 import { DONE, MISMATCH, NOT_APPLIED, type Result } from './results.ts';
-import { operationOf, typeName, type Dialect } from './validation.ts';
+import { countOf, operationOf, typeName, type Dialect } from './validation.ts';
 
 /** An amount to hold on one key. @interface */
 export type Hold = { readonly key: Key } & Arguments<typeof hold.fields>;
@@ -44,7 +44,7 @@ export type ReservationInfo = {
 
 export function reserveOperations(given: ReserveArguments, dialect: Dialect): RowOperation[] {
   const { id, ttlMs, keepOnExpiry, holds } = given;
-  const parts = countOf('holds', holds, dialect);
+  const parts = countOf('holds', holds, HOLDS_MAX, dialect);
   return [
     operationOf({ type: 'reserve', key: id, parts, ttlMs, keepOnExpiry }, ofId(id, dialect)),
     ...Array.from(holds, (each, index) => {
@@ -61,7 +61,7 @@ export function settleOperations(
   amounts: readonly (bigint | number)[],
   dialect: Dialect,
 ): RowOperation[] {
-  const parts = countOf('amounts', amounts, dialect);
+  const parts = countOf('amounts', amounts, HOLDS_MAX, dialect);
   return [
     operationOf({ type: 'settle', key: id, parts }, ofId(id, dialect)),
     ...Array.from(amounts, (amount, index) => {
@@ -108,14 +108,6 @@ export function mismatchOf(
   return type === 'reserve'
     ? `${nameOf('id')}: a live reservation has this ID and other arguments; use a new ID`
     : `${nameOf('amounts')}: give one amount, or one for each key; the reservation has ${value}`;
-}
-
-function countOf(name: string, elements: unknown, { nameOf, error }: Dialect): number {
-  if (!Array.isArray(elements)) {
-    throw error(`${nameOf(name)}: expected an array, got ${typeName(elements)}`);
-  }
-  if (elements.length >= 1 && elements.length <= HOLDS_MAX) return elements.length;
-  throw error(`${nameOf(name)}: has ${elements.length} elements; use 1 to ${HOLDS_MAX}`);
 }
 
 /** Returns the dialect for a row whose key is a reservation's ID, which must be a string. */

@@ -1,8 +1,8 @@
 import { FIELD_BYTES } from './rows.ts';
 import { readInt64, readSigned } from './words.ts';
 
-// The status of an operation, as sent in `BatchResult.statuses` and stored for retries. Only DONE
-// changes anything. Each has a row in status-table.ts.
+// The status of an operation, as sent in `BatchResult.statuses` and stored for retries. Only those
+// for which `isApplied` holds change anything. Each has a row in status-table.ts.
 
 export const DONE = 1;
 /** A bound, a comparison or `ifAbsent` failed. */
@@ -41,6 +41,14 @@ export const HOLDS_LOCK = 24;
 export const NOT_FOR_RATE = 25;
 /** The write would separate a counter from the amounts that reservations hold in it. */
 export const HAS_RESERVATIONS = 26;
+/** The event's ID has been counted with other keys. */
+export const ALREADY_COUNTED = 29;
+/** As DONE, for an add with `keepsDirection` that has found its value beyond a bound. */
+export const DONE_BEYOND_BOUND = 30;
+
+export function isApplied(status: number | undefined): boolean {
+  return status === DONE || status === DONE_BEYOND_BOUND;
+}
 
 /** Whether a get has found a value that only `ResultColumns.texts` can contain. */
 export function holdsBytes(status: number): boolean {

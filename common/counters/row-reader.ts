@@ -12,7 +12,7 @@ import {
 } from './operation.ts';
 import type { Field } from './operations/layout.ts';
 import { LAYOUTS, layoutOf } from './operations/table.ts';
-import { bufferOf, sizeOf, type RowWriter } from './row-writer.ts';
+import { bufferOf, encodeRows, sizeOf, type RowWriter } from './row-writer.ts';
 import {
   ABSOLUTE,
   DATABASE_FLAGS,
@@ -241,6 +241,14 @@ export function formatOfRows(rows: Rows | RowWriter): number {
     }
   }
   return format;
+}
+
+/** Returns a reader whose current row is a get of a valid key. */
+export function rowWithKey(key: Key, database: number): RowReader {
+  const modifiers = database << DATABASE_SHIFT;
+  const row = new RowReader(encodeRows([{ type: 'get', key, modifiers }]).bytes);
+  row.next();
+  return row;
 }
 
 /** Decodes valid rows into objects. */

@@ -37,6 +37,10 @@ const notReadable = (kind: string): Failure =>
 
 const STATUSES: Readonly<Record<Status, StatusRow>> = {
   [results.DONE]: { label: 'done' },
+  [results.DONE_BEYOND_BOUND]: {
+    label: 'done_beyond_bound',
+    added: { by: 'directedSaturation', nearest: results.DONE },
+  },
   [results.NOT_APPLIED]: { label: 'not_applied' },
   [results.OVERFLOW]: { label: 'overflow' },
   [results.CANCELLED]: { label: 'cancelled' },
@@ -128,6 +132,16 @@ const STATUSES: Readonly<Record<Status, StatusRow>> = {
         'spent amount that `atomic describe` shows (with --database, unless that is 0)',
     ),
     added: { by: 'strictKinds', nearest: results.USED_BY_LOCKS },
+  },
+  [results.ALREADY_COUNTED]: {
+    label: 'already_counted',
+    isRejection: true,
+    failure: invalid(
+      'ALREADY_COUNTED',
+      'the event was already counted, with other keys, so this call has changed nothing; do not ' +
+        'repeat it. If this is another event, give it an ID of its own',
+    ),
+    added: { by: 'events', nearest: results.NOT_APPLIED },
   },
   [results.SESSION_UNKNOWN]: { label: 'session_expired' },
   [results.REQUEST_ID_REUSED]: { label: 'request_id_reused' },

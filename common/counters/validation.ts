@@ -86,6 +86,16 @@ export function checkText(text: string, bytesMax: number): string | undefined {
   return `has ${bytes} bytes, but the limit is ${bytesMax}; shorten or hash it`;
 }
 
+/** Returns the length of a list of parts. @throws the dialect's error unless it has 1 to `max`. */
+export function countOf(name: string, elements: unknown, max: number, dialect: Dialect): number {
+  const { nameOf, error } = dialect;
+  if (!Array.isArray(elements)) {
+    throw error(`${nameOf(name)}: expected an array, got ${typeName(elements)}`);
+  }
+  if (elements.length >= 1 && elements.length <= max) return elements.length;
+  throw error(`${nameOf(name)}: has ${elements.length} elements; use 1 to ${max}`);
+}
+
 /** Returns the type of a value for an error message. */
 export function typeName(value: unknown): string {
   return value === null ? 'null' : typeof value;

@@ -31,9 +31,11 @@ Exit codes:
   3    failed and had no effect
   4    failed and may have taken effect
   5    a condition failed and nothing changed: the counter has another value (cas, delete,
-       test), exists (exchange --if-absent) or does not exist (expire, ttl), or the
-       reservation does not exist (settle, extend, unlock)
-  7    a bound or a rate would be exceeded, and nothing changed (add, decr, reserve, throttle)
+       test), exists (exchange --if-absent) or does not exist (expire, ttl), the
+       reservation does not exist (settle, extend, unlock), or the event was already
+       counted, with other keys (--once)
+  7    a bound or a rate would be exceeded, and nothing changed (add, decr, draw, reserve,
+       throttle)
   74   the disk is corrupt, or may lack the end of its log (admin inspect, admin get_replica)
   110  timed out (test)
   123  the lock was lost (lock, which otherwise exits with its command's code)
@@ -91,6 +93,7 @@ function failureOf(error: unknown, command: string): Failure {
   if (code === 'invalidArgument' || code === 'requestIdReused') {
     return { message, exitCode: EXIT.badInput };
   }
+  if (code === 'alreadyCounted') return { message, exitCode: EXIT.mismatch };
   if (outcome === 'unknown') {
     const hint = 'it may have taken effect or may do so later, so a retry could apply it twice';
     return { message: `${message}; ${hint}`, exitCode: EXIT.unknownOutcome };

@@ -9,7 +9,18 @@ type Overview = {
 
 export const ATOMIC_HELP: Overview = {
   groups: {
-    Counters: ['get', 'set', 'add', 'decr', 'exchange', 'cas', 'delete', 'list', 'transaction'],
+    Counters: [
+      'get',
+      'set',
+      'add',
+      'decr',
+      'draw',
+      'exchange',
+      'cas',
+      'delete',
+      'list',
+      'transaction',
+    ],
     Expiry: ['expire', 'ttl'],
     'Rate limits and reservations': ['throttle', 'reserve', 'settle', 'extend', 'reservations'],
     Locks: ['lock', 'unlock'],

@@ -97,7 +97,7 @@ export const pythonSamples = (codeOf: CodeOf): string => `import math
 from collections import namedtuple
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, timedelta
-from atomicraft import Client, Hold
+from atomicraft import AtomicError, Client, Hold
 
 Chunk = namedtuple("Chunk", "text tokens")
 ${samplesIn('python', codeOf)}

@@ -86,6 +86,8 @@ export type Settings = {
   readonly otherTimeouts: boolean;
   /** The share of calls that use names, adds, expiry, transactions or list. */
   readonly namedShare: number;
+  /** The share of the named calls on counters that are events, draws or saturating adds. */
+  readonly eventShare: number;
   /** The chance that a client sends procedures instead of a call. */
   readonly procedureShare: number;
   /** The number of callers that wait for locks, besides the clients. */
@@ -221,6 +223,7 @@ export function drawSteadySettings(seed: number): Settings {
     ...drawKeyspaceSettings(new SimulationRandom(seed, 'keyspaces'), counters.memoryBudgetBytes),
     ...drawRedisSettings(new SimulationRandom(seed, 'redis')),
     ...drawBudgetSettings(new SimulationRandom(seed, 'budgets')),
+    ...drawEventSettings(new SimulationRandom(seed, 'events')),
     ...drawTextSettings(new SimulationRandom(seed, 'texts')),
     ...drawProcedureSettings(new SimulationRandom(seed, 'procedures')),
     ...drawLockSettings(new SimulationRandom(seed, 'locks')),
@@ -248,6 +251,10 @@ function drawBudgetSettings(random: SimulationRandom) {
     budgetShare: random.pick([0, 0.3, 0.6, 0.6]) ?? 0,
     overlapShare: random.pick([0.2, 0.5]) ?? 0,
   };
+}
+
+function drawEventSettings(random: SimulationRandom) {
+  return { eventShare: random.pick([0, 0.15, 0.3]) ?? 0 };
 }
 
 function drawTextSettings(random: SimulationRandom) {

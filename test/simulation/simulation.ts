@@ -111,6 +111,7 @@ const BLACK_BOX_EVERY = 5;
 const BLACK_BOX_LIMITS: Partial<Settings> = {
   modifierShare: 0,
   textShare: 0,
+  eventShare: 0,
   procedureShare: 0,
   lockShare: 0,
   lockCallers: 0,
@@ -394,6 +395,7 @@ class Simulation {
         procedureShare: this.#settings.procedureShare,
         lockShare: this.#settings.lockShare,
         textShare: this.#settings.textShare,
+        eventShare: this.#settings.eventShare,
         budgetShare: this.#settings.budgetShare,
         overlapShare: this.#settings.overlapShare,
         retries: RETRIES[number % RETRIES.length] ?? 'none',

@@ -199,7 +199,7 @@ func (x OperationBatch_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OperationBatch_Kind.Descriptor instead.
 func (OperationBatch_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58, 0}
 }
 
 type OutcomeDetail_Outcome int32
@@ -251,7 +251,7 @@ func (x OutcomeDetail_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeDetail_Outcome.Descriptor instead.
 func (OutcomeDetail_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61, 0}
 }
 
 // Makes a write exactly-once: a retry with the same sequence number returns the stored result.
@@ -342,7 +342,8 @@ type AddRequest struct {
 	// returns the first result. Use a new ID of at most 64 bytes for each write.
 	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// If the sum is beyond `min` or `max`, stores that bound instead of rejecting the call. This also
-	// applies if the value was already beyond the bound.
+	// applies if the value was already beyond the bound, so adding 1 can lower it. To prevent that,
+	// send the request as the `saturating_add` of an Operation.
 	Saturate      bool `protobuf:"varint,8,opt,name=saturate,proto3" json:"saturate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2315,7 +2316,7 @@ func (x *Reservation) GetFence() int64 {
 
 type TransactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The 1 to 128 operations to run, in order.
+	// The 1 to 128 operations to run, in order. Each source of a `draw` counts as one more.
 	Operations []*Operation `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
 	// Makes retries safe: within the request window (2 minutes by default), a call with the same ID
 	// returns the first result. Use a new ID of at most 64 bytes for each write.
@@ -2380,6 +2381,9 @@ type Operation struct {
 	//	*Operation_Delete
 	//	*Operation_Expire
 	//	*Operation_Throttle
+	//	*Operation_Once
+	//	*Operation_Draw
+	//	*Operation_SaturatingAdd
 	Request       isOperation_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2485,6 +2489,33 @@ func (x *Operation) GetThrottle() *ThrottleRequest {
 	return nil
 }
 
+func (x *Operation) GetOnce() *OnceRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_Once); ok {
+			return x.Once
+		}
+	}
+	return nil
+}
+
+func (x *Operation) GetDraw() *DrawRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_Draw); ok {
+			return x.Draw
+		}
+	}
+	return nil
+}
+
+func (x *Operation) GetSaturatingAdd() *AddRequest {
+	if x != nil {
+		if x, ok := x.Request.(*Operation_SaturatingAdd); ok {
+			return x.SaturatingAdd
+		}
+	}
+	return nil
+}
+
 type isOperation_Request interface {
 	isOperation_Request()
 }
@@ -2524,6 +2555,22 @@ type Operation_Throttle struct {
 	Throttle *ThrottleRequest `protobuf:"bytes,7,opt,name=throttle,proto3,oneof"`
 }
 
+type Operation_Once struct {
+	// Counts an event once. Only as the first of several operations of a transaction.
+	Once *OnceRequest `protobuf:"bytes,9,opt,name=once,proto3,oneof"`
+}
+
+type Operation_Draw struct {
+	// Takes an amount from several counters in order. Only in a transaction.
+	Draw *DrawRequest `protobuf:"bytes,10,opt,name=draw,proto3,oneof"`
+}
+
+type Operation_SaturatingAdd struct {
+	// Adds to a counter, and stops at a bound. A value that is beyond a bound only moves back, and by
+	// no more than `delta`. It implies `saturate`, and its result is in `add`.
+	SaturatingAdd *AddRequest `protobuf:"bytes,11,opt,name=saturating_add,json=saturatingAdd,proto3,oneof"`
+}
+
 func (*Operation_Add) isOperation_Request() {}
 
 func (*Operation_Get) isOperation_Request() {}
@@ -2538,9 +2585,323 @@ func (*Operation_Expire) isOperation_Request() {}
 
 func (*Operation_Throttle) isOperation_Request() {}
 
+func (*Operation_Once) isOperation_Request() {}
+
+func (*Operation_Draw) isOperation_Request() {}
+
+func (*Operation_SaturatingAdd) isOperation_Request() {}
+
+// Identifies the event that a transaction counts. A repeat changes nothing. If it has the same keys,
+// the response has `failed_index` 0, and `duplicate` in its first result. If it has other keys, the call
+// fails with INVALID_ARGUMENT and the reason ALREADY_COUNTED, which is final: acknowledge the event. A
+// new event fails with RESOURCE_EXHAUSTED if less than a tenth of the keyspace's memory is free.
+type OnceRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the event, in 1 to 512 bytes of UTF-8. It must be unique in the keyspace. A transaction
+	// that is not applied does not use it up.
+	EventId string `protobuf:"bytes,1,opt,name=event_id,json=eventId,proto3" json:"event_id,omitempty"`
+	// Required. How long the group remembers the event, which takes the memory of a key.
+	Ttl           *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OnceRequest) Reset() {
+	*x = OnceRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OnceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OnceRequest) ProtoMessage() {}
+
+func (x *OnceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OnceRequest.ProtoReflect.Descriptor instead.
+func (*OnceRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *OnceRequest) GetEventId() string {
+	if x != nil {
+		return x.EventId
+	}
+	return ""
+}
+
+func (x *OnceRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+type OnceResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True if the event was counted before, with the same keys.
+	Duplicate     *bool `protobuf:"varint,1,opt,name=duplicate,proto3,oneof" json:"duplicate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OnceResponse) Reset() {
+	*x = OnceResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OnceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OnceResponse) ProtoMessage() {}
+
+func (x *OnceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OnceResponse.ProtoReflect.Descriptor instead.
+func (*OnceResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *OnceResponse) GetDuplicate() bool {
+	if x != nil && x.Duplicate != nil {
+		return *x.Duplicate
+	}
+	return false
+}
+
+// Takes all of an amount or nothing. Fails with INVALID_ARGUMENT if a source is a sequence, a rate or a
+// lock, or counts down and has open reservations, even if the amount does not reach it. Needs format
+// version 9.
+type DrawRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required. The amount to take. At least 0.
+	Amount *int64 `protobuf:"varint,1,opt,name=amount,proto3,oneof" json:"amount,omitempty"`
+	// The 1 to 16 counters, in the order in which they give.
+	Sources       []*Source `protobuf:"bytes,2,rep,name=sources,proto3" json:"sources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrawRequest) Reset() {
+	*x = DrawRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrawRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrawRequest) ProtoMessage() {}
+
+func (x *DrawRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrawRequest.ProtoReflect.Descriptor instead.
+func (*DrawRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *DrawRequest) GetAmount() int64 {
+	if x != nil && x.Amount != nil {
+		return *x.Amount
+	}
+	return 0
+}
+
+func (x *DrawRequest) GetSources() []*Source {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+// A counter from which a draw takes. One that is at or beyond its bound gives 0, and is not written.
+type Source struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key as a number. Set either `id` or `name`.
+	Id *int64 `protobuf:"varint,1,opt,name=id,proto3,oneof" json:"id,omitempty"`
+	// The key, in 1 to 512 bytes of UTF-8. Set either `name` or `id`.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The counter is a balance, and counts down to this value. Do not set it together with `max`.
+	Min *int64 `protobuf:"varint,3,opt,name=min,proto3,oneof" json:"min,omitempty"`
+	// The counter counts up to this value, including all held amounts. Default: it counts up without a
+	// bound.
+	Max *int64 `protobuf:"varint,4,opt,name=max,proto3,oneof" json:"max,omitempty"`
+	// The time until the key expires. It applies only if the source gives something, and has no TTL yet.
+	Ttl           *durationpb.Duration `protobuf:"bytes,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Source) Reset() {
+	*x = Source{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Source) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Source) ProtoMessage() {}
+
+func (x *Source) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Source.ProtoReflect.Descriptor instead.
+func (*Source) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Source) GetId() int64 {
+	if x != nil && x.Id != nil {
+		return *x.Id
+	}
+	return 0
+}
+
+func (x *Source) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Source) GetMin() int64 {
+	if x != nil && x.Min != nil {
+		return *x.Min
+	}
+	return 0
+}
+
+func (x *Source) GetMax() int64 {
+	if x != nil && x.Max != nil {
+		return *x.Max
+	}
+	return 0
+}
+
+func (x *Source) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+type DrawResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False if the sources together have less than the amount; nothing has changed then.
+	Applied *bool `protobuf:"varint,1,opt,name=applied,proto3,oneof" json:"applied,omitempty"`
+	// What each source has given, in the order of `sources`. All are 0 if `applied` is false.
+	Amounts []int64 `protobuf:"varint,2,rep,packed,name=amounts,proto3" json:"amounts,omitempty"`
+	// The value of each source after it has given.
+	Values        []int64 `protobuf:"varint,3,rep,packed,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrawResponse) Reset() {
+	*x = DrawResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrawResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrawResponse) ProtoMessage() {}
+
+func (x *DrawResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrawResponse.ProtoReflect.Descriptor instead.
+func (*DrawResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *DrawResponse) GetApplied() bool {
+	if x != nil && x.Applied != nil {
+		return *x.Applied
+	}
+	return false
+}
+
+func (x *DrawResponse) GetAmounts() []int64 {
+	if x != nil {
+		return x.Amounts
+	}
+	return nil
+}
+
+func (x *DrawResponse) GetValues() []int64 {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 type TransactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// False if a bound or a condition of one operation failed; nothing has changed then.
+	// False if a bound or a condition of one operation failed, or if `once` has found a duplicate;
+	// nothing has changed then.
 	Applied *bool `protobuf:"varint,1,opt,name=applied,proto3,oneof" json:"applied,omitempty"`
 	// If `applied` is false, the position of the operation that failed, from 0.
 	FailedIndex *uint32 `protobuf:"varint,2,opt,name=failed_index,json=failedIndex,proto3,oneof" json:"failed_index,omitempty"`
@@ -2554,7 +2915,7 @@ type TransactionResponse struct {
 
 func (x *TransactionResponse) Reset() {
 	*x = TransactionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[31]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2566,7 +2927,7 @@ func (x *TransactionResponse) String() string {
 func (*TransactionResponse) ProtoMessage() {}
 
 func (x *TransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[31]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2579,7 +2940,7 @@ func (x *TransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionResponse.ProtoReflect.Descriptor instead.
 func (*TransactionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{31}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TransactionResponse) GetApplied() bool {
@@ -2615,6 +2976,8 @@ type OperationResult struct {
 	//	*OperationResult_Expire
 	//	*OperationResult_Throttle
 	//	*OperationResult_Failure
+	//	*OperationResult_Once
+	//	*OperationResult_Draw
 	Response      isOperationResult_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2622,7 +2985,7 @@ type OperationResult struct {
 
 func (x *OperationResult) Reset() {
 	*x = OperationResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[32]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2634,7 +2997,7 @@ func (x *OperationResult) String() string {
 func (*OperationResult) ProtoMessage() {}
 
 func (x *OperationResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[32]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2647,7 +3010,7 @@ func (x *OperationResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationResult.ProtoReflect.Descriptor instead.
 func (*OperationResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{32}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *OperationResult) GetResponse() isOperationResult_Response {
@@ -2729,12 +3092,30 @@ func (x *OperationResult) GetFailure() *OutcomeDetail {
 	return nil
 }
 
+func (x *OperationResult) GetOnce() *OnceResponse {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_Once); ok {
+			return x.Once
+		}
+	}
+	return nil
+}
+
+func (x *OperationResult) GetDraw() *DrawResponse {
+	if x != nil {
+		if x, ok := x.Response.(*OperationResult_Draw); ok {
+			return x.Draw
+		}
+	}
+	return nil
+}
+
 type isOperationResult_Response interface {
 	isOperationResult_Response()
 }
 
 type OperationResult_Add struct {
-	// The result of an `add` operation.
+	// The result of an `add` or `saturating_add` operation.
 	Add *AddResponse `protobuf:"bytes,1,opt,name=add,proto3,oneof"`
 }
 
@@ -2774,6 +3155,16 @@ type OperationResult_Failure struct {
 	Failure *OutcomeDetail `protobuf:"bytes,8,opt,name=failure,proto3,oneof"`
 }
 
+type OperationResult_Once struct {
+	// The result of a `once` operation.
+	Once *OnceResponse `protobuf:"bytes,10,opt,name=once,proto3,oneof"`
+}
+
+type OperationResult_Draw struct {
+	// The result of a `draw` operation.
+	Draw *DrawResponse `protobuf:"bytes,11,opt,name=draw,proto3,oneof"`
+}
+
 func (*OperationResult_Add) isOperationResult_Response() {}
 
 func (*OperationResult_Get) isOperationResult_Response() {}
@@ -2790,6 +3181,10 @@ func (*OperationResult_Throttle) isOperationResult_Response() {}
 
 func (*OperationResult_Failure) isOperationResult_Response() {}
 
+func (*OperationResult_Once) isOperationResult_Response() {}
+
+func (*OperationResult_Draw) isOperationResult_Response() {}
+
 type BatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The 1 to 128 operations to run, in order. A `get` is linearizable, and sees the writes before
@@ -2805,7 +3200,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[33]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2817,7 +3212,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[33]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2830,7 +3225,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{33}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *BatchRequest) GetOperations() []*Operation {
@@ -2862,7 +3257,7 @@ type SessionCallsRequest struct {
 
 func (x *SessionCallsRequest) Reset() {
 	*x = SessionCallsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2874,7 +3269,7 @@ func (x *SessionCallsRequest) String() string {
 func (*SessionCallsRequest) ProtoMessage() {}
 
 func (x *SessionCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2887,7 +3282,7 @@ func (x *SessionCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallsRequest.ProtoReflect.Descriptor instead.
 func (*SessionCallsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{34}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SessionCallsRequest) GetCalls() []*SessionCall {
@@ -2921,7 +3316,7 @@ type SessionCallsResponse struct {
 
 func (x *SessionCallsResponse) Reset() {
 	*x = SessionCallsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2933,7 +3328,7 @@ func (x *SessionCallsResponse) String() string {
 func (*SessionCallsResponse) ProtoMessage() {}
 
 func (x *SessionCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2946,7 +3341,7 @@ func (x *SessionCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallsResponse.ProtoReflect.Descriptor instead.
 func (*SessionCallsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{35}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SessionCallsResponse) GetResults() []*SessionCallResult {
@@ -2970,7 +3365,7 @@ type SessionFollowUpsRequest struct {
 
 func (x *SessionFollowUpsRequest) Reset() {
 	*x = SessionFollowUpsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2982,7 +3377,7 @@ func (x *SessionFollowUpsRequest) String() string {
 func (*SessionFollowUpsRequest) ProtoMessage() {}
 
 func (x *SessionFollowUpsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2995,7 +3390,7 @@ func (x *SessionFollowUpsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionFollowUpsRequest.ProtoReflect.Descriptor instead.
 func (*SessionFollowUpsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{36}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SessionFollowUpsRequest) GetCalls() []*SessionCall {
@@ -3029,7 +3424,7 @@ type SessionFollowUpsResponse struct {
 
 func (x *SessionFollowUpsResponse) Reset() {
 	*x = SessionFollowUpsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3041,7 +3436,7 @@ func (x *SessionFollowUpsResponse) String() string {
 func (*SessionFollowUpsResponse) ProtoMessage() {}
 
 func (x *SessionFollowUpsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3054,7 +3449,7 @@ func (x *SessionFollowUpsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionFollowUpsResponse.ProtoReflect.Descriptor instead.
 func (*SessionFollowUpsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{37}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SessionFollowUpsResponse) GetResults() []*SessionCallResult {
@@ -3088,7 +3483,7 @@ type SessionCall struct {
 
 func (x *SessionCall) Reset() {
 	*x = SessionCall{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3495,7 @@ func (x *SessionCall) String() string {
 func (*SessionCall) ProtoMessage() {}
 
 func (x *SessionCall) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3508,7 @@ func (x *SessionCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCall.ProtoReflect.Descriptor instead.
 func (*SessionCall) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{38}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SessionCall) GetSequence() uint64 {
@@ -3204,7 +3599,7 @@ type SessionCall_Batch struct {
 }
 
 type SessionCall_Transaction struct {
-	// One number for each operation.
+	// One number for each operation, and one more for each source of a `draw`.
 	Transaction *TransactionRequest `protobuf:"bytes,3,opt,name=transaction,proto3,oneof"`
 }
 
@@ -3268,7 +3663,7 @@ type SessionCallResult struct {
 
 func (x *SessionCallResult) Reset() {
 	*x = SessionCallResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3675,7 @@ func (x *SessionCallResult) String() string {
 func (*SessionCallResult) ProtoMessage() {}
 
 func (x *SessionCallResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3688,7 @@ func (x *SessionCallResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallResult.ProtoReflect.Descriptor instead.
 func (*SessionCallResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{39}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SessionCallResult) GetResponse() isSessionCallResult_Response {
@@ -3463,7 +3858,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3475,7 +3870,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3488,7 +3883,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{40}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *BatchResponse) GetResults() []*OperationResult {
@@ -3515,7 +3910,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3922,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3935,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{41}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -3586,7 +3981,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3598,7 +3993,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3611,7 +4006,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListResponse) GetCounters() []*Counter {
@@ -3665,7 +4060,7 @@ type MemoryUsage struct {
 
 func (x *MemoryUsage) Reset() {
 	*x = MemoryUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3677,7 +4072,7 @@ func (x *MemoryUsage) String() string {
 func (*MemoryUsage) ProtoMessage() {}
 
 func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3690,7 +4085,7 @@ func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUsage.ProtoReflect.Descriptor instead.
 func (*MemoryUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *MemoryUsage) GetKeys() uint64 {
@@ -3789,7 +4184,7 @@ type Counter struct {
 
 func (x *Counter) Reset() {
 	*x = Counter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3801,7 +4196,7 @@ func (x *Counter) String() string {
 func (*Counter) ProtoMessage() {}
 
 func (x *Counter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3814,7 +4209,7 @@ func (x *Counter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counter.ProtoReflect.Descriptor instead.
 func (*Counter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Counter) GetName() string {
@@ -3887,7 +4282,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +4294,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4307,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DescribeRequest) GetId() int64 {
@@ -3975,7 +4370,7 @@ type DescribeResponse struct {
 
 func (x *DescribeResponse) Reset() {
 	*x = DescribeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3987,7 +4382,7 @@ func (x *DescribeResponse) String() string {
 func (*DescribeResponse) ProtoMessage() {}
 
 func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4000,7 +4395,7 @@ func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DescribeResponse) GetKind() string {
@@ -4109,7 +4504,7 @@ type RegisterSessionRequest struct {
 
 func (x *RegisterSessionRequest) Reset() {
 	*x = RegisterSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4121,7 +4516,7 @@ func (x *RegisterSessionRequest) String() string {
 func (*RegisterSessionRequest) ProtoMessage() {}
 
 func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4134,7 +4529,7 @@ func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionRequest.ProtoReflect.Descriptor instead.
 func (*RegisterSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
 }
 
 type RegisterSessionResponse struct {
@@ -4147,7 +4542,7 @@ type RegisterSessionResponse struct {
 
 func (x *RegisterSessionResponse) Reset() {
 	*x = RegisterSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4159,7 +4554,7 @@ func (x *RegisterSessionResponse) String() string {
 func (*RegisterSessionResponse) ProtoMessage() {}
 
 func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4172,7 +4567,7 @@ func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionResponse.ProtoReflect.Descriptor instead.
 func (*RegisterSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RegisterSessionResponse) GetSessionId() uint64 {
@@ -4192,7 +4587,7 @@ type CloseSessionRequest struct {
 
 func (x *CloseSessionRequest) Reset() {
 	*x = CloseSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4204,7 +4599,7 @@ func (x *CloseSessionRequest) String() string {
 func (*CloseSessionRequest) ProtoMessage() {}
 
 func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4217,7 +4612,7 @@ func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionRequest.ProtoReflect.Descriptor instead.
 func (*CloseSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CloseSessionRequest) GetSessionId() uint64 {
@@ -4235,7 +4630,7 @@ type CloseSessionResponse struct {
 
 func (x *CloseSessionResponse) Reset() {
 	*x = CloseSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4247,7 +4642,7 @@ func (x *CloseSessionResponse) String() string {
 func (*CloseSessionResponse) ProtoMessage() {}
 
 func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4260,7 +4655,7 @@ func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionResponse.ProtoReflect.Descriptor instead.
 func (*CloseSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
 }
 
 type SessionRequest struct {
@@ -4279,7 +4674,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4291,7 +4686,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4304,7 +4699,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SessionRequest) GetBatches() []*OperationBatch {
@@ -4350,7 +4745,7 @@ type FollowerEvidence struct {
 
 func (x *FollowerEvidence) Reset() {
 	*x = FollowerEvidence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4757,7 @@ func (x *FollowerEvidence) String() string {
 func (*FollowerEvidence) ProtoMessage() {}
 
 func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4770,7 @@ func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerEvidence.ProtoReflect.Descriptor instead.
 func (*FollowerEvidence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *FollowerEvidence) GetTerm() uint64 {
@@ -4451,7 +4846,7 @@ type OperationBatch struct {
 
 func (x *OperationBatch) Reset() {
 	*x = OperationBatch{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4463,7 +4858,7 @@ func (x *OperationBatch) String() string {
 func (*OperationBatch) ProtoMessage() {}
 
 func (x *OperationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4476,7 +4871,7 @@ func (x *OperationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch.ProtoReflect.Descriptor instead.
 func (*OperationBatch) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *OperationBatch) GetNumber() uint32 {
@@ -4620,7 +5015,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4632,7 +5027,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4645,7 +5040,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SessionResponse) GetResults() []*BatchResult {
@@ -4703,7 +5098,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4715,7 +5110,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4728,7 +5123,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *BatchResult) GetNumber() uint32 {
@@ -4833,7 +5228,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4845,7 +5240,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4858,7 +5253,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *OutcomeDetail) GetOutcome() OutcomeDetail_Outcome {
@@ -4915,7 +5310,7 @@ type GetStateHashRequest struct {
 
 func (x *GetStateHashRequest) Reset() {
 	*x = GetStateHashRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4927,7 +5322,7 @@ func (x *GetStateHashRequest) String() string {
 func (*GetStateHashRequest) ProtoMessage() {}
 
 func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4940,7 +5335,7 @@ func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashRequest.ProtoReflect.Descriptor instead.
 func (*GetStateHashRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GetStateHashRequest) GetGroup() string {
@@ -4971,7 +5366,7 @@ type GetStateHashResponse struct {
 
 func (x *GetStateHashResponse) Reset() {
 	*x = GetStateHashResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5378,7 @@ func (x *GetStateHashResponse) String() string {
 func (*GetStateHashResponse) ProtoMessage() {}
 
 func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5391,7 @@ func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashResponse.ProtoReflect.Descriptor instead.
 func (*GetStateHashResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *GetStateHashResponse) GetFound() bool {
@@ -5032,7 +5427,7 @@ type GetDesiredSettingsRequest struct {
 
 func (x *GetDesiredSettingsRequest) Reset() {
 	*x = GetDesiredSettingsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5044,7 +5439,7 @@ func (x *GetDesiredSettingsRequest) String() string {
 func (*GetDesiredSettingsRequest) ProtoMessage() {}
 
 func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5057,7 +5452,7 @@ func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GetDesiredSettingsRequest) GetGroup() string {
@@ -5094,7 +5489,7 @@ type GetDesiredSettingsResponse struct {
 
 func (x *GetDesiredSettingsResponse) Reset() {
 	*x = GetDesiredSettingsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5106,7 +5501,7 @@ func (x *GetDesiredSettingsResponse) String() string {
 func (*GetDesiredSettingsResponse) ProtoMessage() {}
 
 func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5119,7 +5514,7 @@ func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetDesiredSettingsResponse) GetMemoryBudgetBytes() uint64 {
@@ -5174,7 +5569,7 @@ type GetContinuityRequest struct {
 
 func (x *GetContinuityRequest) Reset() {
 	*x = GetContinuityRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5186,7 +5581,7 @@ func (x *GetContinuityRequest) String() string {
 func (*GetContinuityRequest) ProtoMessage() {}
 
 func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5199,7 +5594,7 @@ func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityRequest.ProtoReflect.Descriptor instead.
 func (*GetContinuityRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetContinuityRequest) GetGroup() string {
@@ -5228,7 +5623,7 @@ type GetContinuityResponse struct {
 
 func (x *GetContinuityResponse) Reset() {
 	*x = GetContinuityResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5240,7 +5635,7 @@ func (x *GetContinuityResponse) String() string {
 func (*GetContinuityResponse) ProtoMessage() {}
 
 func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5253,7 +5648,7 @@ func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityResponse.ProtoReflect.Descriptor instead.
 func (*GetContinuityResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetContinuityResponse) GetTerm() uint64 {
@@ -5301,7 +5696,7 @@ type ListKeyspacesRequest struct {
 
 func (x *ListKeyspacesRequest) Reset() {
 	*x = ListKeyspacesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5313,7 +5708,7 @@ func (x *ListKeyspacesRequest) String() string {
 func (*ListKeyspacesRequest) ProtoMessage() {}
 
 func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5326,7 +5721,7 @@ func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListKeyspacesRequest) GetGroup() string {
@@ -5346,7 +5741,7 @@ type ListKeyspacesResponse struct {
 
 func (x *ListKeyspacesResponse) Reset() {
 	*x = ListKeyspacesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5358,7 +5753,7 @@ func (x *ListKeyspacesResponse) String() string {
 func (*ListKeyspacesResponse) ProtoMessage() {}
 
 func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5371,7 +5766,7 @@ func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListKeyspacesResponse) GetKeyspaces() []*KeyspaceUsage {
@@ -5401,7 +5796,7 @@ type KeyspaceUsage struct {
 
 func (x *KeyspaceUsage) Reset() {
 	*x = KeyspaceUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5413,7 +5808,7 @@ func (x *KeyspaceUsage) String() string {
 func (*KeyspaceUsage) ProtoMessage() {}
 
 func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5426,7 +5821,7 @@ func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceUsage.ProtoReflect.Descriptor instead.
 func (*KeyspaceUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *KeyspaceUsage) GetName() string {
@@ -5476,7 +5871,7 @@ type DeleteKeyspaceRequest struct {
 
 func (x *DeleteKeyspaceRequest) Reset() {
 	*x = DeleteKeyspaceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5488,7 +5883,7 @@ func (x *DeleteKeyspaceRequest) String() string {
 func (*DeleteKeyspaceRequest) ProtoMessage() {}
 
 func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5501,7 +5896,7 @@ func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DeleteKeyspaceRequest) GetGroup() string {
@@ -5528,7 +5923,7 @@ type DeleteKeyspaceResponse struct {
 
 func (x *DeleteKeyspaceResponse) Reset() {
 	*x = DeleteKeyspaceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5540,7 +5935,7 @@ func (x *DeleteKeyspaceResponse) String() string {
 func (*DeleteKeyspaceResponse) ProtoMessage() {}
 
 func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5553,7 +5948,7 @@ func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DeleteKeyspaceResponse) GetExisted() bool {
@@ -5578,7 +5973,7 @@ type SequenceRule struct {
 
 func (x *SequenceRule) Reset() {
 	*x = SequenceRule{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5590,7 +5985,7 @@ func (x *SequenceRule) String() string {
 func (*SequenceRule) ProtoMessage() {}
 
 func (x *SequenceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5603,7 +5998,7 @@ func (x *SequenceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceRule.ProtoReflect.Descriptor instead.
 func (*SequenceRule) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SequenceRule) GetKeyspace() string {
@@ -5661,7 +6056,7 @@ type SequenceStatus struct {
 
 func (x *SequenceStatus) Reset() {
 	*x = SequenceStatus{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5673,7 +6068,7 @@ func (x *SequenceStatus) String() string {
 func (*SequenceStatus) ProtoMessage() {}
 
 func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5686,7 +6081,7 @@ func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceStatus.ProtoReflect.Descriptor instead.
 func (*SequenceStatus) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SequenceStatus) GetKeyspace() string {
@@ -5776,7 +6171,7 @@ type ListSequencesRequest struct {
 
 func (x *ListSequencesRequest) Reset() {
 	*x = ListSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5788,7 +6183,7 @@ func (x *ListSequencesRequest) String() string {
 func (*ListSequencesRequest) ProtoMessage() {}
 
 func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5801,7 +6196,7 @@ func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesRequest.ProtoReflect.Descriptor instead.
 func (*ListSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListSequencesRequest) GetGroup() string {
@@ -5821,7 +6216,7 @@ type ListSequencesResponse struct {
 
 func (x *ListSequencesResponse) Reset() {
 	*x = ListSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5833,7 +6228,7 @@ func (x *ListSequencesResponse) String() string {
 func (*ListSequencesResponse) ProtoMessage() {}
 
 func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5846,7 +6241,7 @@ func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesResponse.ProtoReflect.Descriptor instead.
 func (*ListSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListSequencesResponse) GetSequences() []*SequenceStatus {
@@ -5878,7 +6273,7 @@ type GrantRangeRequest struct {
 
 func (x *GrantRangeRequest) Reset() {
 	*x = GrantRangeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5890,7 +6285,7 @@ func (x *GrantRangeRequest) String() string {
 func (*GrantRangeRequest) ProtoMessage() {}
 
 func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5903,7 +6298,7 @@ func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeRequest.ProtoReflect.Descriptor instead.
 func (*GrantRangeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GrantRangeRequest) GetGroup() string {
@@ -5965,7 +6360,7 @@ type GrantRangeResponse struct {
 
 func (x *GrantRangeResponse) Reset() {
 	*x = GrantRangeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5977,7 +6372,7 @@ func (x *GrantRangeResponse) String() string {
 func (*GrantRangeResponse) ProtoMessage() {}
 
 func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5990,7 +6385,7 @@ func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeResponse.ProtoReflect.Descriptor instead.
 func (*GrantRangeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *GrantRangeResponse) GetApplied() bool {
@@ -6010,7 +6405,7 @@ type CloseSequencesRequest struct {
 
 func (x *CloseSequencesRequest) Reset() {
 	*x = CloseSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6022,7 +6417,7 @@ func (x *CloseSequencesRequest) String() string {
 func (*CloseSequencesRequest) ProtoMessage() {}
 
 func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6035,7 +6430,7 @@ func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesRequest.ProtoReflect.Descriptor instead.
 func (*CloseSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CloseSequencesRequest) GetGroup() string {
@@ -6053,7 +6448,7 @@ type CloseSequencesResponse struct {
 
 func (x *CloseSequencesResponse) Reset() {
 	*x = CloseSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6065,7 +6460,7 @@ func (x *CloseSequencesResponse) String() string {
 func (*CloseSequencesResponse) ProtoMessage() {}
 
 func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6078,7 +6473,7 @@ func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesResponse.ProtoReflect.Descriptor instead.
 func (*CloseSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
 }
 
 type DeleteSequenceRequest struct {
@@ -6097,7 +6492,7 @@ type DeleteSequenceRequest struct {
 
 func (x *DeleteSequenceRequest) Reset() {
 	*x = DeleteSequenceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6109,7 +6504,7 @@ func (x *DeleteSequenceRequest) String() string {
 func (*DeleteSequenceRequest) ProtoMessage() {}
 
 func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6122,7 +6517,7 @@ func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DeleteSequenceRequest) GetGroup() string {
@@ -6163,7 +6558,7 @@ type DeleteSequenceResponse struct {
 
 func (x *DeleteSequenceResponse) Reset() {
 	*x = DeleteSequenceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6175,7 +6570,7 @@ func (x *DeleteSequenceResponse) String() string {
 func (*DeleteSequenceResponse) ProtoMessage() {}
 
 func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6188,7 +6583,7 @@ func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DeleteSequenceResponse) GetExisted() bool {
@@ -6214,7 +6609,7 @@ type SetSequencesRequest struct {
 
 func (x *SetSequencesRequest) Reset() {
 	*x = SetSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6226,7 +6621,7 @@ func (x *SetSequencesRequest) String() string {
 func (*SetSequencesRequest) ProtoMessage() {}
 
 func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6239,7 +6634,7 @@ func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesRequest.ProtoReflect.Descriptor instead.
 func (*SetSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetSequencesRequest) GetGroup() string {
@@ -6282,7 +6677,7 @@ type SequenceValue struct {
 
 func (x *SequenceValue) Reset() {
 	*x = SequenceValue{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6294,7 +6689,7 @@ func (x *SequenceValue) String() string {
 func (*SequenceValue) ProtoMessage() {}
 
 func (x *SequenceValue) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6307,7 +6702,7 @@ func (x *SequenceValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceValue.ProtoReflect.Descriptor instead.
 func (*SequenceValue) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SequenceValue) GetKey() string {
@@ -6334,7 +6729,7 @@ type SetSequencesResponse struct {
 
 func (x *SetSequencesResponse) Reset() {
 	*x = SetSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6346,7 +6741,7 @@ func (x *SetSequencesResponse) String() string {
 func (*SetSequencesResponse) ProtoMessage() {}
 
 func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6359,7 +6754,7 @@ func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesResponse.ProtoReflect.Descriptor instead.
 func (*SetSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SetSequencesResponse) GetResults() []*SetSequenceResult {
@@ -6382,7 +6777,7 @@ type SetSequenceResult struct {
 
 func (x *SetSequenceResult) Reset() {
 	*x = SetSequenceResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6394,7 +6789,7 @@ func (x *SetSequenceResult) String() string {
 func (*SetSequenceResult) ProtoMessage() {}
 
 func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6407,7 +6802,7 @@ func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequenceResult.ProtoReflect.Descriptor instead.
 func (*SetSequenceResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SetSequenceResult) GetOutcome() string {
@@ -6440,7 +6835,7 @@ type PrepareReopeningRequest struct {
 
 func (x *PrepareReopeningRequest) Reset() {
 	*x = PrepareReopeningRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6452,7 +6847,7 @@ func (x *PrepareReopeningRequest) String() string {
 func (*PrepareReopeningRequest) ProtoMessage() {}
 
 func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6465,7 +6860,7 @@ func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PrepareReopeningRequest) GetGroup() string {
@@ -6511,7 +6906,7 @@ type CounterRaise struct {
 
 func (x *CounterRaise) Reset() {
 	*x = CounterRaise{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6523,7 +6918,7 @@ func (x *CounterRaise) String() string {
 func (*CounterRaise) ProtoMessage() {}
 
 func (x *CounterRaise) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6536,7 +6931,7 @@ func (x *CounterRaise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterRaise.ProtoReflect.Descriptor instead.
 func (*CounterRaise) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CounterRaise) GetKeyspace() string {
@@ -6568,7 +6963,7 @@ type PrepareReopeningResponse struct {
 
 func (x *PrepareReopeningResponse) Reset() {
 	*x = PrepareReopeningResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6580,7 +6975,7 @@ func (x *PrepareReopeningResponse) String() string {
 func (*PrepareReopeningResponse) ProtoMessage() {}
 
 func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6593,7 +6988,7 @@ func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{89}
 }
 
 type StageBackupRequest struct {
@@ -6612,7 +7007,7 @@ type StageBackupRequest struct {
 
 func (x *StageBackupRequest) Reset() {
 	*x = StageBackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6624,7 +7019,7 @@ func (x *StageBackupRequest) String() string {
 func (*StageBackupRequest) ProtoMessage() {}
 
 func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6637,7 +7032,7 @@ func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupRequest.ProtoReflect.Descriptor instead.
 func (*StageBackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *StageBackupRequest) GetGroup() string {
@@ -6676,7 +7071,7 @@ type StageBackupResponse struct {
 
 func (x *StageBackupResponse) Reset() {
 	*x = StageBackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6688,7 +7083,7 @@ func (x *StageBackupResponse) String() string {
 func (*StageBackupResponse) ProtoMessage() {}
 
 func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6701,7 +7096,7 @@ func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupResponse.ProtoReflect.Descriptor instead.
 func (*StageBackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{86}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{91}
 }
 
 type BackupRequest struct {
@@ -6716,7 +7111,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6728,7 +7123,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6741,7 +7136,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{87}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *BackupRequest) GetGroup() string {
@@ -6793,7 +7188,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6805,7 +7200,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6818,7 +7213,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{88}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *BackupResponse) GetFile() string {
@@ -6919,7 +7314,7 @@ type BackupElection struct {
 
 func (x *BackupElection) Reset() {
 	*x = BackupElection{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6931,7 +7326,7 @@ func (x *BackupElection) String() string {
 func (*BackupElection) ProtoMessage() {}
 
 func (x *BackupElection) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6944,7 +7339,7 @@ func (x *BackupElection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupElection.ProtoReflect.Descriptor instead.
 func (*BackupElection) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{89}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *BackupElection) GetTerm() int64 {
@@ -6981,7 +7376,7 @@ type Reservation_HeldAmount struct {
 
 func (x *Reservation_HeldAmount) Reset() {
 	*x = Reservation_HeldAmount{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6993,7 +7388,7 @@ func (x *Reservation_HeldAmount) String() string {
 func (*Reservation_HeldAmount) ProtoMessage() {}
 
 func (x *Reservation_HeldAmount) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7035,7 +7430,7 @@ type DescribeResponse_Field struct {
 
 func (x *DescribeResponse_Field) Reset() {
 	*x = DescribeResponse_Field{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7047,7 +7442,7 @@ func (x *DescribeResponse_Field) String() string {
 func (*DescribeResponse_Field) ProtoMessage() {}
 
 func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7060,7 +7455,7 @@ func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Field.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Field) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 0}
 }
 
 func (x *DescribeResponse_Field) GetName() []byte {
@@ -7093,7 +7488,7 @@ type DescribeResponse_Rate struct {
 
 func (x *DescribeResponse_Rate) Reset() {
 	*x = DescribeResponse_Rate{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7105,7 +7500,7 @@ func (x *DescribeResponse_Rate) String() string {
 func (*DescribeResponse_Rate) ProtoMessage() {}
 
 func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7118,7 +7513,7 @@ func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Rate.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Rate) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 1}
 }
 
 func (x *DescribeResponse_Rate) GetUsedTokens() int64 {
@@ -7159,7 +7554,7 @@ type DescribeResponse_Sequence struct {
 
 func (x *DescribeResponse_Sequence) Reset() {
 	*x = DescribeResponse_Sequence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7171,7 +7566,7 @@ func (x *DescribeResponse_Sequence) String() string {
 func (*DescribeResponse_Sequence) ProtoMessage() {}
 
 func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7184,7 +7579,7 @@ func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Sequence.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Sequence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 2}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 2}
 }
 
 func (x *DescribeResponse_Sequence) GetPrefix() string {
@@ -7231,7 +7626,7 @@ type DescribeResponse_Holder struct {
 
 func (x *DescribeResponse_Holder) Reset() {
 	*x = DescribeResponse_Holder{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7243,7 +7638,7 @@ func (x *DescribeResponse_Holder) String() string {
 func (*DescribeResponse_Holder) ProtoMessage() {}
 
 func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7256,7 +7651,7 @@ func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Holder.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Holder) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 3}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 3}
 }
 
 func (x *DescribeResponse_Holder) GetId() string {
@@ -7300,7 +7695,7 @@ type DescribeResponse_Waiter struct {
 
 func (x *DescribeResponse_Waiter) Reset() {
 	*x = DescribeResponse_Waiter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7312,7 +7707,7 @@ func (x *DescribeResponse_Waiter) String() string {
 func (*DescribeResponse_Waiter) ProtoMessage() {}
 
 func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7325,7 +7720,7 @@ func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Waiter.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Waiter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46, 4}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 4}
 }
 
 func (x *DescribeResponse_Waiter) GetToken() string {
@@ -7364,7 +7759,7 @@ type OperationBatch_Lock struct {
 
 func (x *OperationBatch_Lock) Reset() {
 	*x = OperationBatch_Lock{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7376,7 +7771,7 @@ func (x *OperationBatch_Lock) String() string {
 func (*OperationBatch_Lock) ProtoMessage() {}
 
 func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7389,7 +7784,7 @@ func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Lock.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Lock) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58, 0}
 }
 
 func (x *OperationBatch_Lock) GetName() string {
@@ -7449,7 +7844,7 @@ type OperationBatch_Arrival struct {
 
 func (x *OperationBatch_Arrival) Reset() {
 	*x = OperationBatch_Arrival{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7461,7 +7856,7 @@ func (x *OperationBatch_Arrival) String() string {
 func (*OperationBatch_Arrival) ProtoMessage() {}
 
 func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7474,7 +7869,7 @@ func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Arrival.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Arrival) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58, 1}
 }
 
 func (x *OperationBatch_Arrival) GetFirst() uint32 {
@@ -7735,7 +8130,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"operations\x18\x01 \x03(\v2\x14.atomic.v1.OperationR\n" +
 	"operations\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"\x98\x03\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\"\xb4\x04\n" +
 	"\tOperation\x12)\n" +
 	"\x03add\x18\x01 \x01(\v2\x15.atomic.v1.AddRequestH\x00R\x03add\x12)\n" +
 	"\x03get\x18\x02 \x01(\v2\x15.atomic.v1.GetRequestH\x00R\x03get\x128\n" +
@@ -7743,15 +8138,45 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x10compare_exchange\x18\x04 \x01(\v2!.atomic.v1.CompareExchangeRequestH\x00R\x0fcompareExchange\x122\n" +
 	"\x06delete\x18\x05 \x01(\v2\x18.atomic.v1.DeleteRequestH\x00R\x06delete\x122\n" +
 	"\x06expire\x18\x06 \x01(\v2\x18.atomic.v1.ExpireRequestH\x00R\x06expire\x128\n" +
-	"\bthrottle\x18\a \x01(\v2\x1a.atomic.v1.ThrottleRequestH\x00R\bthrottleB\t\n" +
-	"\arequest\"\xaf\x01\n" +
+	"\bthrottle\x18\a \x01(\v2\x1a.atomic.v1.ThrottleRequestH\x00R\bthrottle\x12,\n" +
+	"\x04once\x18\t \x01(\v2\x16.atomic.v1.OnceRequestH\x00R\x04once\x12,\n" +
+	"\x04draw\x18\n" +
+	" \x01(\v2\x16.atomic.v1.DrawRequestH\x00R\x04draw\x12>\n" +
+	"\x0esaturating_add\x18\v \x01(\v2\x15.atomic.v1.AddRequestH\x00R\rsaturatingAddB\t\n" +
+	"\arequest\"U\n" +
+	"\vOnceRequest\x12\x19\n" +
+	"\bevent_id\x18\x01 \x01(\tR\aeventId\x12+\n" +
+	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"?\n" +
+	"\fOnceResponse\x12!\n" +
+	"\tduplicate\x18\x01 \x01(\bH\x00R\tduplicate\x88\x01\x01B\f\n" +
+	"\n" +
+	"_duplicate\"b\n" +
+	"\vDrawRequest\x12\x1b\n" +
+	"\x06amount\x18\x01 \x01(\x03H\x00R\x06amount\x88\x01\x01\x12+\n" +
+	"\asources\x18\x02 \x03(\v2\x11.atomic.v1.SourceR\asourcesB\t\n" +
+	"\a_amount\"\xa3\x01\n" +
+	"\x06Source\x12\x13\n" +
+	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x15\n" +
+	"\x03min\x18\x03 \x01(\x03H\x01R\x03min\x88\x01\x01\x12\x15\n" +
+	"\x03max\x18\x04 \x01(\x03H\x02R\x03max\x88\x01\x01\x12+\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttlB\x05\n" +
+	"\x03_idB\x06\n" +
+	"\x04_minB\x06\n" +
+	"\x04_max\"k\n" +
+	"\fDrawResponse\x12\x1d\n" +
+	"\aapplied\x18\x01 \x01(\bH\x00R\aapplied\x88\x01\x01\x12\x18\n" +
+	"\aamounts\x18\x02 \x03(\x03R\aamounts\x12\x16\n" +
+	"\x06values\x18\x03 \x03(\x03R\x06valuesB\n" +
+	"\n" +
+	"\b_applied\"\xaf\x01\n" +
 	"\x13TransactionResponse\x12\x1d\n" +
 	"\aapplied\x18\x01 \x01(\bH\x00R\aapplied\x88\x01\x01\x12&\n" +
 	"\ffailed_index\x18\x02 \x01(\rH\x01R\vfailedIndex\x88\x01\x01\x124\n" +
 	"\aresults\x18\x03 \x03(\v2\x1a.atomic.v1.OperationResultR\aresultsB\n" +
 	"\n" +
 	"\b_appliedB\x0f\n" +
-	"\r_failed_index\"\xdc\x03\n" +
+	"\r_failed_index\"\xba\x04\n" +
 	"\x0fOperationResult\x12*\n" +
 	"\x03add\x18\x01 \x01(\v2\x16.atomic.v1.AddResponseH\x00R\x03add\x12*\n" +
 	"\x03get\x18\x02 \x01(\v2\x16.atomic.v1.GetResponseH\x00R\x03get\x129\n" +
@@ -7760,7 +8185,10 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x06delete\x18\x05 \x01(\v2\x19.atomic.v1.DeleteResponseH\x00R\x06delete\x123\n" +
 	"\x06expire\x18\x06 \x01(\v2\x19.atomic.v1.ExpireResponseH\x00R\x06expire\x129\n" +
 	"\bthrottle\x18\a \x01(\v2\x1b.atomic.v1.ThrottleResponseH\x00R\bthrottle\x124\n" +
-	"\afailure\x18\b \x01(\v2\x18.atomic.v1.OutcomeDetailH\x00R\afailureB\n" +
+	"\afailure\x18\b \x01(\v2\x18.atomic.v1.OutcomeDetailH\x00R\afailure\x12-\n" +
+	"\x04once\x18\n" +
+	" \x01(\v2\x17.atomic.v1.OnceResponseH\x00R\x04once\x12-\n" +
+	"\x04draw\x18\v \x01(\v2\x17.atomic.v1.DrawResponseH\x00R\x04drawB\n" +
 	"\n" +
 	"\bresponse\"c\n" +
 	"\fBatchRequest\x124\n" +
@@ -8220,7 +8648,7 @@ func file_atomic_v1_atomic_proto_rawDescGZIP() []byte {
 }
 
 var file_atomic_v1_atomic_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
+var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
 var file_atomic_v1_atomic_proto_goTypes = []any{
 	(Consistency)(0),                   // 0: atomic.v1.Consistency
 	(OperationBatch_Kind)(0),           // 1: atomic.v1.OperationBatch.Kind
@@ -8256,97 +8684,102 @@ var file_atomic_v1_atomic_proto_goTypes = []any{
 	(*Reservation)(nil),                // 31: atomic.v1.Reservation
 	(*TransactionRequest)(nil),         // 32: atomic.v1.TransactionRequest
 	(*Operation)(nil),                  // 33: atomic.v1.Operation
-	(*TransactionResponse)(nil),        // 34: atomic.v1.TransactionResponse
-	(*OperationResult)(nil),            // 35: atomic.v1.OperationResult
-	(*BatchRequest)(nil),               // 36: atomic.v1.BatchRequest
-	(*SessionCallsRequest)(nil),        // 37: atomic.v1.SessionCallsRequest
-	(*SessionCallsResponse)(nil),       // 38: atomic.v1.SessionCallsResponse
-	(*SessionFollowUpsRequest)(nil),    // 39: atomic.v1.SessionFollowUpsRequest
-	(*SessionFollowUpsResponse)(nil),   // 40: atomic.v1.SessionFollowUpsResponse
-	(*SessionCall)(nil),                // 41: atomic.v1.SessionCall
-	(*SessionCallResult)(nil),          // 42: atomic.v1.SessionCallResult
-	(*BatchResponse)(nil),              // 43: atomic.v1.BatchResponse
-	(*ListRequest)(nil),                // 44: atomic.v1.ListRequest
-	(*ListResponse)(nil),               // 45: atomic.v1.ListResponse
-	(*MemoryUsage)(nil),                // 46: atomic.v1.MemoryUsage
-	(*Counter)(nil),                    // 47: atomic.v1.Counter
-	(*DescribeRequest)(nil),            // 48: atomic.v1.DescribeRequest
-	(*DescribeResponse)(nil),           // 49: atomic.v1.DescribeResponse
-	(*RegisterSessionRequest)(nil),     // 50: atomic.v1.RegisterSessionRequest
-	(*RegisterSessionResponse)(nil),    // 51: atomic.v1.RegisterSessionResponse
-	(*CloseSessionRequest)(nil),        // 52: atomic.v1.CloseSessionRequest
-	(*CloseSessionResponse)(nil),       // 53: atomic.v1.CloseSessionResponse
-	(*SessionRequest)(nil),             // 54: atomic.v1.SessionRequest
-	(*FollowerEvidence)(nil),           // 55: atomic.v1.FollowerEvidence
-	(*OperationBatch)(nil),             // 56: atomic.v1.OperationBatch
-	(*SessionResponse)(nil),            // 57: atomic.v1.SessionResponse
-	(*BatchResult)(nil),                // 58: atomic.v1.BatchResult
-	(*OutcomeDetail)(nil),              // 59: atomic.v1.OutcomeDetail
-	(*GetStateHashRequest)(nil),        // 60: atomic.v1.GetStateHashRequest
-	(*GetStateHashResponse)(nil),       // 61: atomic.v1.GetStateHashResponse
-	(*GetDesiredSettingsRequest)(nil),  // 62: atomic.v1.GetDesiredSettingsRequest
-	(*GetDesiredSettingsResponse)(nil), // 63: atomic.v1.GetDesiredSettingsResponse
-	(*GetContinuityRequest)(nil),       // 64: atomic.v1.GetContinuityRequest
-	(*GetContinuityResponse)(nil),      // 65: atomic.v1.GetContinuityResponse
-	(*ListKeyspacesRequest)(nil),       // 66: atomic.v1.ListKeyspacesRequest
-	(*ListKeyspacesResponse)(nil),      // 67: atomic.v1.ListKeyspacesResponse
-	(*KeyspaceUsage)(nil),              // 68: atomic.v1.KeyspaceUsage
-	(*DeleteKeyspaceRequest)(nil),      // 69: atomic.v1.DeleteKeyspaceRequest
-	(*DeleteKeyspaceResponse)(nil),     // 70: atomic.v1.DeleteKeyspaceResponse
-	(*SequenceRule)(nil),               // 71: atomic.v1.SequenceRule
-	(*SequenceStatus)(nil),             // 72: atomic.v1.SequenceStatus
-	(*ListSequencesRequest)(nil),       // 73: atomic.v1.ListSequencesRequest
-	(*ListSequencesResponse)(nil),      // 74: atomic.v1.ListSequencesResponse
-	(*GrantRangeRequest)(nil),          // 75: atomic.v1.GrantRangeRequest
-	(*GrantRangeResponse)(nil),         // 76: atomic.v1.GrantRangeResponse
-	(*CloseSequencesRequest)(nil),      // 77: atomic.v1.CloseSequencesRequest
-	(*CloseSequencesResponse)(nil),     // 78: atomic.v1.CloseSequencesResponse
-	(*DeleteSequenceRequest)(nil),      // 79: atomic.v1.DeleteSequenceRequest
-	(*DeleteSequenceResponse)(nil),     // 80: atomic.v1.DeleteSequenceResponse
-	(*SetSequencesRequest)(nil),        // 81: atomic.v1.SetSequencesRequest
-	(*SequenceValue)(nil),              // 82: atomic.v1.SequenceValue
-	(*SetSequencesResponse)(nil),       // 83: atomic.v1.SetSequencesResponse
-	(*SetSequenceResult)(nil),          // 84: atomic.v1.SetSequenceResult
-	(*PrepareReopeningRequest)(nil),    // 85: atomic.v1.PrepareReopeningRequest
-	(*CounterRaise)(nil),               // 86: atomic.v1.CounterRaise
-	(*PrepareReopeningResponse)(nil),   // 87: atomic.v1.PrepareReopeningResponse
-	(*StageBackupRequest)(nil),         // 88: atomic.v1.StageBackupRequest
-	(*StageBackupResponse)(nil),        // 89: atomic.v1.StageBackupResponse
-	(*BackupRequest)(nil),              // 90: atomic.v1.BackupRequest
-	(*BackupResponse)(nil),             // 91: atomic.v1.BackupResponse
-	(*BackupElection)(nil),             // 92: atomic.v1.BackupElection
-	(*Reservation_HeldAmount)(nil),     // 93: atomic.v1.Reservation.HeldAmount
-	(*DescribeResponse_Field)(nil),     // 94: atomic.v1.DescribeResponse.Field
-	(*DescribeResponse_Rate)(nil),      // 95: atomic.v1.DescribeResponse.Rate
-	(*DescribeResponse_Sequence)(nil),  // 96: atomic.v1.DescribeResponse.Sequence
-	(*DescribeResponse_Holder)(nil),    // 97: atomic.v1.DescribeResponse.Holder
-	(*DescribeResponse_Waiter)(nil),    // 98: atomic.v1.DescribeResponse.Waiter
-	(*OperationBatch_Lock)(nil),        // 99: atomic.v1.OperationBatch.Lock
-	(*OperationBatch_Arrival)(nil),     // 100: atomic.v1.OperationBatch.Arrival
-	(*durationpb.Duration)(nil),        // 101: google.protobuf.Duration
+	(*OnceRequest)(nil),                // 34: atomic.v1.OnceRequest
+	(*OnceResponse)(nil),               // 35: atomic.v1.OnceResponse
+	(*DrawRequest)(nil),                // 36: atomic.v1.DrawRequest
+	(*Source)(nil),                     // 37: atomic.v1.Source
+	(*DrawResponse)(nil),               // 38: atomic.v1.DrawResponse
+	(*TransactionResponse)(nil),        // 39: atomic.v1.TransactionResponse
+	(*OperationResult)(nil),            // 40: atomic.v1.OperationResult
+	(*BatchRequest)(nil),               // 41: atomic.v1.BatchRequest
+	(*SessionCallsRequest)(nil),        // 42: atomic.v1.SessionCallsRequest
+	(*SessionCallsResponse)(nil),       // 43: atomic.v1.SessionCallsResponse
+	(*SessionFollowUpsRequest)(nil),    // 44: atomic.v1.SessionFollowUpsRequest
+	(*SessionFollowUpsResponse)(nil),   // 45: atomic.v1.SessionFollowUpsResponse
+	(*SessionCall)(nil),                // 46: atomic.v1.SessionCall
+	(*SessionCallResult)(nil),          // 47: atomic.v1.SessionCallResult
+	(*BatchResponse)(nil),              // 48: atomic.v1.BatchResponse
+	(*ListRequest)(nil),                // 49: atomic.v1.ListRequest
+	(*ListResponse)(nil),               // 50: atomic.v1.ListResponse
+	(*MemoryUsage)(nil),                // 51: atomic.v1.MemoryUsage
+	(*Counter)(nil),                    // 52: atomic.v1.Counter
+	(*DescribeRequest)(nil),            // 53: atomic.v1.DescribeRequest
+	(*DescribeResponse)(nil),           // 54: atomic.v1.DescribeResponse
+	(*RegisterSessionRequest)(nil),     // 55: atomic.v1.RegisterSessionRequest
+	(*RegisterSessionResponse)(nil),    // 56: atomic.v1.RegisterSessionResponse
+	(*CloseSessionRequest)(nil),        // 57: atomic.v1.CloseSessionRequest
+	(*CloseSessionResponse)(nil),       // 58: atomic.v1.CloseSessionResponse
+	(*SessionRequest)(nil),             // 59: atomic.v1.SessionRequest
+	(*FollowerEvidence)(nil),           // 60: atomic.v1.FollowerEvidence
+	(*OperationBatch)(nil),             // 61: atomic.v1.OperationBatch
+	(*SessionResponse)(nil),            // 62: atomic.v1.SessionResponse
+	(*BatchResult)(nil),                // 63: atomic.v1.BatchResult
+	(*OutcomeDetail)(nil),              // 64: atomic.v1.OutcomeDetail
+	(*GetStateHashRequest)(nil),        // 65: atomic.v1.GetStateHashRequest
+	(*GetStateHashResponse)(nil),       // 66: atomic.v1.GetStateHashResponse
+	(*GetDesiredSettingsRequest)(nil),  // 67: atomic.v1.GetDesiredSettingsRequest
+	(*GetDesiredSettingsResponse)(nil), // 68: atomic.v1.GetDesiredSettingsResponse
+	(*GetContinuityRequest)(nil),       // 69: atomic.v1.GetContinuityRequest
+	(*GetContinuityResponse)(nil),      // 70: atomic.v1.GetContinuityResponse
+	(*ListKeyspacesRequest)(nil),       // 71: atomic.v1.ListKeyspacesRequest
+	(*ListKeyspacesResponse)(nil),      // 72: atomic.v1.ListKeyspacesResponse
+	(*KeyspaceUsage)(nil),              // 73: atomic.v1.KeyspaceUsage
+	(*DeleteKeyspaceRequest)(nil),      // 74: atomic.v1.DeleteKeyspaceRequest
+	(*DeleteKeyspaceResponse)(nil),     // 75: atomic.v1.DeleteKeyspaceResponse
+	(*SequenceRule)(nil),               // 76: atomic.v1.SequenceRule
+	(*SequenceStatus)(nil),             // 77: atomic.v1.SequenceStatus
+	(*ListSequencesRequest)(nil),       // 78: atomic.v1.ListSequencesRequest
+	(*ListSequencesResponse)(nil),      // 79: atomic.v1.ListSequencesResponse
+	(*GrantRangeRequest)(nil),          // 80: atomic.v1.GrantRangeRequest
+	(*GrantRangeResponse)(nil),         // 81: atomic.v1.GrantRangeResponse
+	(*CloseSequencesRequest)(nil),      // 82: atomic.v1.CloseSequencesRequest
+	(*CloseSequencesResponse)(nil),     // 83: atomic.v1.CloseSequencesResponse
+	(*DeleteSequenceRequest)(nil),      // 84: atomic.v1.DeleteSequenceRequest
+	(*DeleteSequenceResponse)(nil),     // 85: atomic.v1.DeleteSequenceResponse
+	(*SetSequencesRequest)(nil),        // 86: atomic.v1.SetSequencesRequest
+	(*SequenceValue)(nil),              // 87: atomic.v1.SequenceValue
+	(*SetSequencesResponse)(nil),       // 88: atomic.v1.SetSequencesResponse
+	(*SetSequenceResult)(nil),          // 89: atomic.v1.SetSequenceResult
+	(*PrepareReopeningRequest)(nil),    // 90: atomic.v1.PrepareReopeningRequest
+	(*CounterRaise)(nil),               // 91: atomic.v1.CounterRaise
+	(*PrepareReopeningResponse)(nil),   // 92: atomic.v1.PrepareReopeningResponse
+	(*StageBackupRequest)(nil),         // 93: atomic.v1.StageBackupRequest
+	(*StageBackupResponse)(nil),        // 94: atomic.v1.StageBackupResponse
+	(*BackupRequest)(nil),              // 95: atomic.v1.BackupRequest
+	(*BackupResponse)(nil),             // 96: atomic.v1.BackupResponse
+	(*BackupElection)(nil),             // 97: atomic.v1.BackupElection
+	(*Reservation_HeldAmount)(nil),     // 98: atomic.v1.Reservation.HeldAmount
+	(*DescribeResponse_Field)(nil),     // 99: atomic.v1.DescribeResponse.Field
+	(*DescribeResponse_Rate)(nil),      // 100: atomic.v1.DescribeResponse.Rate
+	(*DescribeResponse_Sequence)(nil),  // 101: atomic.v1.DescribeResponse.Sequence
+	(*DescribeResponse_Holder)(nil),    // 102: atomic.v1.DescribeResponse.Holder
+	(*DescribeResponse_Waiter)(nil),    // 103: atomic.v1.DescribeResponse.Waiter
+	(*OperationBatch_Lock)(nil),        // 104: atomic.v1.OperationBatch.Lock
+	(*OperationBatch_Arrival)(nil),     // 105: atomic.v1.OperationBatch.Arrival
+	(*durationpb.Duration)(nil),        // 106: google.protobuf.Duration
 }
 var file_atomic_v1_atomic_proto_depIdxs = []int32{
-	101, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
-	101, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
+	106, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
+	106, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
 	0,   // 2: atomic.v1.GetRequest.consistency:type_name -> atomic.v1.Consistency
-	101, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
+	106, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
 	3,   // 4: atomic.v1.ExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	101, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
+	106, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
 	3,   // 6: atomic.v1.CompareExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	101, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
-	101, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
-	101, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
-	101, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
-	101, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
-	101, // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
+	106, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
+	106, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
+	106, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
+	106, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
+	106, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
+	106, // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
 	19,  // 13: atomic.v1.ReserveRequest.holds:type_name -> atomic.v1.Hold
-	101, // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
-	101, // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
-	101, // 16: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
-	101, // 17: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
+	106, // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
+	106, // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
+	106, // 16: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
+	106, // 17: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
 	31,  // 18: atomic.v1.ListReservationsResponse.reservations:type_name -> atomic.v1.Reservation
-	101, // 19: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
-	93,  // 20: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
+	106, // 19: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
+	98,  // 20: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
 	33,  // 21: atomic.v1.TransactionRequest.operations:type_name -> atomic.v1.Operation
 	4,   // 22: atomic.v1.Operation.add:type_name -> atomic.v1.AddRequest
 	6,   // 23: atomic.v1.Operation.get:type_name -> atomic.v1.GetRequest
@@ -8355,146 +8788,154 @@ var file_atomic_v1_atomic_proto_depIdxs = []int32{
 	12,  // 26: atomic.v1.Operation.delete:type_name -> atomic.v1.DeleteRequest
 	14,  // 27: atomic.v1.Operation.expire:type_name -> atomic.v1.ExpireRequest
 	16,  // 28: atomic.v1.Operation.throttle:type_name -> atomic.v1.ThrottleRequest
-	35,  // 29: atomic.v1.TransactionResponse.results:type_name -> atomic.v1.OperationResult
-	5,   // 30: atomic.v1.OperationResult.add:type_name -> atomic.v1.AddResponse
-	7,   // 31: atomic.v1.OperationResult.get:type_name -> atomic.v1.GetResponse
-	9,   // 32: atomic.v1.OperationResult.exchange:type_name -> atomic.v1.ExchangeResponse
-	11,  // 33: atomic.v1.OperationResult.compare_exchange:type_name -> atomic.v1.CompareExchangeResponse
-	13,  // 34: atomic.v1.OperationResult.delete:type_name -> atomic.v1.DeleteResponse
-	15,  // 35: atomic.v1.OperationResult.expire:type_name -> atomic.v1.ExpireResponse
-	17,  // 36: atomic.v1.OperationResult.throttle:type_name -> atomic.v1.ThrottleResponse
-	59,  // 37: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
-	33,  // 38: atomic.v1.BatchRequest.operations:type_name -> atomic.v1.Operation
-	41,  // 39: atomic.v1.SessionCallsRequest.calls:type_name -> atomic.v1.SessionCall
-	42,  // 40: atomic.v1.SessionCallsResponse.results:type_name -> atomic.v1.SessionCallResult
-	41,  // 41: atomic.v1.SessionFollowUpsRequest.calls:type_name -> atomic.v1.SessionCall
-	42,  // 42: atomic.v1.SessionFollowUpsResponse.results:type_name -> atomic.v1.SessionCallResult
-	36,  // 43: atomic.v1.SessionCall.batch:type_name -> atomic.v1.BatchRequest
-	32,  // 44: atomic.v1.SessionCall.transaction:type_name -> atomic.v1.TransactionRequest
-	18,  // 45: atomic.v1.SessionCall.reserve:type_name -> atomic.v1.ReserveRequest
-	21,  // 46: atomic.v1.SessionCall.settle:type_name -> atomic.v1.SettleRequest
-	23,  // 47: atomic.v1.SessionCall.extend:type_name -> atomic.v1.ExtendRequest
-	25,  // 48: atomic.v1.SessionCall.lock:type_name -> atomic.v1.LockRequest
-	27,  // 49: atomic.v1.SessionCall.unlock:type_name -> atomic.v1.UnlockRequest
-	43,  // 50: atomic.v1.SessionCallResult.batch:type_name -> atomic.v1.BatchResponse
-	34,  // 51: atomic.v1.SessionCallResult.transaction:type_name -> atomic.v1.TransactionResponse
-	20,  // 52: atomic.v1.SessionCallResult.reserve:type_name -> atomic.v1.ReserveResponse
-	22,  // 53: atomic.v1.SessionCallResult.settle:type_name -> atomic.v1.SettleResponse
-	24,  // 54: atomic.v1.SessionCallResult.extend:type_name -> atomic.v1.ExtendResponse
-	26,  // 55: atomic.v1.SessionCallResult.lock:type_name -> atomic.v1.LockResponse
-	28,  // 56: atomic.v1.SessionCallResult.unlock:type_name -> atomic.v1.UnlockResponse
-	59,  // 57: atomic.v1.SessionCallResult.rejection:type_name -> atomic.v1.OutcomeDetail
-	59,  // 58: atomic.v1.SessionCallResult.failure:type_name -> atomic.v1.OutcomeDetail
-	35,  // 59: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
-	47,  // 60: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
-	46,  // 61: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
-	101, // 62: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
-	94,  // 63: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
-	101, // 64: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
-	95,  // 65: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
-	96,  // 66: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
-	97,  // 67: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
-	98,  // 68: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
-	56,  // 69: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
-	55,  // 70: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
-	0,   // 71: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
-	3,   // 72: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
-	1,   // 73: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
-	44,  // 74: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
-	29,  // 75: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
-	99,  // 76: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
-	100, // 77: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
-	48,  // 78: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
-	58,  // 79: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
-	59,  // 80: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
-	45,  // 81: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
-	30,  // 82: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
-	49,  // 83: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
-	2,   // 84: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
-	71,  // 85: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
-	68,  // 86: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
-	72,  // 87: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
-	82,  // 88: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
-	84,  // 89: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
-	86,  // 90: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
-	92,  // 91: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
-	101, // 92: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
-	101, // 93: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
-	4,   // 94: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
-	6,   // 95: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
-	8,   // 96: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
-	10,  // 97: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
-	12,  // 98: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
-	14,  // 99: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
-	16,  // 100: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
-	18,  // 101: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
-	21,  // 102: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
-	23,  // 103: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
-	25,  // 104: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
-	27,  // 105: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
-	29,  // 106: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
-	32,  // 107: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
-	36,  // 108: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
-	37,  // 109: atomic.v1.AtomicService.SessionCalls:input_type -> atomic.v1.SessionCallsRequest
-	39,  // 110: atomic.v1.AtomicService.SessionFollowUps:input_type -> atomic.v1.SessionFollowUpsRequest
-	44,  // 111: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
-	48,  // 112: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
-	54,  // 113: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
-	50,  // 114: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
-	52,  // 115: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
-	60,  // 116: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
-	62,  // 117: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
-	64,  // 118: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
-	90,  // 119: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
-	66,  // 120: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
-	69,  // 121: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
-	73,  // 122: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
-	75,  // 123: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
-	77,  // 124: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
-	79,  // 125: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
-	81,  // 126: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
-	85,  // 127: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
-	88,  // 128: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
-	5,   // 129: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
-	7,   // 130: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
-	9,   // 131: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
-	11,  // 132: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
-	13,  // 133: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
-	15,  // 134: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
-	17,  // 135: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
-	20,  // 136: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
-	22,  // 137: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
-	24,  // 138: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
-	26,  // 139: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
-	28,  // 140: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
-	30,  // 141: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
-	34,  // 142: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
-	43,  // 143: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
-	38,  // 144: atomic.v1.AtomicService.SessionCalls:output_type -> atomic.v1.SessionCallsResponse
-	40,  // 145: atomic.v1.AtomicService.SessionFollowUps:output_type -> atomic.v1.SessionFollowUpsResponse
-	45,  // 146: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
-	49,  // 147: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
-	57,  // 148: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
-	51,  // 149: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
-	53,  // 150: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
-	61,  // 151: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
-	63,  // 152: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
-	65,  // 153: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
-	91,  // 154: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
-	67,  // 155: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
-	70,  // 156: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
-	74,  // 157: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
-	76,  // 158: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
-	78,  // 159: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
-	80,  // 160: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
-	83,  // 161: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
-	87,  // 162: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
-	89,  // 163: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
-	129, // [129:164] is the sub-list for method output_type
-	94,  // [94:129] is the sub-list for method input_type
-	94,  // [94:94] is the sub-list for extension type_name
-	94,  // [94:94] is the sub-list for extension extendee
-	0,   // [0:94] is the sub-list for field type_name
+	34,  // 29: atomic.v1.Operation.once:type_name -> atomic.v1.OnceRequest
+	36,  // 30: atomic.v1.Operation.draw:type_name -> atomic.v1.DrawRequest
+	4,   // 31: atomic.v1.Operation.saturating_add:type_name -> atomic.v1.AddRequest
+	106, // 32: atomic.v1.OnceRequest.ttl:type_name -> google.protobuf.Duration
+	37,  // 33: atomic.v1.DrawRequest.sources:type_name -> atomic.v1.Source
+	106, // 34: atomic.v1.Source.ttl:type_name -> google.protobuf.Duration
+	40,  // 35: atomic.v1.TransactionResponse.results:type_name -> atomic.v1.OperationResult
+	5,   // 36: atomic.v1.OperationResult.add:type_name -> atomic.v1.AddResponse
+	7,   // 37: atomic.v1.OperationResult.get:type_name -> atomic.v1.GetResponse
+	9,   // 38: atomic.v1.OperationResult.exchange:type_name -> atomic.v1.ExchangeResponse
+	11,  // 39: atomic.v1.OperationResult.compare_exchange:type_name -> atomic.v1.CompareExchangeResponse
+	13,  // 40: atomic.v1.OperationResult.delete:type_name -> atomic.v1.DeleteResponse
+	15,  // 41: atomic.v1.OperationResult.expire:type_name -> atomic.v1.ExpireResponse
+	17,  // 42: atomic.v1.OperationResult.throttle:type_name -> atomic.v1.ThrottleResponse
+	64,  // 43: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
+	35,  // 44: atomic.v1.OperationResult.once:type_name -> atomic.v1.OnceResponse
+	38,  // 45: atomic.v1.OperationResult.draw:type_name -> atomic.v1.DrawResponse
+	33,  // 46: atomic.v1.BatchRequest.operations:type_name -> atomic.v1.Operation
+	46,  // 47: atomic.v1.SessionCallsRequest.calls:type_name -> atomic.v1.SessionCall
+	47,  // 48: atomic.v1.SessionCallsResponse.results:type_name -> atomic.v1.SessionCallResult
+	46,  // 49: atomic.v1.SessionFollowUpsRequest.calls:type_name -> atomic.v1.SessionCall
+	47,  // 50: atomic.v1.SessionFollowUpsResponse.results:type_name -> atomic.v1.SessionCallResult
+	41,  // 51: atomic.v1.SessionCall.batch:type_name -> atomic.v1.BatchRequest
+	32,  // 52: atomic.v1.SessionCall.transaction:type_name -> atomic.v1.TransactionRequest
+	18,  // 53: atomic.v1.SessionCall.reserve:type_name -> atomic.v1.ReserveRequest
+	21,  // 54: atomic.v1.SessionCall.settle:type_name -> atomic.v1.SettleRequest
+	23,  // 55: atomic.v1.SessionCall.extend:type_name -> atomic.v1.ExtendRequest
+	25,  // 56: atomic.v1.SessionCall.lock:type_name -> atomic.v1.LockRequest
+	27,  // 57: atomic.v1.SessionCall.unlock:type_name -> atomic.v1.UnlockRequest
+	48,  // 58: atomic.v1.SessionCallResult.batch:type_name -> atomic.v1.BatchResponse
+	39,  // 59: atomic.v1.SessionCallResult.transaction:type_name -> atomic.v1.TransactionResponse
+	20,  // 60: atomic.v1.SessionCallResult.reserve:type_name -> atomic.v1.ReserveResponse
+	22,  // 61: atomic.v1.SessionCallResult.settle:type_name -> atomic.v1.SettleResponse
+	24,  // 62: atomic.v1.SessionCallResult.extend:type_name -> atomic.v1.ExtendResponse
+	26,  // 63: atomic.v1.SessionCallResult.lock:type_name -> atomic.v1.LockResponse
+	28,  // 64: atomic.v1.SessionCallResult.unlock:type_name -> atomic.v1.UnlockResponse
+	64,  // 65: atomic.v1.SessionCallResult.rejection:type_name -> atomic.v1.OutcomeDetail
+	64,  // 66: atomic.v1.SessionCallResult.failure:type_name -> atomic.v1.OutcomeDetail
+	40,  // 67: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
+	52,  // 68: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
+	51,  // 69: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
+	106, // 70: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
+	99,  // 71: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
+	106, // 72: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
+	100, // 73: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
+	101, // 74: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
+	102, // 75: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
+	103, // 76: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
+	61,  // 77: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
+	60,  // 78: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
+	0,   // 79: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
+	3,   // 80: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
+	1,   // 81: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
+	49,  // 82: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
+	29,  // 83: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
+	104, // 84: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
+	105, // 85: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
+	53,  // 86: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
+	63,  // 87: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
+	64,  // 88: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
+	50,  // 89: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
+	30,  // 90: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
+	54,  // 91: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
+	2,   // 92: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
+	76,  // 93: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
+	73,  // 94: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
+	77,  // 95: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
+	87,  // 96: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
+	89,  // 97: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
+	91,  // 98: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
+	97,  // 99: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
+	106, // 100: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
+	106, // 101: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
+	4,   // 102: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
+	6,   // 103: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
+	8,   // 104: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
+	10,  // 105: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
+	12,  // 106: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
+	14,  // 107: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
+	16,  // 108: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
+	18,  // 109: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
+	21,  // 110: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
+	23,  // 111: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
+	25,  // 112: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
+	27,  // 113: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
+	29,  // 114: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
+	32,  // 115: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
+	41,  // 116: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
+	42,  // 117: atomic.v1.AtomicService.SessionCalls:input_type -> atomic.v1.SessionCallsRequest
+	44,  // 118: atomic.v1.AtomicService.SessionFollowUps:input_type -> atomic.v1.SessionFollowUpsRequest
+	49,  // 119: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
+	53,  // 120: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
+	59,  // 121: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
+	55,  // 122: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
+	57,  // 123: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
+	65,  // 124: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
+	67,  // 125: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
+	69,  // 126: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
+	95,  // 127: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
+	71,  // 128: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
+	74,  // 129: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
+	78,  // 130: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
+	80,  // 131: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
+	82,  // 132: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
+	84,  // 133: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
+	86,  // 134: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
+	90,  // 135: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
+	93,  // 136: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
+	5,   // 137: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
+	7,   // 138: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
+	9,   // 139: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
+	11,  // 140: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
+	13,  // 141: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
+	15,  // 142: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
+	17,  // 143: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
+	20,  // 144: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
+	22,  // 145: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
+	24,  // 146: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
+	26,  // 147: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
+	28,  // 148: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
+	30,  // 149: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
+	39,  // 150: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
+	48,  // 151: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
+	43,  // 152: atomic.v1.AtomicService.SessionCalls:output_type -> atomic.v1.SessionCallsResponse
+	45,  // 153: atomic.v1.AtomicService.SessionFollowUps:output_type -> atomic.v1.SessionFollowUpsResponse
+	50,  // 154: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
+	54,  // 155: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
+	62,  // 156: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
+	56,  // 157: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
+	58,  // 158: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
+	66,  // 159: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
+	68,  // 160: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
+	70,  // 161: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
+	96,  // 162: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
+	72,  // 163: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
+	75,  // 164: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
+	79,  // 165: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
+	81,  // 166: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
+	83,  // 167: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
+	85,  // 168: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
+	88,  // 169: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
+	92,  // 170: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
+	94,  // 171: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
+	137, // [137:172] is the sub-list for method output_type
+	102, // [102:137] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_atomic_v1_atomic_proto_init() }
@@ -8532,9 +8973,16 @@ func file_atomic_v1_atomic_proto_init() {
 		(*Operation_Delete)(nil),
 		(*Operation_Expire)(nil),
 		(*Operation_Throttle)(nil),
+		(*Operation_Once)(nil),
+		(*Operation_Draw)(nil),
+		(*Operation_SaturatingAdd)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[31].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[32].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[32].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[33].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[34].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[35].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[36].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[37].OneofWrappers = []any{
 		(*OperationResult_Add)(nil),
 		(*OperationResult_Get)(nil),
 		(*OperationResult_Exchange)(nil),
@@ -8543,8 +8991,10 @@ func file_atomic_v1_atomic_proto_init() {
 		(*OperationResult_Expire)(nil),
 		(*OperationResult_Throttle)(nil),
 		(*OperationResult_Failure)(nil),
+		(*OperationResult_Once)(nil),
+		(*OperationResult_Draw)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[38].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[43].OneofWrappers = []any{
 		(*SessionCall_Batch)(nil),
 		(*SessionCall_Transaction)(nil),
 		(*SessionCall_Reserve)(nil),
@@ -8553,7 +9003,7 @@ func file_atomic_v1_atomic_proto_init() {
 		(*SessionCall_Lock)(nil),
 		(*SessionCall_Unlock)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[39].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[44].OneofWrappers = []any{
 		(*SessionCallResult_Batch)(nil),
 		(*SessionCallResult_Transaction)(nil),
 		(*SessionCallResult_Reserve)(nil),
@@ -8564,29 +9014,29 @@ func file_atomic_v1_atomic_proto_init() {
 		(*SessionCallResult_Rejection)(nil),
 		(*SessionCallResult_Failure)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[41].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[43].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[44].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[45].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[46].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[48].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[49].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[50].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[51].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[53].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[54].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[55].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[56].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[58].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[59].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[60].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[90].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[93].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[94].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[96].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[61].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[64].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[65].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[95].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[98].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[99].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[101].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_atomic_v1_atomic_proto_rawDesc), len(file_atomic_v1_atomic_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   98,
+			NumMessages:   103,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

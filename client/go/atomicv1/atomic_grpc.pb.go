@@ -118,7 +118,8 @@ type AtomicServiceClient interface {
 	Unlock(ctx context.Context, in *UnlockRequest, opts ...grpc.CallOption) (*UnlockResponse, error)
 	// Returns one page of the live reservations, which include the held locks.
 	ListReservations(ctx context.Context, in *ListReservationsRequest, opts ...grpc.CallOption) (*ListReservationsResponse, error)
-	// Runs up to 128 operations in order, all or nothing.
+	// Runs up to 128 operations in order, all or nothing. It can count an event once (`once`), and take
+	// an amount from several counters in order (`draw`).
 	Transaction(ctx context.Context, in *TransactionRequest, opts ...grpc.CallOption) (*TransactionResponse, error)
 	// Runs up to 128 independent operations in order, and returns a result or a failure for each. One
 	// that fails does not affect the others. This is the fastest way for a generated client to send
@@ -417,7 +418,8 @@ type AtomicServiceServer interface {
 	Unlock(context.Context, *UnlockRequest) (*UnlockResponse, error)
 	// Returns one page of the live reservations, which include the held locks.
 	ListReservations(context.Context, *ListReservationsRequest) (*ListReservationsResponse, error)
-	// Runs up to 128 operations in order, all or nothing.
+	// Runs up to 128 operations in order, all or nothing. It can count an event once (`once`), and take
+	// an amount from several counters in order (`draw`).
 	Transaction(context.Context, *TransactionRequest) (*TransactionResponse, error)
 	// Runs up to 128 independent operations in order, and returns a result or a failure for each. One
 	// that fails does not affect the others. This is the fastest way for a generated client to send

@@ -12,8 +12,18 @@ from unittest.mock import patch
 from relay import MINUTE, MOMENT, Failed, Forward, RelayTest, pass_on, refuse
 from server import URL, new_key, until
 
-from atomicraft import Add, AddResult, AsyncClient, AtomicError, Client, Hold, Reservation
-from atomicraft._once import marker_of
+from atomicraft import (
+    Add,
+    AddResult,
+    AsyncClient,
+    AtomicError,
+    Client,
+    Draw,
+    DrawResult,
+    Hold,
+    Reservation,
+    Source,
+)
 from atomicraft._transport import Transport
 
 DAY = timedelta(days=1)
@@ -304,23 +314,37 @@ class Outages(MeteringTest):
 
 
 class Events(MeteringTest):
-    def test_have_the_same_marker_in_all_clients(self) -> None:
-        operations = [Add(key) for key in ("b", "a", "é", "a")] + [Add(7)]
-        self.assertEqual(marker_of("evt_1", DAY, operations).key, "once:FGYh-p2MXzwaxKKW2Uol8A")
-
-    def test_count_once_for_each_set_of_keys(self) -> None:
-        once: dict[str, Any] = {"once": "event", "once_ttl": DAY}
-        self.assertEqual(self.client.add(self.key, 5, **once), AddResult(True, 5, True, None, None))
-        repeat = self.client.add(self.key, 5, **once)
-        self.assertEqual((repeat.applied, repeat.duplicate, repeat.value), (True, True, None))
-        both = [Add(self.key), Add(new_key())]
-        self.assertEqual(len(self.client.transaction(both, **once).results), 2)
+    def test_count_once_whatever_their_keys(self) -> None:
+        once: dict[str, Any] = {"once": self.key, "once_ttl": DAY}
+        both = [Add(self.key, 5), Add(new_key())]
+        first = self.client.transaction(both, **once)
+        self.assertEqual(first.results[0], AddResult(True, 5, True, None, None))
         again = self.client.transaction(both[::-1], **once)
         self.assertEqual((again.applied, again.duplicate, again.results), (True, True, ()))
-        self.assertEqual(self.client.get(self.key), 6)
+        with self.assertRaisesRegex(AtomicError, "^once.*was already counted") as raised:
+            self.client.add(self.key, 5, **once)
+        self.assertEqual(raised.exception.code, "alreadyCounted")
+        self.assertEqual(self.client.get(self.key), 5)
+
+    def test_are_drawn_from_their_sources_in_order(self) -> None:
+        once: dict[str, Any] = {"once": self.key, "once_ttl": DAY}
+        credit, overage = new_key(), new_key()
+        self.client.add(credit, 30)
+        sources = [Source(self.key, max=10, ttl=DAY), Source(credit, min=0), Source(overage)]
+        self.assertFalse(self.client.execute(Draw(sources[:2], 41)))
+        drawn = self.client.draw(sources, 45, **once)
+        self.assertEqual(drawn, DrawResult(True, (10, 30, 5), (10, 0, 5)))
+        self.assertTrue(self.client.draw(sources, 45, **once).duplicate)
+        self.assertIsNotNone(self.client.lookup(self.key).ttl)
+        # The next call's sequence numbers follow those of the sources.
+        self.assertEqual(self.client.add(overage).value, 6)
+        with self.assertRaisesRegex(AtomicError, r"sources\[0\]: has both bounds"):
+            self.client.draw([Source(credit, min=0, max=1)], 1)
+        with self.assertRaisesRegex(AtomicError, "got 512; give 1 to 128"):
+            self.client.transaction([Draw(sources, 1)] * 128)
 
     def test_leave_no_marker_if_a_bound_rejects_them(self) -> None:
-        once: dict[str, Any] = {"once": "event", "once_ttl": DAY}
+        once: dict[str, Any] = {"once": self.key, "once_ttl": DAY}
         self.assertEqual(self.client.transaction([Add(self.key, max=0)], **once).failed_index, 0)
         with self.assertRaisesRegex(AtomicError, r"^operations\[0\]"):
             self.client.transaction([Add(self.key, min=1, max=0)], **once)

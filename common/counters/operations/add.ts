@@ -1,5 +1,5 @@
 import { FORMAT_OF } from '../format.ts';
-import { DONE } from '../results.ts';
+import { DONE_BEYOND_BOUND, isApplied } from '../results.ts';
 import { ABSOLUTE, REPLACE_TTL } from '../rows.ts';
 import { INT64_MAX, INT64_MIN } from '../words.ts';
 import { defineOperation } from './define.ts';
@@ -29,6 +29,27 @@ export function saturatedSum(
   return sum < min ? min : sum;
 }
 
+/**
+ * As `saturatedSum`, but a value that is beyond a bound only moves back, and by no more than the delta.
+ */
+export function directedSum(
+  value: bigint,
+  { delta, min = INT64_MIN, max = INT64_MAX }: Sum,
+): bigint {
+  return saturatedSum(value, {
+    delta,
+    min: value < min ? value : min,
+    max: value > max ? value : max,
+  });
+}
+
+/** Returns an operation of our clients as its row, which has `keepsDirection` if it saturates. */
+export function withDirection<Given extends { readonly type: string; readonly saturate?: unknown }>(
+  operation: Given,
+): Given {
+  return operation.saturate === true ? { ...operation, keepsDirection: true } : operation;
+}
+
 /** The result's value is that after the add, or with `saturate` that before it. */
 export const add = defineOperation({
   type: 'add',
@@ -47,20 +68,24 @@ export const add = defineOperation({
     max: { kind: 'int64' },
     /** Time to live in whole milliseconds, from 1 ms to 100 years. Set only if the key has none. */
     ttlMs: { kind: 'duration' },
-    /** Stores the bound instead of rejecting a sum beyond it, even if the value was beyond it too. */
+    /** Stops at the bound instead of rejecting a sum beyond it. A value never moves against `delta`. */
     saturate: { kind: 'boolean' },
+    /** Without it, `saturate` also stores the bound if the value was beyond it, as INCREX must. */
+    keepsDirection: { kind: 'boolean', implied: true, since: FORMAT_OF.directedSaturation },
   },
   ordered: ['min', 'max'],
   modifiers: REPLACE_TTL | ABSOLUTE,
   result: ({ status, value, exists, ttlMs }, operation): AddResult => {
-    const applied = status === DONE;
+    const applied = isApplied(status);
     if (operation.saturate !== true) return { value, applied, exists, ttlMs };
-    const sum = applied ? saturatedSum(value, operation) : value;
+    // The status decides, because a group in format 8 executes the row without `keepsDirection`.
+    const sumOf = status === DONE_BEYOND_BOUND ? directedSum : saturatedSum;
+    const sum = applied ? sumOf(value, operation) : value;
     return { value: sum, applied, exists, ttlMs, added: sum - value };
   },
   change: (operation, value) =>
     operation.saturate === true
-      ? [value, saturatedSum(value, operation)]
+      ? [value, (operation.keepsDirection === true ? directedSum : saturatedSum)(value, operation)]
       : [value - operation.delta, value],
   command: {
     summary: 'Add to a counter and print the new value.',
@@ -69,7 +94,7 @@ export const add = defineOperation({
       min: 'change nothing if the result would be lower (exit code 7)',
       max: 'change nothing if the result would be higher (exit code 7)',
       ttlMs: 'set a TTL, such as 30s or 1h30m, if the key has none',
-      saturate: 'stop at --min or --max instead of changing nothing',
+      saturate: 'stop at --min or --max instead of changing nothing; never move against the delta',
     },
     explain: ({ delta, min, max }, value) => {
       const sum = value + delta;

@@ -24,9 +24,13 @@ type Properties<Fields, Mandatory, Integer> = {
     | undefined;
 };
 
-/** The fields that are not member-only. */
+/** The fields that the APIs have. */
 export type ClientFields<Fields> = {
-  [Name in keyof Fields as Fields[Name] extends { memberOnly: true } ? never : Name]: Fields[Name];
+  [
+    Name in keyof Fields as Fields[Name] extends { memberOnly: true } | { implied: true }
+      ? never
+      : Name
+  ]: Fields[Name];
 };
 
 /** The values of the fields in a valid operation, with the defaults filled in. */

@@ -22,6 +22,8 @@ export type FieldSpec = {
   readonly positional?: true;
   /** Only the Redis protocol port sets the field. The other APIs do not have it. */
   readonly memberOnly?: true;
+  /** No API has the field, but a client's rows may: it follows from the call's other arguments. */
+  readonly implied?: true;
 };
 
 /** A text in place of the int64 that a row stores or expects, which is then ignored. */
@@ -40,10 +42,10 @@ export type LayoutSpec<Type extends string, Fields, Name = keyof Fields & string
   /** The first format version that has the operation, from `FORMAT_OF`. */
   readonly since: number;
   /**
-   * What the row works on: the key that it names, a reservation that it makes or that is stored, or
-   * its whole database. The work on a stored reservation grows with that reservation's size.
+   * What the row works on: the key that it names, the keys of its parts, a reservation that it makes
+   * or that is stored, or its whole database. The work on a stored reservation grows with that reservation's size.
    */
-  readonly subject: 'key' | 'newReservation' | 'storedReservation' | 'database';
+  readonly subject: 'key' | 'parts' | 'newReservation' | 'storedReservation' | 'database';
   /** It needs no memory, and a caller makes room with it. A full table of request IDs still admits it. */
   readonly freesMemory: boolean;
   /** If it is not applied, a limit has denied it, as `atomic top` reports. Otherwise only a condition has failed. */
@@ -90,7 +92,7 @@ export class Layout<Type extends string = string, Name extends string = never> {
   /** The fields in their order, and by name. */
   readonly fields: readonly Field[];
   readonly field: Readonly<Record<Name, Field>>;
-  /** The fields that are not member-only. */
+  /** The fields that the APIs have. */
   readonly clientFields: readonly Field[];
   readonly ordered: { readonly low: Field; readonly high: Field } | undefined;
   /** The field `ttlMs`. */
@@ -131,7 +133,8 @@ export class Layout<Type extends string = string, Name extends string = never> {
       Name,
       Field
     >;
-    this.clientFields = fields.filter(({ name }) => specs[name]?.memberOnly !== true);
+    const sentByClients = fields.filter(({ name }) => specs[name]?.memberOnly !== true);
+    this.clientFields = sentByClients.filter(({ name }) => specs[name]?.implied !== true);
     this.ordered = spec.ordered && {
       low: this.field[spec.ordered[0]],
       high: this.field[spec.ordered[1]],
@@ -142,9 +145,7 @@ export class Layout<Type extends string = string, Name extends string = never> {
     this.isPart = spec.isPart === true;
     this.laterFields = fields.filter(({ since }) => since > spec.since);
     this.boundedFields = fields.filter(({ min }) => min !== undefined);
-    this.forClients = isMemberOnly
-      ? undefined
-      : { flags: NAME, fieldBits: bitsOf(this.clientFields) };
+    this.forClients = isMemberOnly ? undefined : { flags: NAME, fieldBits: bitsOf(sentByClients) };
     const flags = NAME | LINKED | DATABASE_FLAGS | (spec.modifiers ?? 0);
     this.forMembers = { flags, fieldBits: bitsOf(fields) };
     this.alwaysSetBits = bitsOf(fields.filter(({ isAlwaysSet }) => isAlwaysSet));

@@ -2,11 +2,13 @@ import { add } from './add.ts';
 import { compareExchange } from './compare-exchange.ts';
 import { count } from './count.ts';
 import { deletion } from './delete.ts';
+import { draw, source } from './draw.ts';
 import { exchange } from './exchange.ts';
 import { expire } from './expire.ts';
 import { get } from './get.ts';
 import type { Layout } from './layout.ts';
 import { memoryUsage } from './memory-usage.ts';
+import { once } from './once.ts';
 import { extend, hold, lock, reserve, settle, settlement } from './reservation-rows.ts';
 import { setHash } from './set-hash.ts';
 import { setRate } from './set-rate.ts';
@@ -47,6 +49,9 @@ export const OPERATIONS = {
   memoryUsage,
   lock,
   setHash,
+  once,
+  draw,
+  source,
 };
 
 export type OperationType = keyof typeof CLIENT_OPERATIONS;

@@ -1,6 +1,6 @@
 import type { RowOperation } from '../../../common/counters/operation.ts';
 import { CLIENT_OPERATIONS, isOperationType } from '../../../common/counters/operations/table.ts';
-import { DONE, resultAt } from '../../../common/counters/results.ts';
+import { isApplied, resultAt } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { DATABASE_FLAGS, DATABASE_SHIFT } from '../../../common/counters/rows.ts';
 import { DEFAULT_KEYSPACE } from '../../../common/model/keyspace.ts';
@@ -30,16 +30,25 @@ export function logWrites(
     if (BATCH_FAILURES.has(status) || operation.type === 'settlement') continue;
     const { type } = operation;
     const name = type === 'compareExchange' ? 'cas' : type;
-    const [oldValue = 'unknown', newValue] =
-      status === DONE && isOperationType(type)
-        ? CLIENT_OPERATIONS[type].api.change(operation, value)
-        : [value, value];
+    const [oldValue = 'unknown', newValue = 'unknown'] = isApplied(status)
+      ? changeOf(operation, value)
+      : [value, value];
     logger.info(
       `Handled operation ${name} on ${subjectOf(operation)} at log_index=${index} ` +
-        `success=${Number(status === DONE)} old_value=${oldValue} new_value=${newValue}` +
+        `success=${Number(isApplied(status))} old_value=${oldValue} new_value=${newValue}` +
         (keyspace === DEFAULT_KEYSPACE ? '' : ` keyspace=${keyspace}`),
     );
   }
+}
+
+function changeOf(
+  operation: RowOperation,
+  value: bigint,
+): readonly [bigint | undefined, bigint | undefined] {
+  const { type } = operation;
+  if (isOperationType(type)) return CLIENT_OPERATIONS[type].api.change(operation, value);
+  // The share of a source also depends on the sources before it.
+  return [value, type === 'source' ? undefined : value];
 }
 
 function subjectOf({ type, key, modifiers = 0 }: RowOperation): string {

@@ -1,7 +1,7 @@
 // Executes operations on one keyspace, for the state machine and for the leader's drafts. A row is
 // one encoded operation (common/counters/rows.ts). An operation on a reservation has further rows,
-// its parts, and goes to reservations/. Any other row goes to key-operations.ts. Linked rows are
-// undone together.
+// its parts, and goes to reservations/. So has a draw (values/draw.ts). Any other row goes to
+// key-operations.ts. Linked rows are undone together.
 import { supports } from '../../../common/counters/format.ts';
 import type { Key } from '../../../common/counters/operation.ts';
 import type { Ticks } from '../../../common/counters/rate.ts';
@@ -14,6 +14,7 @@ import {
   HOLDS_RATE,
   HOLDS_TEXT,
   holdsBytes,
+  isApplied,
   NOT_A_COUNTER,
   NOT_FOR_HASH,
   NOT_FOR_RATE,
@@ -24,9 +25,9 @@ import {
 import { isRejection } from '../../../common/counters/status-table.ts';
 import { costOfText, READ_TEXT_BYTES_MAX } from '../../../common/counters/read-texts.ts';
 import type { ReservationInfo } from '../../../common/counters/reservations.ts';
-import { RowReader } from '../../../common/counters/row-reader.ts';
+import { RowReader, rowWithKey } from '../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
-import { DATABASE_SHIFT, LINKED, type Rows } from '../../../common/counters/rows.ts';
+import { LINKED, type Rows } from '../../../common/counters/rows.ts';
 import type { SetResult } from '../../../common/counters/sequences.ts';
 import { fail } from '../../raft/index.ts';
 import type { Environment } from './environment.ts';
@@ -43,7 +44,8 @@ import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
 import { beforeAdministration, raiseSequence } from './sequences/sequence-writes.ts';
 import { rateOf, reportDebt } from './values/bucket.ts';
-import { KEY_OPERATIONS, type KeyOperation } from './key-operations.ts';
+import { draw } from './values/draw.ts';
+import { KEY_OPERATIONS, SOURCE_RULES, type KeyRules } from './key-operations.ts';
 import { HAS_NUMBER, type Kind } from './values/kind.ts';
 
 export type ReadResult = {
@@ -159,7 +161,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
     for (const row = new RowReader(rows.bytes); row.next();) {
       const end = index + 1 + row.parts;
       const status = this.#run(row, results, at + index);
-      if (status !== DONE && undoes(status, atomicity)) {
+      if (!isApplied(status) && undoes(status, atomicity)) {
         this.#undo.end(start, 'undo');
         sequences.forEach((sequence, n) => (sequence.highest = highest[n] ?? 0n));
         this.#current.changes = changes;
@@ -319,7 +321,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
   }
 
   #find(key: Key, database: number): CounterCursor {
-    this.#current.find(rowWithKey(key, database));
+    this.#current.findKey(key, database);
     return this.#current;
   }
 
@@ -339,21 +341,37 @@ export class Counters<Table extends RecordTable = KeyTable> {
   /** Executes a row with its parts, writes their results, and returns the status. */
   #run(row: RowReader, results: Results, at: number): number {
     const { type } = row.layout;
-    if (type === 'reserve' || type === 'lock' || type === 'settle' || type === 'extend') {
+    if (
+      type === 'reserve' ||
+      type === 'lock' ||
+      type === 'settle' ||
+      type === 'extend' ||
+      type === 'draw'
+    ) {
       const { changes } = this;
-      const status = this.#reservations[type](row, results, at);
+      const status =
+        type === 'draw' ? this.#draw(row, results, at) : this.#reservations[type](row, results, at);
       if (status !== DONE) this.#current.changes = changes;
       return status;
     }
-    if (type === 'hold' || type === 'settlement') fail(`a ${type} row is not part of an operation`);
-    this.#current.find(row);
-    const status = this.#runOnKey(KEY_OPERATIONS[type], row);
-    this.#current.report(results, at, status);
+    if (type === 'hold' || type === 'settlement' || type === 'source')
+      fail(`a ${type} row is not part of an operation`);
+    const current = this.#current;
+    const operation = KEY_OPERATIONS[type];
+    current.find(row);
+    const status = this.#applyRules(operation, row) ?? operation.apply(current, row);
+    current.report(results, at, status);
     return status;
   }
 
-  /** Executes a row on the current key, if `KEY_OPERATIONS` accepts it there. */
-  #runOnKey(operation: KeyOperation, row: RowReader): number {
+  #draw(row: RowReader, results: Results, at: number): number {
+    const checkKey = (source: RowReader): number | undefined =>
+      this.#applyRules(SOURCE_RULES, source);
+    return draw({ current: this.#current, undo: this.#undo, checkKey }, row, results, at);
+  }
+
+  /** Returns the status of a row if the current key refuses it, or if a sequence has executed it. */
+  #applyRules(operation: KeyRules, row: RowReader): number | undefined {
     const current = this.#current;
     const { isRead } = row.layout;
     if (current.isLock && !operation.onLock(row, current)) {
@@ -368,7 +386,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
       (supports(format, 'administeredSequences')
         ? operation.onSequence(row, current, sequence)
         : beforeAdministration(row, current, sequence));
-    return status ?? refusalOf(operation, row, current) ?? operation.apply(current, row);
+    return status ?? refusalOf(operation, row, current);
   }
 
   /** Reports the current state of the keys of all rows except those of the operation that failed. */
@@ -387,16 +405,9 @@ export class Counters<Table extends RecordTable = KeyTable> {
   }
 }
 
-function rowWithKey(key: Key, database: number): RowReader {
-  const modifiers = database << DATABASE_SHIFT;
-  const row = new RowReader(encodeRows([{ type: 'get', key, modifiers }]).bytes);
-  row.next();
-  return row;
-}
-
 /** Returns the status if the kind of the current key does not accept a row. */
 function refusalOf(
-  operation: KeyOperation,
+  operation: KeyRules,
   row: RowReader,
   current: CounterCursor,
 ): number | undefined {

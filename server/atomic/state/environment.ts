@@ -8,7 +8,7 @@ export type Environment = {
   /** See `AtomicState.format`. */
   readonly format: number;
   readonly requestWindowMs: number;
-  readonly quota: Pick<Quota, 'keyBytesMax'>;
+  readonly quota: Pick<Quota, 'keyBytesMax' | 'memoryBytes'>;
   readonly sequences: readonly Sequence[];
   /** Observes each `settle` that has the form of an unlock, even if its token holds nothing. */
   onUnlock?(database: number, token: Key): void;

@@ -31,16 +31,15 @@ import {
 import { setRate, throttle } from './values/bucket.ts';
 import { add } from './values/counter.ts';
 import type { CounterCursor } from './values/cursor.ts';
+import { markEvent } from './values/event.ts';
 
 /** The rows that are a whole operation on one key. */
-export type KeyRowType = OperationType | 'count' | 'setRate' | 'setHash' | 'memoryUsage';
+export type KeyRowType = OperationType | 'once' | 'count' | 'setRate' | 'setHash' | 'memoryUsage';
 
 /** Whether a row may be executed on the current key. If not, the caller gets an error. */
 type Accepts = (row: RowReader, current: CounterCursor) => boolean;
 
-export type KeyOperation = {
-  /** Executes an accepted row on the current key, and returns its status. */
-  readonly apply: (current: CounterCursor, row: RowReader) => number;
+export type KeyRules = {
   /** A text has no number. `expire` needs none, so it is accepted, and `add` is not. */
   readonly onText: Accepts;
   /** As `onText`, but a hash cannot be compared with a text either. */
@@ -65,6 +64,11 @@ export type KeyOperation = {
   readonly onFenceKey: Accepts;
   /** Decides for a key under a sequence rule, which must never repeat a number. */
   readonly onSequence: UnderRule;
+};
+
+type KeyOperation = KeyRules & {
+  /** Executes an accepted row on the current key, and returns its status. */
+  readonly apply: (current: CounterCursor, row: RowReader) => number;
   /**
    * Whether the row affects only the value and the TTL of its key. If a script repeats such rows, the
    * leader logs only their result: 15 bytes for 1,000 calls of `INCRBY`. `throttle` also stores its rate.
@@ -76,6 +80,7 @@ const ADD = OPERATIONS.add.layout.field;
 const EXCHANGE = OPERATIONS.exchange.layout.field;
 const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
 const DELETE = OPERATIONS.delete.layout.field;
+const SOURCE = OPERATIONS.source.layout.field;
 
 const always: Accepts = () => true;
 const never: Accepts = () => false;
@@ -175,6 +180,18 @@ export const KEY_OPERATIONS: Readonly<Record<KeyRowType, KeyOperation>> = {
     onSequence: rejectUnderRule,
     isReplaceable: false,
   },
+  once: {
+    apply: markEvent,
+    onText: never,
+    onHash: never,
+    onRate: never,
+    // `apply` changes no existing key.
+    onHolds: always,
+    onLock: never,
+    onFenceKey: never,
+    onSequence: rejectUnderRule,
+    isReplaceable: false,
+  },
   setRate: {
     apply: setRate,
     onText: never,
@@ -220,6 +237,18 @@ export const KEY_OPERATIONS: Readonly<Record<KeyRowType, KeyOperation>> = {
     onSequence: ignoreRule,
     isReplaceable: false,
   },
+};
+
+/** For each source of a draw. */
+export const SOURCE_RULES: KeyRules = {
+  onText: never,
+  onHash: never,
+  onRate: never,
+  // Holds raise the value. That uses up a source that counts up, but would add to a balance.
+  onHolds: (row) => !row.hasField(SOURCE.min),
+  onLock: never,
+  onFenceKey: never,
+  onSequence: rejectUnderRule,
 };
 
 /** Whether a row is a whole operation on one key, unlike the rows of reservations. */

@@ -28,6 +28,8 @@ export class Allotment {
  * can be below its usage.
  */
 export type Quota = {
+  /** The keyspace's limit, or the part of the budget that it shares with the others that have none. */
+  readonly memoryBytes: number;
   /** For the keys and reservations. */
   readonly keyBytesMax: number;
   readonly requestBytesMax: number;
@@ -107,6 +109,7 @@ export class BudgetDivision {
       const requestBytesMax = this.sharedRequestBytes - sharedRequestBytes;
       const withReserve = requestBytesMax + reserveOf(this.sharedRequestBytes);
       return {
+        memoryBytes: this.remainderBytes,
         keyBytesMax: Math.min(unusedBytes, this.remainderBytes - sharedKeyBytes),
         requestBytesMax,
         freeingRequestBytesMax: Math.max(RESERVE_BYTES_MIN, withReserve),
@@ -115,6 +118,7 @@ export class BudgetDivision {
     const bytes = Math.min(unusedBytes, limitBytes);
     const sessionBytes = tenant.sessions.bytesOf(false);
     return {
+      memoryBytes: limitBytes,
       keyBytesMax: bytes - tenant.requestBytes - sessionBytes,
       requestBytesMax: bytes - tenant.keyBytes - sessionBytes,
       freeingRequestBytesMax: Math.max(0, bytes - tenant.keyBytes) + reserveOf(limitBytes),

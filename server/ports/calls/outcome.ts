@@ -2,7 +2,7 @@ import { isFailure, type Failure } from '../../../common/counters/failure.ts';
 import { WAIT_CANCELLED, type LockResult } from '../../../common/counters/locks.ts';
 import { layoutOf, type RowType } from '../../../common/counters/operations/table.ts';
 import {
-  DONE,
+  isApplied,
   MEMORY_FULL,
   NOT_APPLIED,
   RANGE_EXHAUSTED,
@@ -16,7 +16,7 @@ import type { ErrorKind } from './error-kind.ts';
 export type CallOutcome = 'ok' | 'denied' | ErrorKind;
 
 export function outcomeOfStatus(status: number | undefined, type: RowType): CallOutcome {
-  if (status === DONE) return 'ok';
+  if (isApplied(status)) return 'ok';
   if (status === NOT_APPLIED) return layoutOf(type).isLimited ? 'denied' : 'ok';
   if (status === MEMORY_FULL) return 'memory_full';
   return status === RANGE_EXHAUSTED ? 'sequence_stopped' : 'invalid';

@@ -16,6 +16,7 @@ type AddOptions = {
   readonly max?: number;
   readonly timeoutMs?: number;
   readonly requestId?: string;
+  readonly saturate?: boolean;
   readonly once?: string;
   readonly onceTtlMs?: number;
 };

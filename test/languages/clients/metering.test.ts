@@ -124,7 +124,7 @@ describe('a settlement', () => {
 });
 
 describe('an event', () => {
-  it('that any client delivers again counts once in each key', async () => {
+  it('that any client delivers again counts once, also with other keys', async () => {
     const { drivers, observer } = await start();
     const event = { delta: 50, once: 'evt_é', onceTtlMs: WEEK_MS };
     const deliver = (key: string) => each(drivers, (driver) => driver.add(key, event));
@@ -132,8 +132,26 @@ describe('an event', () => {
     expect(first.filter(({ duplicate }) => !duplicate)).toEqual([{ value: 50 }]);
     await pause(REDELIVERY_MS);
     expect(await deliver('credit')).toEqual(drivers.map(() => ({ duplicate: true })));
-    await deliver('revenue');
-    expect([await observer.get('credit'), await observer.get('revenue')]).toEqual([50n, 50n]);
+    // As after midnight, if the key has the month of the clock.
+    for (const { error } of await deliver('next month')) {
+      expect(error).toMatchObject({ code: 'alreadyCounted', mayBeApplied: false });
+      expect(error?.message).toContain('the event was already counted');
+    }
+    expect([await observer.get('credit'), await observer.get('next month')]).toEqual([50n, 0n]);
+  });
+});
+
+describe('a saturating add', () => {
+  it('does not lower the usage after a downgrade', async () => {
+    const { drivers, observer } = await start();
+    await each(drivers, async (driver) => {
+      const add = (delta: number) => driver.add(driver.name, { delta, max: 1_000, saturate: true });
+      await observer.add(driver.name, 4_812);
+      expect(await add(1)).toEqual({ value: 4_812 });
+      expect(await observer.get(driver.name)).toBe(4_812n);
+      expect(await add(-3_900)).toEqual({ value: 912 });
+      expect(await add(100)).toEqual({ value: 1_000 });
+    });
   });
 });
 

@@ -29,6 +29,7 @@ import type {
   ListRequest,
 } from './counter-service.ts';
 import type { SimulationRandom } from '../random.ts';
+import { drawEventWrite } from './event-workload.ts';
 import { drawTextRows } from './text-workload.ts';
 import { COUNTERS, uniqueValue } from './write-identity.ts';
 import { drawLockWrite } from '../locks/workload.ts';
@@ -57,6 +58,8 @@ export type ClientProfile = {
   readonly budgetShare: number;
   /** The share of those that use keys or IDs that other operations also change. */
   readonly overlapShare: number;
+  /** The share of the named calls on counters that are events, draws or saturating adds. */
+  readonly eventShare: number;
   /** The chance that it sends procedures instead of a call. */
   readonly procedureShare: number;
   /** The share of its calls and procedures that use locks without waiting, or their keys. */
@@ -205,7 +208,11 @@ export class ClientWorkload {
   }
 
   #drawOnCounters(): () => CounterOperation {
-    const { modifierShare, budgetShare } = this.#profile;
+    const { modifierShare, budgetShare, eventShare } = this.#profile;
+    if (eventShare > 0 && this.#random.chance(eventShare)) {
+      const { operations, transaction } = drawEventWrite(this.#random, () => this.#anyKey());
+      return this.#marked(operations, transaction);
+    }
     if (modifierShare > 0 && this.#random.chance(modifierShare)) return this.#drawModified();
     if (budgetShare > 0 && this.#random.chance(budgetShare)) return this.#drawBudget();
     const choice = this.#random.fraction();

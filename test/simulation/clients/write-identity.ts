@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import type { RowOperation } from '../../../common/counters/operation.ts';
+import { beforeEvents } from '../model/event-rules.ts';
 import { behindWaiters } from '../model/lock-rules.ts';
 
 /** The operations of one call that are applied together. */
@@ -49,8 +50,8 @@ export function isUnique({ operations }: Write): boolean {
 
 /** Returns a text that is equal for a client's write and for the same write in the log. */
 export function identityOf({ operations, transaction }: Write): string {
-  // The leader may lower the maximum of a lock.
-  const { bytes } = encodeRows(behindWaiters(operations));
+  // The leader may lower the maximum of a lock, and log the rows of an earlier format.
+  const { bytes } = encodeRows(behindWaiters(operations).map(beforeEvents));
   return `${transaction ? 'T' : 'B'}${Buffer.from(bytes).toString('latin1')}`;
 }
 

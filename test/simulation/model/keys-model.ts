@@ -7,10 +7,12 @@ import {
 } from '../../support/linearizability/counter-model.ts';
 import { callOf, type PlainOperation } from '../../../server/cli/load/history.ts';
 import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
-import type { RowOperation } from '../../../common/counters/operation.ts';
+import { INT64_MAX, type RowOperation } from '../../../common/counters/operation.ts';
 import {
+  ALREADY_COUNTED,
   CANCELLED,
   DONE,
+  DONE_BEYOND_BOUND,
   HAS_RESERVATIONS,
   HOLDS_HASH,
   HOLDS_TEXT,
@@ -27,6 +29,7 @@ import {
 import { LINKED } from '../../../common/counters/rows.ts';
 import { describe, type Write } from '../clients/write-identity.ts';
 import { atFasterRate, debtOf, taken, type Bucket } from './bucket.ts';
+import { beforeEvents, changeOfSource, EVENTS_FORMAT, fromBeyondBound } from './event-rules.ts';
 import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';
 import {
   kindOf,
@@ -92,6 +95,7 @@ export const REJECTED: ReadonlySet<number> = new Set([
   USED_BY_LOCKS,
   NOT_FOR_RATE,
   HAS_RESERVATIONS,
+  ALREADY_COUNTED,
 ]);
 
 const UNDO_LINKED: ReadonlySet<number | undefined> = new Set([...REJECTED, HOLDS_HASH, HOLDS_TEXT]);
@@ -108,6 +112,8 @@ const STATUSES = {
  */
 export class KeysModel {
   budgetBytes = Infinity;
+  /** The keyspace's limit, or the part of the budget that it shares. Events leave a tenth of it. */
+  memoryBytes = Infinity;
   /** The format version by which writes are executed. */
   format: number = NEWEST_FORMAT;
   requestWindowMs = 0;
@@ -175,7 +181,7 @@ export class KeysModel {
 
   /** Executes a write. `hasChanged` is true if it stored or removed a key or a reservation. */
   execute({ operations: rows, transaction, isOneUnit = transaction }: ModelWrite): Executed {
-    const operations = withParts(rows);
+    const operations = withParts(this.format < EVENTS_FORMAT ? rows.map(beforeEvents) : rows);
     const units = isOneUnit ? [operations] : linkedUnits(operations);
     const executed = units.map((unit) => this.#executeUnit(unit, transaction));
     return {
@@ -190,11 +196,12 @@ export class KeysModel {
     const results: Result[] = [];
     let hasChanged = false;
     for (const operation of operations) {
-      const place = placeOf(operation[0]);
-      const [found, reservations] = [this.#live(place), this.#reservations];
+      const onKeys = operation[0].type === 'draw' ? operation.slice(1) : [operation[0]];
+      const found = new Map(onKeys.map(placeOf).map((place) => [place, this.#live(place)]));
+      const reservations = this.#reservations;
       const own = this.#apply(operation);
       const status = own[0]?.status;
-      if (transaction ? status !== DONE : UNDO_LINKED.has(status)) {
+      if (transaction ? status !== DONE && status !== DONE_BEYOND_BOUND : UNDO_LINKED.has(status)) {
         undo();
         const undone = operations.flatMap((rows) =>
           rows === operation ? own : rows.map((row) => this.#report(CANCELLED, row)),
@@ -202,8 +209,9 @@ export class KeysModel {
         return { results: undone, hasChanged: false };
       }
       results.push(...own);
-      if (found !== this.#live(place)) this.#writes = { place, earlier: this.#writes };
-      hasChanged ||= found !== this.#live(place) || reservations !== this.#reservations;
+      const changed = [...found].filter(([place, state]) => state !== this.#live(place));
+      for (const [place] of changed) this.#writes = { place, earlier: this.#writes };
+      hasChanged ||= changed.length > 0 || reservations !== this.#reservations;
     }
     return { results, hasChanged };
   }
@@ -274,26 +282,92 @@ export class KeysModel {
   }
 
   #apply([row, ...parts]: Rows): Result[] {
-    if (row.type === 'hold' || row.type === 'settlement') {
-      throw new Error(`a ${row.type} row is not part of an operation`);
+    const holds = parts.filter((part) => part.type === 'hold');
+    switch (row.type) {
+      case 'hold':
+      case 'settlement':
+      case 'source':
+        throw new Error(`a ${row.type} row is not part of an operation`);
+      case 'setRate':
+      case 'memoryUsage':
+        throw new Error(`the simulator sends no ${row.type}`);
+      case 'count': {
+        const size = this.sizeOf(databaseAt(placeOf(row)));
+        return [this.#resultOf(DONE, { value: BigInt(size), expiresAt: Infinity })];
+      }
+      case 'extend':
+        return [this.#report(this.#extend(placeOf(row), row.ttlMs), row)];
+      case 'reserve':
+        return this.#reserve(row, holds);
+      case 'lock':
+        return this.#lock(row, holds);
+      case 'settle': {
+        const settlements = parts.filter((part) => part.type === 'settlement');
+        return this.#settle(placeOf(row), settlements);
+      }
+      case 'once':
+        return [this.#once(row)];
+      case 'draw': {
+        const sources = parts.filter((part) => part.type === 'source');
+        return this.#draw(row, sources);
+      }
+      case 'setHash':
+        return [this.#applyOnKey(asExchange(row))];
+      default:
+        return [this.#applyOnKey(row)];
     }
-    if (row.type === 'setRate' || row.type === 'memoryUsage') {
-      throw new Error(`the simulator sends no ${row.type}`);
+  }
+
+  /** No other row writes a marker, so it is always a plain counter. */
+  #once(row: Row<'once'>): Result {
+    const place = placeOf(row);
+    const marker = this.#live(place);
+    if (this.#live(placeOf(beforeEvents(row))) !== undefined || marker?.value === row.hashStart)
+      return this.#resultOf(NOT_APPLIED, marker);
+    if (marker !== undefined) return this.#resultOf(ALREADY_COUNTED, marker);
+    const hasRoom = this.usedBytes() + this.memoryBytes / 10 <= this.budgetBytes;
+    if (!hasRoom || !this.#fits(place, {})) return this.#resultOf(MEMORY_FULL, undefined);
+    const stored = { value: row.hashStart, expiresAt: this.#timeMs + row.ttlMs };
+    this.#stored.set(place, written(stored, undefined));
+    return this.#resultOf(DONE, undefined);
+  }
+
+  /** The result of each source describes its key before it gives. */
+  #draw(row: Row<'draw'>, sources: readonly Row<'source'>[]): Result[] {
+    const undo = this.#save();
+    const failed = ({ status, position }: Outcome): Result[] => {
+      undo();
+      const ofParts = sources.map((one, at) =>
+        this.#report(at === position ? status : CANCELLED, one),
+      );
+      return [this.#report(status, row), ...ofParts];
+    };
+    const results = [this.#report(DONE, row)];
+    let wanted = row.amount;
+    for (const [position, source] of sources.entries()) {
+      results.push(this.#report(DONE, source));
+      const change = changeOfSource(valueOf(this.#live(placeOf(source))), source, wanted);
+      const status = this.#give(source, change);
+      if (status !== DONE) return failed({ status, position });
+      wanted -= change < 0n ? -change : change;
     }
-    if (row.type === 'count') {
-      const size = this.sizeOf(databaseAt(placeOf(row)));
-      return [this.#resultOf(DONE, { value: BigInt(size), expiresAt: Infinity })];
-    }
-    if (row.type === 'extend') return [this.#report(this.#extend(placeOf(row), row.ttlMs), row)];
-    if (row.type === 'reserve' || row.type === 'lock') {
-      const holds = parts.filter((part) => part.type === 'hold');
-      return row.type === 'lock' ? this.#lock(row, holds) : this.#reserve(row, holds);
-    }
-    if (row.type === 'settle') {
-      const settlements = parts.filter((part) => part.type === 'settlement');
-      return this.#settle(placeOf(row), settlements);
-    }
-    return [this.#applyOnKey(row.type === 'setHash' ? asExchange(row) : row)];
+    return wanted === 0n ? results : failed({ status: NOT_APPLIED });
+  }
+
+  #give(source: Row<'source'>, change: bigint): number {
+    const place = placeOf(source);
+    const before = this.#live(place);
+    const status = this.#statusForHold(place, false);
+    if (status !== DONE) return status;
+    if (source.min !== undefined && (before?.holds.length ?? 0) > 0) return HAS_RESERVATIONS;
+    if (change === 0n) return DONE;
+    const value = valueOf(before) + change;
+    if (value > INT64_MAX) return OVERFLOW;
+    if (!this.#fits(place, {})) return MEMORY_FULL;
+    const newExpiry = this.#timeMs + (source.ttlMs ?? Infinity);
+    const expiresAt = expiresAtOf(before) === Infinity ? newExpiry : expiresAtOf(before);
+    this.#stored.set(place, written({ value, expiresAt }, before));
+    return DONE;
   }
 
   #applyOnKey(row: Row<PlainOperation['type'] | 'throttle'>): Result {
@@ -307,7 +381,11 @@ export class KeysModel {
     if (!isAccepted) return this.#resultOf(USED_BY_LOCKS, before);
     if (row.type === 'throttle') return this.#report(this.#throttle(row), row);
     const rejection = before && this.rejectionOf(before, row);
-    return rejection === undefined ? this.#applyPlain(row) : this.#resultOf(rejection, before);
+    if (rejection !== undefined) return this.#resultOf(rejection, before);
+    const unbounded = fromBeyondBound(row, valueOf(before));
+    const result = this.#applyPlain(unbounded ?? row);
+    const isBeyond = unbounded !== undefined && result.status === DONE;
+    return isBeyond ? { ...result, status: DONE_BEYOND_BOUND } : result;
   }
 
   #applyPlain(operation: Row<PlainOperation['type']>): Result {
@@ -508,9 +586,15 @@ export class KeysModel {
   /** Returns a result that describes the row's counter as it is now, if the row has one. */
   #report(status: number, row: RowOperation): Result {
     const { type } = row;
-    const hasCounter = !['count', 'reserve', 'lock', 'settle', 'settlement', 'extend'].includes(
-      type,
-    );
+    const hasCounter = ![
+      'count',
+      'reserve',
+      'lock',
+      'settle',
+      'settlement',
+      'extend',
+      'draw',
+    ].includes(type);
     const state = hasCounter ? this.#live(placeOf(row)) : undefined;
     const result = this.#resultOf(status, state);
     if (row.type !== 'throttle') return result;
@@ -543,7 +627,7 @@ function bytesOf(
 function withParts(rows: readonly RowOperation[]): Rows[] {
   const operations: Rows[] = [];
   for (const row of rows) {
-    const isPart = row.type === 'hold' || row.type === 'settlement';
+    const isPart = row.type === 'hold' || row.type === 'settlement' || row.type === 'source';
     if (isPart) operations.at(-1)?.push(row);
     else operations.push([row]);
   }

@@ -4,6 +4,8 @@ import type { KeyspaceModel } from './keyspace-model.ts';
 
 /** The sizes in bytes up to which a keyspace's keys and request IDs may grow. */
 export type Allowance = {
+  /** Its limit, or the part of the budget that it shares. */
+  readonly memory: number;
   readonly keys: number;
   readonly requests: number;
   /** For a write that only deletes and settles. */
@@ -36,6 +38,7 @@ export function allowanceOf(
     const room = Math.min(limit, unused);
     const [keys, sessions] = [own.keys.usedBytes(), own.sessions.clientBytes()];
     return {
+      memory: limit,
       keys: room - own.requestBytes - sessions,
       requests: room - keys - sessions,
       freeingRequests: Math.max(0, room - keys) + reserveOf(limit),
@@ -46,6 +49,7 @@ export function allowanceOf(
   const capacity = Math.floor(requestBytesMax * (remainder / budget));
   const requests = capacity - sum(sharing.map(({ requestBytes }) => requestBytes));
   return {
+    memory: remainder,
     keys: Math.min(unused, remainder - sum(sharing.map(({ keys }) => keys.usedBytes()))),
     requests,
     freeingRequests: Math.max(RESERVE_BYTES_MIN, requests + reserveOf(capacity)),

@@ -197,6 +197,7 @@ export class ServiceModel {
       return undefined;
     }
     keyspace.keys.budgetBytes = allowance.keys;
+    keyspace.keys.memoryBytes = allowance.memory;
     keyspace.keys.requestWindowMs = settings.requestWindowMs;
     const { results, hasChanged } = keyspace.keys.execute(write);
     keyspace.keys.limitSettlements(settlementBytesMax(keyspace.name, settings));

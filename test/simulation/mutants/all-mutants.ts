@@ -4,6 +4,7 @@ import { COMMITS } from './commits.ts';
 import { COUNTERS } from './counters.ts';
 import { DISKS } from './disks.ts';
 import { ELECTIONS } from './elections.ts';
+import { EVENTS } from './events.ts';
 import { FOLLOWER_LOGS } from './follower-logs.ts';
 import { HEALTH } from './health.ts';
 import { ISOLATION } from './isolation.ts';
@@ -33,6 +34,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...COUNTERS,
   ...BUDGETS,
   ...TEXTS,
+  ...EVENTS,
   ...ISOLATION,
   ...REJECTIONS,
   ...PROCEDURES,

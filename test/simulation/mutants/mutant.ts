@@ -21,6 +21,7 @@ export const MUTANT_SETTINGS: Partial<Settings> = {
   namedShare: 0.2,
   modifierShare: 0,
   textShare: 0,
+  eventShare: 0,
   procedureShare: 0,
   budgetShare: 0,
   lockCallers: 0,

@@ -7,11 +7,16 @@ import type { ClientTarget } from './target.ts';
 
 const ttlMs = 100_000_000;
 
-/** Uses a version's clients at the target only, on keys that start with `prefix`. */
+/**
+ * Uses a version's clients at the target only, on keys that start with `prefix`.
+ *
+ * @param isServed - false if the client is newer than the target or the leader.
+ */
 export async function runClientCases(
   { member: { server }, leader, keyspace, reader }: ClientTarget,
   { connect, MembershipClient }: Build['client'],
   prefix: string,
+  isServed: boolean,
 ): Promise<void> {
   const options = { direct: false, timeoutMs: TIMEOUT_MS };
   await using client = connect(urlOf(keyspace, [server]), options);
@@ -27,8 +32,18 @@ export async function runClientCases(
 
   expect(await client.create(key, 1n)).toEqual({ created: true, value: 1n });
   const once = { requestId: randomUUID(), max: 5n, saturate: true };
-  expect(await client.add(key, 9n, once)).toMatchObject({ value: 5n, added: 4n });
-  expect(await client.add(key, 9n, once)).toMatchObject({ value: 5n, added: 4n });
+  if (isServed) {
+    expect(await client.add(key, 9n, once)).toMatchObject({ value: 5n, added: 4n });
+    expect(await client.add(key, 9n, once)).toMatchObject({ value: 5n, added: 4n });
+  } else {
+    const rejected = { code: 'upgradePending', outcome: 'notProposed' };
+    await expect(client.add(key, 9n, once)).rejects.toMatchObject(rejected);
+    await expect(client.add(key, 1n, { once: key, onceTtlMs: ttlMs })).rejects.toMatchObject(
+      rejected,
+    );
+    await expect(client.draw([{ key }], 1n)).rejects.toMatchObject(rejected);
+    await client.add(key, 4n);
+  }
   expect(await client.exchange(key, 6n)).toBe(5n);
   const swap = { expectedValue: 6n, newValue: 7n };
   expect(await client.compareExchange(key, swap)).toMatchObject({ exchanged: true });

@@ -294,30 +294,40 @@ it('a lost lock causes one warning', async () => {
 describe('once', () => {
   const event = (once: string) => ({ once, onceTtlMs: HOUR_MS });
 
-  it('counts concurrent deliveries once in each key, and gives a duplicate no value', async () => {
-    const deliver = (key: string) => client.add(key, 50, event('paid'));
-    const results = await Promise.all(['credit', 'credit', 'revenue'].map(deliver));
+  it('counts concurrent deliveries once, and gives a duplicate no value', async () => {
+    const deliver = () => client.add('credit', 50, event('paid'));
     const counted = expect.objectContaining({ applied: true, duplicate: false, value: 50n });
     const duplicate = { applied: true, duplicate: true, value: undefined };
-    expect(results).toEqual([counted, duplicate, counted]);
+    expect(await Promise.all([deliver(), deliver()])).toEqual([counted, duplicate]);
     expect(await client.get('credit')).toBe(50n);
   });
 
-  it('uses the marker of all clients, with the period as its TTL', async () => {
+  it('recognizes a transaction in any order, and rejects one that has gained a key', async () => {
     const adds = ['b', 'a', 7n, 'é', 'a'].map((key) => ({ type: 'add', key }) as const);
     const first = await client.transaction(adds, event('evt_1'));
     expect([first.duplicate, first.results.map(({ value }) => value)]).toEqual([
       false,
       [1n, 1n, 1n, 1n, 2n],
     ]);
-    const { ttlMs = 0 } = await client.lookup('once:FGYh-p2MXzwaxKKW2Uol8A');
-    expect(ttlMs).toBeGreaterThan(HOUR_MS / 2);
     expect(await client.transaction(adds.toReversed(), event('evt_1'))).toEqual({
       applied: true,
       duplicate: true,
       failedIndex: undefined,
       results: [],
     });
+    const grown = client.transaction([...adds, { type: 'add', key: 'c' }], event('evt_1'));
+    await expect(grown).rejects.toMatchObject({ code: 'alreadyCounted', outcome: 'notProposed' });
+    expect([await client.get('a'), await client.get('c')]).toEqual([2n, 0n]);
+  });
+
+  it('is not drawn again after a top-up', async () => {
+    const sources = [{ key: 'd:plan', max: 10 }, { key: 'd:credit', min: 0 }, { key: 'd:over' }];
+    const draw = () => client.draw(sources, 25, event('drawn'));
+    const amounts = [10n, 0n, 15n];
+    expect(await draw()).toEqual({ applied: true, duplicate: false, amounts, values: amounts });
+    await client.add('d:credit', 100);
+    expect(await draw()).toEqual({ applied: true, duplicate: true });
+    expect(await client.get('d:credit')).toBe(100n);
   });
 
   it('leaves no marker if a bound rejects the write', async () => {
@@ -356,10 +366,60 @@ describe('once', () => {
 
   it('takes 127 operations', async () => {
     const adds = Array.from({ length: 128 }, () => ({ type: 'add', key: 'many' }) as const);
-    await expect(client.transaction(adds, event('e'))).rejects.toThrow('with once, use 1 to 127');
-    await client.transaction(adds.slice(1), event('e'));
+    await expect(client.transaction(adds, event('many'))).rejects.toThrow('are 129, counting once');
+    await client.transaction(adds.slice(1), event('many'));
     expect(await client.get('many')).toBe(127n);
   });
+});
+
+it('a draw is one operation of a transaction, and an error names its source', async () => {
+  await client.throttle('t:rate', { count: 1, periodMs: HOUR_MS });
+  const draw = (amount: number, key = 't:b') =>
+    ({
+      type: 'draw',
+      amount,
+      sources: [
+        { key: 't:a', max: 3 },
+        { key, max: 3 },
+      ],
+    }) as const;
+  expect(await client.transaction([draw(4), draw(3)])).toMatchObject({ failedIndex: 1 });
+  await expect(client.transaction([draw(1), draw(1, 't:rate')])).rejects.toThrow(
+    /^operations\[1\]: "t:rate": the key is a rate/,
+  );
+  expect(await client.execute(draw(4))).toEqual({
+    applied: true,
+    amounts: [3n, 1n],
+    values: [3n, 1n],
+  });
+  await expect(client.draw([{ key: 't:a', limit: 1 } as never], 1)).rejects.toThrow('use max');
+});
+
+it('the command draws, also in a transaction', async () => {
+  const atomic = (...args: string[]) =>
+    cluster.atomic(...args, `--conf=${cluster.conf}`, '--timeout-ms=60000');
+  const sources = '--from x:plan --max 10 --ttl 1d --from x:credit --min 0';
+  const draw = (rest: string) => atomic('draw', ...rest.split(' '));
+  const event = '--once evt_x --once-ttl 1d';
+  const first = await atomic(
+    'transaction',
+    'add x:credit 30',
+    `draw 15 ${sources}`,
+    ...event.split(' '),
+  );
+  expect(first).toEqual({ code: 0, stdout: '30\n10 5\n', stderr: '' });
+  const commands = [
+    `15 ${sources} ${event}`,
+    `1 --from x:new ${event}`,
+    `26 ${sources}`,
+    '1 --max 1 --from x:plan',
+  ];
+  expect(await Promise.all(commands.map(draw))).toMatchObject([
+    { code: 0, stdout: 'duplicate\n' },
+    { code: 5, stderr: containing('already counted') },
+    { code: 7, stdout: '', stderr: containing('x:plan holds 10, x:credit holds 25') },
+    { code: 2, stderr: containing('after the --from') },
+  ]);
 });
 
 it('a report gives the spent amount of each counter', async () => {

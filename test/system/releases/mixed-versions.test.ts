@@ -302,8 +302,11 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
         await runGrpcCases(target);
         await runBucketCases(target);
         await runExampleCases(target);
-        for (const version of VERSIONS)
-          await runClientCases(target, builds[version].client, version);
+        const isUpgraded = target.memberHas('0.9.0') && target.leaderHas('0.9.0');
+        for (const version of VERSIONS) {
+          const isServed = version === 'old' || isUpgraded;
+          await runClientCases(target, builds[version].client, version, isServed);
+        }
       }),
     );
     for (const [member, result] of results.entries()) {

@@ -8,11 +8,11 @@ const APPLICATION = `
   AddOptions AddResult Allowance AllowanceOptions Amounts AtomicClient AtomicError
   AtomicErrorCode BlockAllocator BlockAllocatorOptions CallOptions ChangeResult ClientTls
   CompareExchangeResult CompareExchangeValues ConnectOptions Counter CounterPage CreateOptions
-  CreateResult DeleteOptions DescribeOptions Description ExchangeOptions GetOptions Hold Holder
-  Int64 Key KeyKind ListOptions Lock LockOptions LockedWork LookupResult MemoryUsage
-  OnceAddResult OnceOptions OnceTransactionResult
+  CreateResult DeleteOptions DescribeOptions Description DrawOperation DrawResult ExchangeOptions GetOptions Hold Holder
+  Int64 Key KeyKind KeyOperation ListOptions Lock LockOptions LockedWork LookupResult MemoryUsage
+  OnceAddResult OnceDrawResult OnceOptions OnceTransactionResult
   OperationResults Outcome ReadConsistency Reservation ReservationInfo ReservationsOptions
-  ReserveOptions SetOptions ThrottleOptions ThrottleRate ThrottleResult TransactionOperation
+  ReserveOptions SetOptions Source ThrottleOptions ThrottleRate ThrottleResult TransactionOperation
   TransactionResult WriteOptions connect`;
 const ADMINISTRATION = `
   Guard KeyspaceInfo MemberList MemberStatus MembershipChange MembershipClient

@@ -26,7 +26,6 @@ from ._generated import atomic_pb2 as pb
 from ._lease import extension, follow_up
 from ._link import trusted_cas
 from ._lock import AsyncLock
-from ._once import marker_of
 from ._operations import Key
 from ._process import new_uuid
 from ._reservation import AsyncReservation
@@ -80,12 +79,14 @@ class AsyncClient:
         request_id: str | None = None,
         timeout: timedelta | None = None,
     ) -> results.AddResult:
-        """Adds `delta`, unless the sum is outside the bounds; `saturate` stores the bound then.
+        """Adds `delta`, unless the sum is outside the bounds; `saturate` stops at the bound then.
 
-        `ttl` applies only if the key has none, so repeated calls form a fixed window.
+        With `saturate`, a value that is already beyond a bound only moves back, and by no more than
+        `delta`. `ttl` applies only if the key has none, so repeated calls form a fixed window.
 
-        `once` is the ID of an event, which counts once for this key until `once_ttl` has passed. A
-        repeat returns `duplicate`, and no value. Each event takes memory on the servers until then.
+        `once` is the ID of an event, which counts once in the keyspace until `once_ttl` has passed.
+        A repeat returns `duplicate`, and no value. With other keys, it raises "alreadyCounted",
+        which is final. Each event takes memory on the servers until then.
         """
         operation = op.Add(key, delta, min=min, max=max, ttl=ttl, saturate=saturate)
         if once is None and once_ttl is None:
@@ -96,6 +97,30 @@ class AsyncClient:
         if outcome.duplicate:
             return results.AddResult(True, None, None, None, None, duplicate=True)
         return cast(results.AddResult, outcome.results[0])
+
+    async def draw(
+        self,
+        sources: Sequence[op.Source],
+        amount: int,
+        *,
+        once: str | None = None,
+        once_ttl: timedelta | None = None,
+        request_id: str | None = None,
+        timeout: timedelta | None = None,
+    ) -> results.DrawResult:
+        """Takes `amount` from 1 to 16 counters in order, all or nothing. `once` is as in `add`.
+
+        A source at or beyond its bound gives 0, and is not written. Held amounts count as used. It
+        raises "invalidArgument" if a source is a sequence, a rate or a lock, or counts down and has
+        open reservations, even if it is not reached, and "upgradePending" before data format 9.
+        """
+        operation = op.Draw(sources, amount)
+        outcome = await self.transaction(
+            [operation], once=once, once_ttl=once_ttl, request_id=request_id, timeout=timeout
+        )
+        if outcome.duplicate:
+            return results.DrawResult(True, (), (), duplicate=True)
+        return cast(results.DrawResult, outcome.results[0])
 
     async def get(self, key: Key, *, timeout: timedelta | None = None) -> int:
         """Returns the value, or 0 if the key is absent. Reads are linearizable."""
@@ -210,6 +235,9 @@ class AsyncClient:
         timeout: timedelta | None = None,
     ) -> Result:
         """Runs one operation, such as `Add("views")`."""
+        if isinstance(operation, op.Draw):
+            outcome = await self.transaction([operation], request_id=request_id, timeout=timeout)
+            return cast(Result, outcome.results[0])
         message, is_write = operation._message(), operation._case != "get"
         if is_write and request_id is not None:
             request = pb.BatchRequest(operations=[message])
@@ -231,13 +259,16 @@ class AsyncClient:
     ) -> results.TransactionResult:
         """Runs 1 to 128 operations in order, all or nothing.
 
-        `once` and `once_ttl` are as in `add`, for this set of keys. They allow 127 operations.
+        `once` and `once_ttl` are as in `add`. `once` and each source of a `Draw` count as one more.
         """
         markers = 0 if once is None and once_ttl is None else 1
         checked_length("operations", operations, _TRANSACTION_OPERATIONS_MAX - markers)
         request = op.transaction_of(operations)
+        # The lane could never send a call that has more numbers than a message.
+        rows = sum(1 + len(each.draw.sources) for each in request.operations)
+        checked_length("operations and sources", range(rows), _TRANSACTION_OPERATIONS_MAX - markers)
         if markers:
-            request.operations.insert(0, marker_of(once, once_ttl, operations)._message())
+            request.operations.insert(0, op.once_of(once, once_ttl))
         # A read-only user may send only reads.
         is_read = request_id is None and all(each.HasField("get") for each in request.operations)
         call = Call("transaction", request, self._seconds(timeout), is_write=not is_read)
@@ -246,7 +277,7 @@ class AsyncClient:
             reply = await self._send(call, request_id)
         except AtomicError as error:
             text = _POSITION.sub(lambda at: f"operations[{int(at[1]) - markers}]", error.message)
-            text = text.replace("operations[-1]", "once")
+            text = text.removeprefix("operations[-1].")
             raise AtomicError(error.code, text, error.may_be_applied, error.reason) from None
         failed_index = None if reply.applied else reply.failed_index - markers
         if failed_index == -1:

@@ -67,6 +67,7 @@ class Client:
         self._async._handle.is_blocking = True
 
     add = _blocking(AsyncClient.add)
+    draw = _blocking(AsyncClient.draw)
     get = _blocking(AsyncClient.get)
     lookup = _blocking(AsyncClient.lookup)
     set = _blocking(AsyncClient.set)

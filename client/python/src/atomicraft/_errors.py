@@ -5,9 +5,9 @@ from typing import Literal
 
 ErrorCode = Literal[
     "invalidArgument", "unauthenticated", "permissionDenied", "timeout", "overflow", "memoryFull",
-    "rangeExhausted", "requestIdReused", "upgradePending", "busy", "sessionExpired",
-    "lineageMismatch", "historyLost", "lockNotGranted", "lockLost", "reservationLost",
-    "tlsFailed", "rejected", "closed",
+    "rangeExhausted", "requestIdReused", "alreadyCounted", "upgradePending", "busy",
+    "sessionExpired", "lineageMismatch", "historyLost", "lockNotGranted", "lockLost",
+    "reservationLost", "tlsFailed", "rejected", "closed",
 ]  # fmt: skip
 
 

@@ -16,6 +16,7 @@ _FINAL_REASONS: dict[str, ErrorCode] = {
     "UPGRADE_PENDING": "upgradePending",
     "HISTORY_LOST": "historyLost",
     "REQUEST_ID_REUSED": "requestIdReused",
+    "ALREADY_COUNTED": "alreadyCounted",
     "RANGE_EXHAUSTED": "rangeExhausted",
     "UNAUTHENTICATED": "unauthenticated",
     "EACCES": "permissionDenied",
@@ -28,6 +29,8 @@ _FINAL_STATUSES: dict[StatusCode, ErrorCode] = {
     StatusCode.UNAUTHENTICATED: "unauthenticated",
     StatusCode.PERMISSION_DENIED: "permissionDenied",
 }
+#: The errors with which a server of 0.8.0 rejects a later operation.
+_UNKNOWN_OPERATION = re.compile(r"operations\[\d+\]: (is empty; set one of|the (code|field bits) )")
 
 TlsFault = Literal["plaintext", "expired", "name", "untrusted"]
 #: gRPC reports a failed handshake only as text. The first match counts.
@@ -84,6 +87,9 @@ def failure_of_detail(detail: pb.OutcomeDetail) -> Failure:
         return _unknown(message, reason, is_silence=reason == "ETIMEDOUT")
     if reason == "ENOSPC":
         return Failure("memoryFull" if detail.cause == "memoryFull" else "busy", message, reason)
+    if _UNKNOWN_OPERATION.match(message):
+        message = "a server lacks this operation; upgrade the servers before their clients"
+        return Failure("upgradePending", message, reason)
     code = _FINAL_REASONS.get(reason) or _FINAL_STATUSES.get(status)
     if code is not None:
         return Failure(code, message, reason)

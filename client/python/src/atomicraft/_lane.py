@@ -262,8 +262,10 @@ def _numbers_of(call: Call) -> int:
     match call.kind:
         case "operation" | "extend":
             return 1
-        case "batch" | "transaction":
+        case "batch":
             return len(call.request.operations)
+        case "transaction":
+            return sum(1 + len(each.draw.sources) for each in call.request.operations)
         case "reserve":
             return 1 + len(call.request.holds)
         case "settle":

@@ -6,13 +6,14 @@ from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from typing import Any, ClassVar
 
-from ._arguments import build, duration, key_fields
+from ._arguments import build, checked_length, checked_text, duration, key_fields
 from ._errors import AtomicError
 from ._generated import atomic_pb2 as pb
 from ._results import (
     AddResult,
     ChangeResult,
     CompareExchangeResult,
+    DrawResult,
     LookupResult,
     ThrottleResult,
     optional,
@@ -22,31 +23,27 @@ from ._results import (
 #: A name of 1 to 512 bytes, or a signed 64-bit ID. "7" and 7 are the same key.
 Key = str | int
 
+_SOURCES_MAX = 16
 
-@dataclass(frozen=True)
+
 class Operation[Result](ABC):
     """The base class of the operations. Their fields have the names of those in atomic.proto."""
 
-    key: Key
+    #: The field of `OperationResult`.
     _case: ClassVar[str]
     _request: ClassVar[Any]
-    #: Fields for which the server would take None as its default, or not name the argument.
-    _required: ClassVar[tuple[str, ...]] = ()
 
-    def _fields(self) -> dict[str, Any]:
-        request = key_fields(self.key)
-        for name, value in vars(self).items():
-            if value is None:
-                if name in self._required:
-                    raise AtomicError("invalidArgument", f"{name}: must not be None")
-            elif name != "key":
-                request[name] = duration(name, value) if name in ("ttl", "period") else value
-        return request
+    @abstractmethod
+    def _fields(self) -> dict[str, Any]: ...
+
+    def _request_case(self) -> str:
+        """The field of `Operation`."""
+        return self._case
 
     def _message(self) -> pb.Operation:
         request = self._fields()
         try:
-            return pb.Operation(**{self._case: request})
+            return pb.Operation(**{self._request_case(): request})
         except TypeError, ValueError:
             # This is slower, but names the argument.
             build(self._request, **request)
@@ -60,17 +57,43 @@ class Operation[Result](ABC):
     def _result(self, reply: Any) -> Result: ...
 
 
+@dataclass(frozen=True)
+class _OnKey:
+    key: Key
+    #: Fields for which the server would take None as its default, or not name the argument.
+    _required: ClassVar[tuple[str, ...]] = ()
+
+    def _fields(self) -> dict[str, Any]:
+        request = key_fields(self.key)
+        for name, value in vars(self).items():
+            if value is None:
+                if name in self._required:
+                    raise AtomicError("invalidArgument", f"{name}: must not be None")
+            elif name != "key":
+                request[name] = duration(name, value) if name in ("ttl", "period") else value
+        return request
+
+
+def once_of(event_id: object, ttl: timedelta | None) -> pb.Operation:
+    """Returns the first operation of an event's transaction."""
+    if not ttl:
+        message = "once_ttl: say for how long to remember the event, such as timedelta(days=7)"
+        raise AtomicError("invalidArgument", message)
+    once: Any = {"event_id": checked_text("once", event_id), "ttl": duration("once_ttl", ttl)}
+    return pb.Operation(once=once)
+
+
 def transaction_of(operations: Sequence[Operation[Any]]) -> pb.TransactionRequest:
     """A message for each operation would cost twice as much, but its error names the argument."""
     try:
-        fields: Any = [{each._case: each._fields()} for each in operations]
+        fields: Any = [{each._request_case(): each._fields()} for each in operations]
         return pb.TransactionRequest(operations=fields)
     except TypeError, ValueError:
         return pb.TransactionRequest(operations=[each._message() for each in operations])
 
 
 @dataclass(frozen=True)
-class Add(Operation[AddResult]):
+class Add(_OnKey, Operation[AddResult]):
     delta: int = 1
     _: KW_ONLY
     min: int | None = None
@@ -80,13 +103,16 @@ class Add(Operation[AddResult]):
     _case, _request = "add", pb.AddRequest
     _required = ("delta",)
 
+    def _request_case(self) -> str:
+        return "saturating_add" if self.saturate else "add"
+
     def _result(self, reply: pb.AddResponse) -> AddResult:
         added = optional(reply, "added")
         return AddResult(reply.applied, reply.value, reply.exists, time_in(reply), added)
 
 
 @dataclass(frozen=True)
-class Get(Operation[LookupResult]):
+class Get(_OnKey, Operation[LookupResult]):
     _case, _request = "get", pb.GetRequest
 
     def _result(self, reply: pb.GetResponse) -> LookupResult:
@@ -94,7 +120,7 @@ class Get(Operation[LookupResult]):
 
 
 @dataclass(frozen=True)
-class Exchange(Operation[ChangeResult]):
+class Exchange(_OnKey, Operation[ChangeResult]):
     value: int
     _: KW_ONLY
     ttl: timedelta | None = None
@@ -107,7 +133,7 @@ class Exchange(Operation[ChangeResult]):
 
 
 @dataclass(frozen=True)
-class CompareExchange(Operation[CompareExchangeResult]):
+class CompareExchange(_OnKey, Operation[CompareExchangeResult]):
     _: KW_ONLY
     expected_value: int
     new_value: int
@@ -119,7 +145,7 @@ class CompareExchange(Operation[CompareExchangeResult]):
 
 
 @dataclass(frozen=True)
-class Delete(Operation[ChangeResult]):
+class Delete(_OnKey, Operation[ChangeResult]):
     _: KW_ONLY
     expected_value: int | None = None
     _case, _request = "delete", pb.DeleteRequest
@@ -129,7 +155,7 @@ class Delete(Operation[ChangeResult]):
 
 
 @dataclass(frozen=True)
-class Expire(Operation[LookupResult]):
+class Expire(_OnKey, Operation[LookupResult]):
     ttl: timedelta | None
     _case, _request = "expire", pb.ExpireRequest
 
@@ -138,7 +164,7 @@ class Expire(Operation[LookupResult]):
 
 
 @dataclass(frozen=True)
-class Throttle(Operation[ThrottleResult]):
+class Throttle(_OnKey, Operation[ThrottleResult]):
     _: KW_ONLY
     count: int
     period: timedelta
@@ -155,3 +181,32 @@ class Throttle(Operation[ThrottleResult]):
         retry_after = time_in(reply, "retry_after")
         reset_after = time_in(reply, "reset_after") or timedelta(0)
         return ThrottleResult(reply.applied, reply.remaining, retry_after, reset_after)
+
+
+@dataclass(frozen=True)
+class Source(_OnKey):
+    """A counter from which `draw` takes. It counts up to `max`, down to `min`, or up without bound.
+
+    `ttl` applies only if the source gives something, and has no TTL yet.
+    """
+
+    _: KW_ONLY
+    min: int | None = None
+    max: int | None = None
+    ttl: timedelta | None = None
+
+
+@dataclass(frozen=True)
+class Draw(Operation[DrawResult]):
+    sources: Sequence[Source]
+    amount: int
+    _case, _request = "draw", pb.DrawRequest
+
+    def _fields(self) -> dict[str, Any]:
+        checked_length("sources", self.sources, _SOURCES_MAX)
+        if not all(isinstance(each, Source) for each in self.sources):
+            raise AtomicError("invalidArgument", 'sources: use objects such as Source("credits")')
+        return {"amount": self.amount, "sources": [each._fields() for each in self.sources]}
+
+    def _result(self, reply: pb.DrawResponse) -> DrawResult:
+        return DrawResult(reply.applied, tuple(reply.amounts), tuple(reply.values))

@@ -28,6 +28,16 @@ class AddResult(_Conditional):
 
 
 @dataclass(frozen=True)
+class DrawResult(_Conditional):
+    """What each source has given, and its value afterwards."""
+
+    amounts: tuple[int, ...]
+    values: tuple[int, ...]
+    #: The event of `once` was counted before, so nothing has changed and the tuples are empty.
+    duplicate: bool = False
+
+
+@dataclass(frozen=True)
 class LookupResult:
     """The state of a key. An absent key has the value 0."""
 
@@ -82,7 +92,13 @@ class TransactionResult(_Conditional):
 
     failed_index: int | None
     results: tuple[
-        AddResult | LookupResult | ChangeResult | CompareExchangeResult | ThrottleResult, ...
+        AddResult
+        | DrawResult
+        | LookupResult
+        | ChangeResult
+        | CompareExchangeResult
+        | ThrottleResult,
+        ...,
     ]
     #: The event of `once` was counted before, so nothing has changed and there are no results.
     duplicate: bool = False

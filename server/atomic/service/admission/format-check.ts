@@ -3,6 +3,7 @@ import { notProposed, type Failure } from '../../../../common/counters/failure.t
 import { formatOfRows } from '../../../../common/counters/row-reader.ts';
 import type { Rows } from '../../../../common/counters/rows.ts';
 import type { PeerId, Term } from '../../../raft/index.ts';
+import { asFormat8 } from '../../state/format-8-rows.ts';
 import type { ServiceNode } from '../service-node.ts';
 import { shortPeerIds } from '../../../../common/model/peer-id.ts';
 
@@ -30,7 +31,7 @@ export class FormatCheck {
   /** Returns a failure if a member may be unable to apply the rows. This node leads in `term`. */
   check(rows: Rows, term: Term | undefined): Failure | undefined {
     if (term === this.#upgradedTerm) return undefined;
-    const needed = this.#formats.ofRows(rows);
+    const needed = this.#formats.ofRows(asFormat8(rows));
     const { version, older, keeping, unknown } = this.#node.formatStatus(needed);
     if (version >= this.#formats.newest) this.#upgradedTerm = term;
     if (version >= needed) return undefined;

@@ -11,6 +11,7 @@ import { Results } from '../../state/results.ts';
 import { encodeWrites } from '../../state/command.ts';
 import { fingerprintOf } from '../../state/fingerprint.ts';
 import type { Proposal } from '../../proposal.ts';
+import { rowsForFormat } from '../../state/format-8-rows.ts';
 import { withRelativeTimes } from '../expiry/absolute-times.ts';
 import { loadOf, type AdmittedLoad } from '../admission/admission.ts';
 import { BatchPacer } from './batch-pacer.ts';
@@ -352,12 +353,13 @@ export class WriteBatcher {
   #encode(writes: readonly PendingBatch[]): Uint8Array {
     // The wall clock is read first, so that a pause before the stamp makes keys expire later.
     const wallTimeMs = Date.now();
+    const { format } = this.#deps.stateMachine.state;
     return encodeWrites(
       this.#deps.groupClock.now(),
       writes.map(({ keyspace, rows: adjusted, request: { batch } }) => {
         const { transaction, writeId, requestId } = batch;
-        const rows = withRelativeTimes(adjusted, wallTimeMs);
-        // A resent batch gets other TTLs, so its session must compare the rows that were sent.
+        const rows = withRelativeTimes(rowsForFormat(adjusted, format), wallTimeMs);
+        // A resent batch may be logged with other rows, so its session must compare the rows that were sent.
         const fingerprint =
           batch.fingerprint ?? (rows === batch.rows ? undefined : fingerprintOf(batch));
         return { keyspace, rows, transaction, writeId, requestId, fingerprint };

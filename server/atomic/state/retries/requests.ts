@@ -18,6 +18,7 @@ import {
   setKey,
   valueAt,
 } from '../table/record.ts';
+import { asFormat8 } from '../format-8-rows.ts';
 import type { Quota } from '../quota.ts';
 import type { Results } from '../results.ts';
 import type { WriteBatch } from '../../../../common/counters/write-batch.ts';
@@ -117,13 +118,15 @@ export class Requests {
     setHeader(this.#record, idLength, valueWords);
     setKey(this.#record, this.#idBytes, 0, idLength);
 
-    const { length } = rows.bytes;
+    // A request of format 8 may be repeated in format 9, whose log has other rows for it.
+    const { bytes } = asFormat8(rows);
+    const { length } = bytes;
     const rowWords = KEY_AT + Math.ceil(length / WORD_BYTES);
     if (packedRows.length < rowWords) packedRows = new Int32Array(rowWords);
     // The fingerprint covers one word for `transaction` and `openings`, followed by the rows.
     const start = KEY_AT - 1;
     packedRows[start] = 2 * openings + Number(transaction === true);
-    setKey(packedRows, rows.bytes, 0, length);
+    setKey(packedRows, bytes, 0, length);
     const to = valueAt(this.#record, 0);
     this.#record[to] = halfSipHash(this.#lowSeed, packedRows, start, WORD_BYTES + length);
     this.#record[to + 1] = halfSipHash(this.#highSeed, packedRows, start, WORD_BYTES + length);

@@ -1,10 +1,16 @@
 // The arithmetic of counters, on the current key of a cursor (cursor.ts). An int64 is two 32-bit
 // halves, because a bigint would allocate.
 import { INT64_MAX, INT64_MIN } from '../../../../common/counters/operation.ts';
-import { saturatedSum } from '../../../../common/counters/operations/add.ts';
+import { directedSum, saturatedSum } from '../../../../common/counters/operations/add.ts';
 import type { Field } from '../../../../common/counters/operations/layout.ts';
 import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
-import { DONE, MEMORY_FULL, NOT_APPLIED, OVERFLOW } from '../../../../common/counters/results.ts';
+import {
+  DONE,
+  DONE_BEYOND_BOUND,
+  MEMORY_FULL,
+  NOT_APPLIED,
+  OVERFLOW,
+} from '../../../../common/counters/results.ts';
 import type { RowReader } from '../../../../common/counters/row-reader.ts';
 import { REPLACE_TTL } from '../../../../common/counters/rows.ts';
 import { readInt64, readWord } from '../../../../common/counters/words.ts';
@@ -34,10 +40,14 @@ export function add(current: CounterCursor, row: RowReader): number {
 function addSaturating(current: CounterCursor, row: RowReader): number {
   const { value } = current;
   const delta = readInt64(row.bytes, row.offsetOf(ADD.delta));
-  const sum = saturatedSum(value, { delta, min: row.int64(ADD.min), max: row.int64(ADD.max) });
+  const min = row.int64(ADD.min) ?? INT64_MIN;
+  const max = row.int64(ADD.max) ?? INT64_MAX;
+  const isBeyond = row.hasField(ADD.keepsDirection) && (value < min || value > max);
+  const sum = (isBeyond ? directedSum : saturatedSum)(value, { delta, min, max });
   if (sum - value < INT64_MIN || sum - value > INT64_MAX) return OVERFLOW;
-  const isStored = storeSum(current, row, Number(BigInt.asIntN(32, sum)), Number(sum >> 32n));
-  return isStored ? DONE : MEMORY_FULL;
+  if (!storeSum(current, row, Number(BigInt.asIntN(32, sum)), Number(sum >> 32n)))
+    return MEMORY_FULL;
+  return isBeyond ? DONE_BEYOND_BOUND : DONE;
 }
 
 function storeSum(current: CounterCursor, row: RowReader, low: number, high: number): boolean {

@@ -2,10 +2,10 @@
 // and decodes it into the cursor's fields; that key is then "the current key". An operation
 // (counter.ts, bucket.ts, any-kind.ts) reads the fields, and calls `store` or `remove`.
 import { supports } from '../../../../common/counters/format.ts';
-import { NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../../../../common/counters/operation.ts';
+import { NAME_BYTES_MAX, TEXT_BYTES_MAX, type Key } from '../../../../common/counters/operation.ts';
 import type { Ticks } from '../../../../common/counters/rate.ts';
 import { holdsBytes, KEY_ABSENT, NO_TTL } from '../../../../common/counters/results.ts';
-import type { RowReader } from '../../../../common/counters/row-reader.ts';
+import { rowWithKey, type RowReader } from '../../../../common/counters/row-reader.ts';
 import { NO_RECORD, logicalBytes } from '../table/key-chunk.ts';
 import type { RecordTable } from '../table/key-table.ts';
 import { KeyVersions } from '../table/key-versions.ts';
@@ -143,6 +143,16 @@ export class CounterCursor {
     return this.#environment.quota.keyBytesMax - counters.logicalBytes - reservations.logicalBytes;
   }
 
+  /** See `Quota.memoryBytes`. */
+  get memoryBytes(): number {
+    return this.#environment.quota.memoryBytes;
+  }
+
+  /** As `find`, for a key that is in no row. It allocates. */
+  findKey(key: Key, database: number): void {
+    this.find(rowWithKey(key, database));
+  }
+
   /** Makes the row's key the current one. */
   find(row: RowReader): void {
     setRowKey(this.record, row, INT64_WORDS);
@@ -184,6 +194,11 @@ export class CounterCursor {
     }
     const isNew = this.#storedAt === NO_RECORD;
     return this.#put(expiresAt, isNew ? logicalBytes(1, value + INT64_WORDS) : 0);
+  }
+
+  /** As `store`, for a value within int64. It allocates. */
+  storeValue(value: bigint, expiresAt: number): boolean {
+    return this.store(Number(BigInt.asIntN(32, value)), Number(value >> 32n), expiresAt);
   }
 
   /** As `store`. It also returns false if the text is longer than the value and exceeds the quota. */

@@ -10,6 +10,7 @@ import { int64 } from '../arguments.ts';
 import { withAction, withRequestIdFlag } from './client-action.ts';
 import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
 import { describeCommand, warnAboutGet } from './describe.ts';
+import { drawReportOf, drawSyntax } from './draw.ts';
 import { duplicateReportOf, onceOptionsOf, withOnceFlags } from './once.ts';
 import { reportOf, ttlReportOf, ttlText } from './operation-report.ts';
 import { duration, keyCommand, operationSyntaxes } from './operation-syntax.ts';
@@ -46,6 +47,7 @@ export function dataCommands(terminal: Terminal): Command[] {
   });
   return [
     ...operations,
+    drawCommand(terminal),
     setCommand(terminal),
     ttlCommand(terminal),
     listCommand(terminal),
@@ -53,6 +55,21 @@ export function dataCommands(terminal: Terminal): Command[] {
     usageCommand(terminal),
     transactionCommand(terminal),
   ];
+}
+
+function drawCommand(terminal: Terminal): Command {
+  const { command, operation } = drawSyntax();
+  return withAction(
+    withOnceFlags(withRequestIdFlag(command)),
+    terminal,
+    async (client, options) => {
+      const draw = operation();
+      const once = onceOptionsOf(command);
+      if (once === undefined) return drawReportOf(draw, await client.execute(draw, options));
+      const result = await client.draw(draw.sources, draw.amount, { ...options, ...once });
+      return result.duplicate ? duplicateReportOf(result) : drawReportOf(draw, result);
+    },
+  );
 }
 
 /** Unlike `exchange`, it removes the old TTL, as Redis's SET and etcd's put do. */

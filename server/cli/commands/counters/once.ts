@@ -1,4 +1,4 @@
-// The flags with which `add` and `transaction` count an event once.
+// The flags with which `add`, `draw` and `transaction` count an event once.
 import type { Command } from 'commander';
 import type { OnceOptions } from '../../../../client/api/call-types.ts';
 import { ExitError, EXIT } from '../../exit-code.ts';
@@ -9,7 +9,7 @@ export function withOnceFlags(command: Command): Command {
   return command
     .option(
       '--once <id>',
-      'ID of an event; a repeat with the same keys changes nothing, and prints duplicate',
+      'ID of an event; a repeat changes nothing, and prints duplicate (with other keys: exit code 5)',
       parseName,
     )
     .option(

@@ -3,15 +3,20 @@ import {
   TRANSACTION_OPERATIONS_MAX,
   type Operation,
 } from '../../../../common/counters/operation.ts';
-import type { TransactionResult } from '../../../../client/api/call-types.ts';
+import type { DrawOperation, TransactionResult } from '../../../../client/api/call-types.ts';
 import { ExitError, EXIT, usageText } from '../../exit-code.ts';
 import { jsonOf } from '../../terminal.ts';
 import { argumentsOf } from '../arguments.ts';
+import { drawReportOf, drawSyntax } from './draw.ts';
 import { failureOf, jsonResultOf, valueOf, type Report } from './operation-report.ts';
 import { operationSyntaxes } from './operation-syntax.ts';
 
+type ParsedOperation = Operation | DrawOperation;
+
+const WRONG_RESULTS = new ExitError('the results do not match the operations', EXIT.otherFailure);
+
 /** Parses the arguments of `atomic transaction`, each a command line such as `add a 2 --max 9`. */
-export function parseTransaction(lines: readonly string[]): Operation[] {
+export function parseTransaction(lines: readonly string[]): ParsedOperation[] {
   if (lines.length > TRANSACTION_OPERATIONS_MAX) {
     const limit = `the limit is ${TRANSACTION_OPERATIONS_MAX}; split the transaction`;
     throw new ExitError(`got ${lines.length} operations, but ${limit}`, EXIT.badInput);
@@ -28,9 +33,9 @@ export function parseTransaction(lines: readonly string[]): Operation[] {
   });
 }
 
-function parseOperation(line: string): Operation {
+function parseOperation(line: string): ParsedOperation {
   const [name = '', ...words] = line.trim().split(/\s+/);
-  const syntaxes = operationSyntaxes();
+  const syntaxes = [...operationSyntaxes(), drawSyntax()];
   const syntax = syntaxes.find(({ command }) =>
     [command.name(), ...command.aliases()].includes(name),
   );
@@ -49,20 +54,30 @@ function parseOperation(line: string): Operation {
 
 /** Returns one value per operation, or the reason why the transaction was not applied. */
 export function transactionReportOf(
-  operations: readonly Operation[],
+  operations: readonly ParsedOperation[],
   { applied, failedIndex, results }: TransactionResult,
 ): Report {
-  const pairs = operations.flatMap((operation, at) => {
-    const result = results[at];
-    return result === undefined ? [] : [{ operation, result }];
-  });
-  const jsonResults = pairs.map(({ operation, result }) => jsonResultOf(operation, result));
-  const json = { applied, failedIndex, results: jsonResults };
-  const failed = failedIndex === undefined ? undefined : pairs[failedIndex];
-  if (failed === undefined) {
-    return { json, text: results.map(valueOf).join('\n'), failure: undefined };
+  const reports = operations.map((operation, at) => listedReportOf(operation, results[at]));
+  const json = { applied, failedIndex, results: reports.map((report) => report.json) };
+  if (failedIndex === undefined) {
+    return { json, text: reports.map(({ text }) => text).join('\n'), failure: undefined };
   }
-  const { message, exitCode } = failureOf(failed.operation, failed.result);
-  const position = `operation ${pairs.indexOf(failed) + 1} of ${pairs.length}`;
+  const { message, exitCode } = reports[failedIndex]?.failure ?? WRONG_RESULTS;
+  const position = `operation ${failedIndex + 1} of ${reports.length}`;
   return { json, text: undefined, failure: new ExitError(`${position}: ${message}`, exitCode) };
+}
+
+/** Its `failure` is only of use if this is the operation that has failed. */
+function listedReportOf(
+  operation: ParsedOperation,
+  result: TransactionResult['results'][number] | undefined,
+): Report {
+  if (result === undefined) throw WRONG_RESULTS;
+  if ('amounts' in result) {
+    if (operation.type === 'draw') return drawReportOf(operation, result);
+  } else if (operation.type !== 'draw') {
+    const failure = failureOf(operation, result);
+    return { json: jsonResultOf(operation, result), text: String(valueOf(result)), failure };
+  }
+  throw WRONG_RESULTS;
 }

@@ -22,6 +22,16 @@ export class ArgumentError extends Error {
   override readonly name = 'ArgumentError';
 }
 
+/** Converts a nested message, and puts its path before the field that an ArgumentError names. */
+export function within<Value>(path: string, convert: () => Value): Value {
+  try {
+    return convert();
+  } catch (error) {
+    if (!(error instanceof ArgumentError)) throw error;
+    throw new ArgumentError(path + error.message);
+  }
+}
+
 /** @throws ArgumentError if the decoder marked `text` as invalid UTF-8, or if it is too long. */
 function checkString(field: string, text: string, bytesMax: number): void {
   const problem = checkText(text, bytesMax);

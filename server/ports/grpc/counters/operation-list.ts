@@ -1,27 +1,25 @@
-// The messages of transactions and batches, which each carry a list of operations.
+// The messages of batches, and the operations that a transaction (transaction.ts) has in common with them.
 import { invalid, isFailure, type Failure } from '../../../../common/counters/failure.ts';
 import type { Operation } from '../../../../common/counters/operation.ts';
+import { withDirection } from '../../../../common/counters/operations/add.ts';
 import {
   OPERATION_TYPES,
   wordsOf,
   type OperationType,
 } from '../../../../common/counters/operations/table.ts';
-import {
-  CANCELLED,
-  DONE,
-  resultAt,
-  type Result,
-  type ResultColumns,
-} from '../../../../common/counters/results.ts';
+import { resultAt, type Result, type ResultColumns } from '../../../../common/counters/results.ts';
 import { detailOf } from '../../../../common/grpc/failure.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { ArgumentError, checkOperationCount, type ListKind } from './arguments.ts';
+import { ArgumentError, checkOperationCount, within, type ListKind } from './arguments.ts';
 import { requestedOperation, responseOf, type OperationRequest } from './messages.ts';
 import { failureOfResult } from './operation-failure.ts';
 
-/** Converts and validates the operations of a request. @throws ArgumentError */
-export function operationsOf(operations: readonly api.Operation[], kind: ListKind): Operation[] {
-  return operationsOrFailuresOf(operations, kind).map((one) => {
+const BATCH_CASES = [...OPERATION_TYPES, 'saturatingAdd'];
+const CASES = { batch: BATCH_CASES, transaction: [...BATCH_CASES, 'once', 'draw'] };
+
+/** Converts and validates the operations of a batch. @throws ArgumentError */
+export function operationsOf(operations: readonly api.Operation[]): Operation[] {
+  return operationsOrFailuresOf(operations).map((one) => {
     if (isFailure(one)) throw new ArgumentError(one.message);
     return one;
   });
@@ -34,43 +32,48 @@ export function operationsOf(operations: readonly api.Operation[], kind: ListKin
  */
 export function operationsOrFailuresOf(
   operations: readonly api.Operation[],
-  kind: ListKind,
 ): (Operation | Failure)[] {
-  checkOperationCount(operations.length, kind);
-  return operations.map(({ request }, index) => {
-    if (request === undefined) {
-      const fields = OPERATION_TYPES.map((type) => wordsOf(type, '_')).join(', ');
-      return invalid(`operations[${index}]: is empty; set one of ${fields}`);
-    }
+  checkOperationCount(operations.length, 'batch');
+  return operations.map((operation, index) => {
     try {
-      // A case of a oneof is in the property that `$case` names.
-      return nestedOperation(
-        request.$case,
-        Reflect.get(request, request.$case) as OperationRequest,
-        kind,
-      );
+      return listedOperation(operation, index, 'batch');
     } catch (error) {
       if (!(error instanceof ArgumentError)) throw error;
-      return invalid(pathOf(index, request.$case) + error.message);
+      return invalid(error.message);
     }
   });
 }
 
-/** Returns the prefix of the fields of an operation, such as `operations[3].add.`. */
-export function pathOf(index: number, type: OperationType): string {
-  return `operations[${index}].${wordsOf(type, '_')}.`;
+/** Converts an element of `operations` that is one row on a key. @throws ArgumentError */
+export function listedOperation(
+  { request }: api.Operation,
+  index: number,
+  kind: ListKind,
+): Operation {
+  if (request === undefined) {
+    const fields = CASES[kind].map((type) => wordsOf(type, '_')).join(', ');
+    throw new ArgumentError(`operations[${index}]: is empty; set one of ${fields}`);
+  }
+  const { $case } = request;
+  if ($case === 'once' || $case === 'draw') {
+    const place = $case === 'once' ? 'as the first operation of' : 'in';
+    throw new ArgumentError(
+      `operations[${index}].${$case}: is only allowed ${place} a transaction`,
+    );
+  }
+  return within(pathOf(index, $case), () => {
+    if ($case === 'saturatingAdd') {
+      const add = { ...request.saturatingAdd, saturate: true };
+      return withDirection(nestedOperation('add', add, kind));
+    }
+    // A case of a oneof is in the property that `$case` names.
+    return nestedOperation($case, Reflect.get(request, $case) as OperationRequest, kind);
+  });
 }
 
-export function transactionResponseOf(
-  operations: readonly Operation[],
-  columns: ResultColumns,
-): api.TransactionResponse {
-  const failed = columns.statuses.findIndex((status) => status !== DONE && status !== CANCELLED);
-  return {
-    applied: failed === -1,
-    failedIndex: failed === -1 ? undefined : failed,
-    results: operations.map((operation, index) => resultOf(operation, resultAt(columns, index))),
-  };
+/** Returns the prefix of the fields of an operation, such as `operations[3].add.`. */
+export function pathOf(index: number, type: string): string {
+  return `operations[${index}].${wordsOf(type, '_')}.`;
 }
 
 /** `columns` has a result for each element of `operations` that is not a failure. */
@@ -96,7 +99,7 @@ function failureResultOf(failure: Failure): api.OperationResult {
   return { response: { $case: 'failure', failure: detailOf(failure) } };
 }
 
-function resultOf(operation: Operation, result: Result): api.OperationResult {
+export function resultOf(operation: Operation, result: Result): api.OperationResult {
   const { type } = operation;
   const response = { $case: type, [type]: responseOf(operation, result) };
   return { response } as api.OperationResult;

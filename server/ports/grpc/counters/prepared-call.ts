@@ -25,15 +25,9 @@ import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { requestIdOf } from './arguments.ts';
 import { lockResponseOf, lockTryOf, unlockOperationsOf } from './locks.ts';
 import { DIALECT } from './messages.ts';
-import { failureOfResult } from './operation-failure.ts';
-import {
-  batchResponseOf,
-  operationsOf,
-  operationsOrFailuresOf,
-  pathOf,
-  transactionResponseOf,
-} from './operation-list.ts';
+import { batchResponseOf, operationsOf, operationsOrFailuresOf } from './operation-list.ts';
 import { extendOperationsOf, reserveOperationsOf, settleOperationsOf } from './reservations.ts';
+import { transactionResponseOf, transactionRowsOf } from './transaction.ts';
 
 /** A valid call. */
 export type PreparedCall<Response> = {
@@ -52,23 +46,22 @@ type OperationList = { readonly operations: api.Operation[]; readonly requestId?
 // caller memory does not count, so these three functions remove them from it.
 
 export function prepareTransaction(request: OperationList): PreparedCall<api.TransactionResponse> {
-  const operations = operationsOf(request.operations.splice(0), 'transaction');
+  const operations = transactionRowsOf(request.operations.splice(0));
   const requestId = requestIdOf(request.requestId);
   return {
     batch: { rows: encodeRows(operations), transaction: true, requestId },
     isRead: requestId === undefined && operations.every(isReadOperation),
-    responseOf: (columns) =>
-      firstFailureOf(operations, columns) ?? transactionResponseOf(operations, columns),
+    responseOf: (columns) => transactionResponseOf(operations, columns),
   };
 }
 
 export function prepareBatch(request: OperationList): PreparedCall<api.BatchResponse> {
-  return batchOf(operationsOf(request.operations.splice(0), 'batch'), request);
+  return batchOf(operationsOf(request.operations.splice(0)), request);
 }
 
 /** Like `prepareBatch`, but a malformed operation fails alone. A session allows the gap in its numbers. */
 export function prepareSharedBatch(request: OperationList): PreparedCall<api.BatchResponse> {
-  return batchOf(operationsOrFailuresOf(request.operations.splice(0), 'batch'), request);
+  return batchOf(operationsOrFailuresOf(request.operations.splice(0)), request);
 }
 
 export function prepareReserve(request: api.ReserveRequest): PreparedCall<api.ReserveResponse> {
@@ -123,17 +116,6 @@ function batchOf(
     omitted: requested.length - operations.length,
     responseOf: (columns) => batchResponseOf(requested, columns),
   };
-}
-
-function firstFailureOf(
-  operations: readonly Operation[],
-  columns: ResultColumns,
-): Failure | undefined {
-  for (const [index, { type }] of operations.entries()) {
-    const failure = failureOfResult(resultAt(columns, index), pathOf(index, type));
-    if (failure !== undefined) return failure;
-  }
-  return undefined;
 }
 
 function onReservation<Response>(

@@ -188,11 +188,11 @@ function describe(report: CallReport, { layout, database }: RowReader, cause: st
 
 function showKey(report: CallReport, row: RowReader): void {
   const { type } = row.layout;
-  if (isOperationType(type) || type === 'hold') {
+  if (isOperationType(type) || type === 'hold' || type === 'source') {
     if (row.hasName) report.showKeyBytes(row.bytes, row.keyAt, row.keyAt + row.keyLength);
     else report.showKey(row.key());
-  } else if (type === 'settle' || type === 'extend') {
-    // These rows have a token in place of a key.
+  } else if (type === 'settle' || type === 'extend' || type === 'once') {
+    // These rows have a token or a hash in place of a key.
     report.showKey('');
   }
 }

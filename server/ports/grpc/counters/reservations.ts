@@ -9,15 +9,15 @@ import type { CounterPage } from '../../../../common/counters/service.ts';
 import { durationOf } from '../../../../common/grpc/duration.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
-import { ArgumentError } from './arguments.ts';
+import { ArgumentError, within } from './arguments.ts';
 import { DIALECT, keyOf, checkedMilliseconds } from './messages.ts';
 
 // These functions throw ArgumentError.
 
 export function reserveOperationsOf(request: api.ReserveRequest): RowOperation[] {
   const { reservationId: id, keepOnExpiry } = request;
-  const holds = request.holds.map((hold, index) => {
-    try {
+  const holds = request.holds.map((hold, index) =>
+    within(`holds[${index}].`, () => {
       const key = keyOf(hold);
       const ttlMs = hold.ttl && checkedMilliseconds(hold.ttl, 'ttl');
       return {
@@ -26,11 +26,8 @@ export function reserveOperationsOf(request: api.ReserveRequest): RowOperation[]
         max: required(hold.max, 'max'),
         ttlMs,
       };
-    } catch (error) {
-      if (!(error instanceof ArgumentError)) throw error;
-      throw new ArgumentError(`holds[${index}].${error.message}`);
-    }
-  });
+    }),
+  );
   return reserveOperations({ id, ttlMs: ttlOf(request), keepOnExpiry, holds }, DIALECT);
 }
 
@@ -59,7 +56,7 @@ export function ttlOf({ ttl }: { readonly ttl?: Duration | undefined }): number 
   return checkedMilliseconds(required(ttl, 'ttl'), 'ttl');
 }
 
-function required<Value>(value: Value | undefined, field: string): Value {
+export function required<Value>(value: Value | undefined, field: string): Value {
   if (value === undefined) throw new ArgumentError(`${field}: is required; set it`);
   return value;
 }

@@ -73,7 +73,10 @@ function countOf(request: Request | undefined): number {
     case 'batch':
       return request.batch.operations.length;
     case 'transaction':
-      return request.transaction.operations.length;
+      return request.transaction.operations.reduce(
+        (sum, { request: one }) => sum + 1 + (one?.$case === 'draw' ? one.draw.sources.length : 0),
+        0,
+      );
     case 'reserve':
       return 1 + request.reserve.holds.length;
     case 'settle':

@@ -19,7 +19,7 @@ import (
 type request struct {
 	ID, Lock, Reservation, Amount                int64
 	Op, Key, Name, RequestID, Once               string
-	Renew, HangsUp                               bool
+	Renew, HangsUp, Saturate                     bool
 	Chunks                                       []int64
 	Delta, Min, Max                              *int64
 	TimeoutMs, TTLMs, WaitMs, OnceTTLMs, PauseMs *int64
@@ -81,6 +81,9 @@ func handle(ctx context.Context, r request) (reply, *atomicraft.Lock, error) {
 	}
 	if r.Once != "" {
 		options = append(options, atomicraft.WithOnce(r.Once, milliseconds(r.OnceTTLMs)))
+	}
+	if r.Saturate {
+		options = append(options, atomicraft.WithSaturate())
 	}
 	if r.Min != nil {
 		options = append(options, atomicraft.WithMin(*r.Min))

@@ -14,13 +14,14 @@ function print(line: object): void {
 }
 
 async function add(request: Request & { op: 'add' }): Promise<Reply> {
-  const { key, delta, timeoutMs, requestId, min, max, once, onceTtlMs } = request;
+  const { key, delta, timeoutMs, requestId, min, max, saturate, once, onceTtlMs } = request;
   if (once !== undefined && onceTtlMs !== undefined) {
     const { value, duplicate } = await client.add(key, delta, { timeoutMs, once, onceTtlMs });
     return duplicate ? { duplicate } : { value: Number(value) };
   }
   const { value, applied } = await client.add(key, delta, {
     timeoutMs,
+    saturate,
     ...(requestId !== undefined && { requestId }),
     ...(min !== undefined && { min }),
     ...(max !== undefined && { max }),

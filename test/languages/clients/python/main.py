@@ -96,6 +96,7 @@ class Driver:
             case "add":
                 options = {"request_id": request.get("requestId"), "timeout": timeout}
                 options |= {"min": request.get("min"), "max": request.get("max")}
+                options |= {"saturate": request.get("saturate", False)}
                 options |= {"once": request.get("once"), "once_ttl": time_of(request, "onceTtlMs")}
                 result = await self.call(client.add, request["key"], request["delta"], **options)
                 if result.duplicate:

@@ -49,7 +49,7 @@ function fieldsOf(message: string): Record<string, string> {
   );
 }
 
-function methodOf(type: OperationType): string {
+function methodOf(type: string): string {
   return type.charAt(0).toUpperCase() + type.slice(1);
 }
 
@@ -64,9 +64,15 @@ function withAllFields(type: OperationType): Operation {
 describe('the table of operations', () => {
   it('has every definition, under its type', () => {
     const types = Object.keys(OPERATIONS);
-    const own = [...OPERATION_TYPES, 'count', 'setRate', 'setHash', 'memoryUsage'].map((type) =>
-      wordsOf(type, '-'),
-    );
+    const own = [
+      ...OPERATION_TYPES,
+      'count',
+      'setRate',
+      'setHash',
+      'memoryUsage',
+      'once',
+      'draw',
+    ].map((type) => wordsOf(type, '-'));
     const files = [...own, 'reservation-rows', 'define', 'layout', 'table'];
     expect(readdirSync('common/counters/operations').sort()).toEqual(
       files.map((name) => `${name}.ts`).sort(),
@@ -148,10 +154,13 @@ describe.each(OPERATION_TYPES)('the operation %s', (type) => {
 });
 
 it.each([
-  ['Operation', 'Request', {}],
+  ['Operation', 'Request', { saturatingAdd: '.atomic.v1.AddRequest' }],
   ['OperationResult', 'Response', { failure: '.atomic.v1.OutcomeDetail' }],
 ])('the message %s has one case for each operation', (message, suffix, others) => {
-  const cases = OPERATION_TYPES.map((type) => [type, `.atomic.v1.${methodOf(type)}${suffix}`]);
+  const cases = [...OPERATION_TYPES, 'once', 'draw'].map((type) => [
+    type,
+    `.atomic.v1.${methodOf(type)}${suffix}`,
+  ]);
   expect(fieldsOf(message)).toEqual({ ...Object.fromEntries(cases), ...others });
 });
 

@@ -28,6 +28,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
     max: bound,
     ttlMs,
     saturate: fc.boolean(),
+    keepsDirection: fc.boolean(),
   }),
   fc.record({ type: fc.constant('exchange'), key, value: int64, ttlMs, ifAbsent: fc.boolean() }),
   fc.record({ type: fc.constant('compareExchange'), key, expectedValue: int64, newValue: int64 }),

@@ -371,7 +371,7 @@ class TransactionRequest(_message.Message):
     def __init__(self, operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class Operation(_message.Message):
-    __slots__ = ("add", "get", "exchange", "compare_exchange", "delete", "expire", "throttle")
+    __slots__ = ("add", "get", "exchange", "compare_exchange", "delete", "expire", "throttle", "once", "draw", "saturating_add")
     ADD_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     EXCHANGE_FIELD_NUMBER: _ClassVar[int]
@@ -379,6 +379,9 @@ class Operation(_message.Message):
     DELETE_FIELD_NUMBER: _ClassVar[int]
     EXPIRE_FIELD_NUMBER: _ClassVar[int]
     THROTTLE_FIELD_NUMBER: _ClassVar[int]
+    ONCE_FIELD_NUMBER: _ClassVar[int]
+    DRAW_FIELD_NUMBER: _ClassVar[int]
+    SATURATING_ADD_FIELD_NUMBER: _ClassVar[int]
     add: AddRequest
     get: GetRequest
     exchange: ExchangeRequest
@@ -386,7 +389,56 @@ class Operation(_message.Message):
     delete: DeleteRequest
     expire: ExpireRequest
     throttle: ThrottleRequest
-    def __init__(self, add: _Optional[_Union[AddRequest, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., exchange: _Optional[_Union[ExchangeRequest, _Mapping]] = ..., compare_exchange: _Optional[_Union[CompareExchangeRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., expire: _Optional[_Union[ExpireRequest, _Mapping]] = ..., throttle: _Optional[_Union[ThrottleRequest, _Mapping]] = ...) -> None: ...
+    once: OnceRequest
+    draw: DrawRequest
+    saturating_add: AddRequest
+    def __init__(self, add: _Optional[_Union[AddRequest, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., exchange: _Optional[_Union[ExchangeRequest, _Mapping]] = ..., compare_exchange: _Optional[_Union[CompareExchangeRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., expire: _Optional[_Union[ExpireRequest, _Mapping]] = ..., throttle: _Optional[_Union[ThrottleRequest, _Mapping]] = ..., once: _Optional[_Union[OnceRequest, _Mapping]] = ..., draw: _Optional[_Union[DrawRequest, _Mapping]] = ..., saturating_add: _Optional[_Union[AddRequest, _Mapping]] = ...) -> None: ...
+
+class OnceRequest(_message.Message):
+    __slots__ = ("event_id", "ttl")
+    EVENT_ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_FIELD_NUMBER: _ClassVar[int]
+    event_id: str
+    ttl: _duration_pb2.Duration
+    def __init__(self, event_id: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class OnceResponse(_message.Message):
+    __slots__ = ("duplicate",)
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    duplicate: bool
+    def __init__(self, duplicate: _Optional[bool] = ...) -> None: ...
+
+class DrawRequest(_message.Message):
+    __slots__ = ("amount", "sources")
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    SOURCES_FIELD_NUMBER: _ClassVar[int]
+    amount: int
+    sources: _containers.RepeatedCompositeFieldContainer[Source]
+    def __init__(self, amount: _Optional[int] = ..., sources: _Optional[_Iterable[_Union[Source, _Mapping]]] = ...) -> None: ...
+
+class Source(_message.Message):
+    __slots__ = ("id", "name", "min", "max", "ttl")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    MIN_FIELD_NUMBER: _ClassVar[int]
+    MAX_FIELD_NUMBER: _ClassVar[int]
+    TTL_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    name: str
+    min: int
+    max: int
+    ttl: _duration_pb2.Duration
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., min: _Optional[int] = ..., max: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class DrawResponse(_message.Message):
+    __slots__ = ("applied", "amounts", "values")
+    APPLIED_FIELD_NUMBER: _ClassVar[int]
+    AMOUNTS_FIELD_NUMBER: _ClassVar[int]
+    VALUES_FIELD_NUMBER: _ClassVar[int]
+    applied: bool
+    amounts: _containers.RepeatedScalarFieldContainer[int]
+    values: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, applied: _Optional[bool] = ..., amounts: _Optional[_Iterable[int]] = ..., values: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class TransactionResponse(_message.Message):
     __slots__ = ("applied", "failed_index", "results")
@@ -399,7 +451,7 @@ class TransactionResponse(_message.Message):
     def __init__(self, applied: _Optional[bool] = ..., failed_index: _Optional[int] = ..., results: _Optional[_Iterable[_Union[OperationResult, _Mapping]]] = ...) -> None: ...
 
 class OperationResult(_message.Message):
-    __slots__ = ("add", "get", "exchange", "compare_exchange", "delete", "expire", "throttle", "failure")
+    __slots__ = ("add", "get", "exchange", "compare_exchange", "delete", "expire", "throttle", "failure", "once", "draw")
     ADD_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     EXCHANGE_FIELD_NUMBER: _ClassVar[int]
@@ -408,6 +460,8 @@ class OperationResult(_message.Message):
     EXPIRE_FIELD_NUMBER: _ClassVar[int]
     THROTTLE_FIELD_NUMBER: _ClassVar[int]
     FAILURE_FIELD_NUMBER: _ClassVar[int]
+    ONCE_FIELD_NUMBER: _ClassVar[int]
+    DRAW_FIELD_NUMBER: _ClassVar[int]
     add: AddResponse
     get: GetResponse
     exchange: ExchangeResponse
@@ -416,7 +470,9 @@ class OperationResult(_message.Message):
     expire: ExpireResponse
     throttle: ThrottleResponse
     failure: OutcomeDetail
-    def __init__(self, add: _Optional[_Union[AddResponse, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., exchange: _Optional[_Union[ExchangeResponse, _Mapping]] = ..., compare_exchange: _Optional[_Union[CompareExchangeResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., expire: _Optional[_Union[ExpireResponse, _Mapping]] = ..., throttle: _Optional[_Union[ThrottleResponse, _Mapping]] = ..., failure: _Optional[_Union[OutcomeDetail, _Mapping]] = ...) -> None: ...
+    once: OnceResponse
+    draw: DrawResponse
+    def __init__(self, add: _Optional[_Union[AddResponse, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., exchange: _Optional[_Union[ExchangeResponse, _Mapping]] = ..., compare_exchange: _Optional[_Union[CompareExchangeResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., expire: _Optional[_Union[ExpireResponse, _Mapping]] = ..., throttle: _Optional[_Union[ThrottleResponse, _Mapping]] = ..., failure: _Optional[_Union[OutcomeDetail, _Mapping]] = ..., once: _Optional[_Union[OnceResponse, _Mapping]] = ..., draw: _Optional[_Union[DrawResponse, _Mapping]] = ...) -> None: ...
 
 class BatchRequest(_message.Message):
     __slots__ = ("operations", "request_id")

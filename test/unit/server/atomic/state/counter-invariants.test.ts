@@ -34,7 +34,7 @@ it.each<[string, (counters: Counters) => void]>([
         timeMs: 0,
         format: NEWEST_FORMAT,
         requestWindowMs: 0,
-        quota: { keyBytesMax: Infinity },
+        quota: { keyBytesMax: Infinity, memoryBytes: Infinity },
         sequences: [],
       }),
     ),

@@ -42,6 +42,13 @@ const lock =
   (token: string): Sample =>
   (name) =>
     lockOperations({ name, token, ttlMs: 9_000, permits: 1, database: 0 });
+const drawFrom =
+  (bound: { min: bigint } | { max: bigint }): Sample =>
+  (key) => [
+    { type: 'draw', key: 0n, parts: 2n, amount: 1n },
+    { type: 'source', key, ...bound },
+    { type: 'source', key: 'last' },
+  ];
 const HOLD = reserve('holder');
 
 /** The steps run in format 7, so that they also make the states that an upgrade can leave. */
@@ -67,7 +74,10 @@ const KEYS: Record<string, { steps: Sample[]; name?: string; hasRule?: true }> =
 };
 
 /** The titles are those of the reference, which omits the internal ones. A new operation does not compile until it has a sample. */
-const OPERATIONS: Record<Exclude<RowType, 'hold' | 'settlement'>, Record<string, Sample>> = {
+const OPERATIONS: Record<
+  Exclude<RowType, 'hold' | 'settlement' | 'source'>,
+  Record<string, Sample>
+> = {
   get: { '`get`, `GET`': { type: 'get' } },
   memoryUsage: { '`MEMORY USAGE`': { type: 'memoryUsage' } },
   count: { 'internal: `DBSIZE`': { type: 'count' } },
@@ -77,7 +87,24 @@ const OPERATIONS: Record<Exclude<RowType, 'hold' | 'settlement'>, Record<string,
     '`add` with a TTL': { type: 'add', delta: 1n, ttlMs: 9_000 },
     '`add` beyond its bound': { type: 'add', delta: 1n, max: 0n },
     '`add` that saturates': { type: 'add', delta: 1n, max: 0n, saturate: true },
+    'internal: `add` that saturates in its direction': {
+      type: 'add',
+      delta: 1n,
+      max: 0n,
+      saturate: true,
+      keepsDirection: true,
+    },
   },
+  draw: {
+    '`draw` from a source that counts up': drawFrom({ max: 9n }),
+    '`draw` from a source that counts down': drawFrom({ min: -9n }),
+    'internal: `draw` that does not reach the source': (key) => [
+      { type: 'draw', key: 0n, parts: 2n, amount: 1n },
+      { type: 'source', key: 'first' },
+      { type: 'source', key, min: 0n, ttlMs: 9_000 },
+    ],
+  },
+  once: { 'internal: a marker': { type: 'once', hashStart: 5n, hashEnd: 0n, ttlMs: 9_000 } },
   exchange: {
     '`exchange`': set(7n),
     'internal: `exchange` for 0': set(0n),
@@ -209,9 +236,9 @@ it('treats each kind of key as the golden file of the newest format says', () =>
   expect(lines).toEqual(goldenLines(NEWEST_FORMAT));
 });
 
-it("logs only the result of a script's repeated writes, except those that store a rate", () => {
+it("logs only the result of a script's repeated writes, except those that store a rate or an event", () => {
   const kept = Object.entries(KEY_OPERATIONS)
     .filter(([type, { isReplaceable }]) => !isReplaceable && !isRead({ type: type as RowType }))
     .map(([type]) => type);
-  expect(kept).toEqual(['throttle', 'setRate']);
+  expect(kept).toEqual(['throttle', 'once', 'setRate']);
 });

@@ -27,6 +27,7 @@ import {
   REPLACE_TTL,
 } from '../../../../../common/counters/rows.ts';
 import { AtomicStateMachine } from '../../../../../server/atomic/state-machine.ts';
+import { beforeEvents } from '../../../../simulation/model/event-rules.ts';
 import { KeysModel } from '../../../../simulation/model/keys-model.ts';
 import { budget } from '../../../../support/budget.ts';
 import { SETTINGS, StateLog, increment } from '../../../../support/counters/state-log.ts';
@@ -57,6 +58,7 @@ const row: fc.Arbitrary<RowOperation> = fc.oneof(
       max: bound,
       ttlMs,
       saturate: fc.boolean(),
+      keepsDirection: fc.boolean(),
       modifiers: someOf(REPLACE_TTL),
     })
     .filter(({ min = INT64_MIN, max = INT64_MAX }) => min <= max),
@@ -116,6 +118,21 @@ const budgetRows: fc.Arbitrary<RowOperation[]> = fc.oneof(
       amount: fc.oneof(fc.constant(0n), amount),
     }),
   ),
+  withParts(
+    fc.record({ type: fc.constant('draw'), key: fc.constant(0n), parts: fc.constant(1n), amount }),
+    fc
+      .tuple(key, fc.constantFrom('min', 'max'), bound, optional(lifeMs))
+      .map(([key, side, limit, ttlMs]) => ({ type: 'source', key, [side]: limit, ttlMs })),
+  ),
+  fc.tuple(
+    fc.record({
+      type: fc.constant('once'),
+      key: fc.constant('once:e'),
+      hashStart: fc.constantFrom(1n, 2n),
+      hashEnd: fc.constant(0n),
+      ttlMs: lifeMs,
+    }),
+  ),
   fc.tuple(fc.record({ type: fc.constant('extend'), key: id, ttlMs: lifeMs })),
   fc.tuple(
     fc.record({
@@ -144,6 +161,12 @@ const step = fc.record({
   sweep: fc.boolean(),
 });
 
+/** The log of an earlier format has no draws, and has other rows for events. */
+function inEarlierFormat(row: RowOperation): RowOperation {
+  if (row.type !== 'draw' && row.type !== 'source') return beforeEvents(row);
+  return { type: 'get', key: row.key, modifiers: row.modifiers };
+}
+
 function countOf({ state, nowMs }: StateLog): bigint {
   return resultAt(defaultOf(state).read(encodeRows([COUNT]), nowMs).results, 0).value;
 }
@@ -161,7 +184,7 @@ describe('the rows that only members may send', () => {
         const model = new KeysModel();
         model.format = OLDEST_FORMAT;
         model.requestWindowMs = SETTINGS.requestWindowMs;
-        model.budgetBytes = memoryBudgetBytes;
+        model.budgetBytes = model.memoryBytes = memoryBudgetBytes;
         const restarted = new StateLog().configure({ memoryBudgetBytes });
         const steady = new StateLog(new AtomicStateMachine({ mapCapacity: 6_000 }));
         steady.configure({ memoryBudgetBytes });
@@ -172,11 +195,13 @@ describe('the rows that only members may send', () => {
             for (const log of [restarted, steady]) log.useNewestFormat();
           }
           model.stamp(model.timeMs + each.elapsedMs);
-          const { results } = model.execute(each);
+          const operations =
+            at < upgradeAt ? each.operations.map(inEarlierFormat) : each.operations;
+          const { results } = model.execute({ ...each, operations });
           if (each.sweep) model.sweep();
           for (const log of [restarted, steady]) {
             log.nowMs = model.timeMs;
-            expect(log.write(each.operations, { transaction: each.transaction })).toEqual(results);
+            expect(log.write(operations, { transaction: each.transaction })).toEqual(results);
             if (each.sweep) log.tick();
             expect(countOf(log)).toBe(BigInt(model.sizeOf(0)));
           }
