@@ -22,6 +22,8 @@ export class ServerUsers {
   readonly #source: FileValue<LoadedUsers> | undefined;
   readonly #budgetBytes: number;
   #active: LoadedUsers | undefined;
+  /** That of the last file whose retired passwords have all stopped working. */
+  #revision: string | undefined;
   #keyspaceLimits: ReadonlyMap<string, number> = new Map();
 
   /** @throws UsageError if the file is unreadable or invalid. */
@@ -35,7 +37,7 @@ export class ServerUsers {
 
   /** Identifies the active file, and gives the budget that the limits of the next must fit. */
   get status(): { readonly usersRevision: string | undefined; readonly memoryBudgetBytes: number } {
-    return { usersRevision: this.#active?.revision, memoryBudgetBytes: this.#budgetBytes };
+    return { usersRevision: this.#revision, memoryBudgetBytes: this.#budgetBytes };
   }
 
   /** The memory limits in bytes, by keyspace. */
@@ -49,7 +51,9 @@ export class ServerUsers {
     if (loaded === undefined || loaded === this.#active) return;
     this.#active = loaded;
     this.#keyspaceLimits = keyspaceLimitsOf(loaded.file.users);
-    this.users.replace(loaded.file);
+    this.users.replace(loaded.file, () => {
+      this.#revision = loaded.revision;
+    });
   }
 }
 

@@ -18,51 +18,69 @@ export const TOKENS_HIDDEN =
 
 /**
  * The grant of an authenticated or anonymous caller. It never changes: when the users file changes
- * it, the server revokes it, which closes its connections.
+ * it, or retires its password, the server revokes it, which closes its connections.
  */
 export class Identity implements Grant {
   readonly user: string;
   readonly keyspace: string;
   readonly access: Access;
-  /** Over both ports. Lowering it closes no connection. */
+  /** The user's identity, if this is that of one of its passwords. Otherwise it is this identity. */
+  readonly owner: Identity;
+  /** Over both ports. Lowering it closes no connection. Only the owner's applies. */
   connectionsMax = Infinity;
   /**
    * False for anonymous callers in a group with users. They must not learn who else calls, or the
    * tokens and reservation IDs with which they could release what others hold.
    */
   seesCallers = true;
-  /** Totals for the metrics, over both ports. Commands within scripts are not counted. */
-  readonly denials = { wrong_password: 0, read_only: 0, connection_limit: 0 };
+  /** The user's totals for the metrics, over both ports. Commands within scripts are not counted. */
+  readonly denials: Record<'wrong_password' | 'read_only' | 'connection_limit', number>;
   readonly #listeners = new Set<() => void>();
-  #connections = 0;
+  /** The user's connections, whichever of its passwords they have sent. */
+  readonly #connections: Set<object>;
   #isRevoked = false;
 
-  constructor({ user, keyspace, access }: Grant) {
+  constructor({ user, keyspace, access }: Grant, owner?: Identity) {
     this.user = user;
     this.keyspace = keyspace;
     this.access = access;
+    this.owner = owner ?? this;
+    this.denials = owner?.denials ?? { wrong_password: 0, read_only: 0, connection_limit: 0 };
+    this.#connections = owner === undefined ? new Set() : owner.#connections;
+  }
+
+  /** Returns an identity for one password of this user. It is revoked with this one, or alone. */
+  forPassword(): Identity {
+    const identity = new Identity(this, this);
+    const unsubscribe = this.onRevoked(() => {
+      identity.revoke();
+    });
+    identity.onRevoked(unsubscribe);
+    return identity;
   }
 
   get isRevoked(): boolean {
     return this.#isRevoked;
   }
 
-  /** If the user may not have another connection, counts a denial and returns cause and remedy. */
-  checkConnectionLimit(): string | undefined {
-    if (this.#connections < this.connectionsMax) return undefined;
+  /** If the user may not have this connection, counts a denial and returns cause and remedy. */
+  checkConnectionLimit(connection: object): string | undefined {
+    const { connectionsMax } = this.owner;
+    if (this.#connections.size < connectionsMax || this.#connections.has(connection))
+      return undefined;
     this.denials.connection_limit++;
     return (
-      `the user ${this.user} has reached its limit of ${this.connectionsMax} connections to this ` +
+      `the user ${this.user} has reached its limit of ${connectionsMax} connections to this ` +
       'member; use fewer connections or raise limits.connections of the user'
     );
   }
 
-  /** Counts a connection, which `close` closes. Call the result once when it no longer counts. */
-  addConnection(close: () => void): () => void {
+  /** Counts a connection, which `close` closes. Call the result when it no longer counts. */
+  addConnection(connection: object, close: () => void): () => void {
     const unsubscribe = this.onRevoked(close);
-    this.#connections++;
+    this.#connections.add(connection);
     return () => {
-      this.#connections--;
+      this.#connections.delete(connection);
       unsubscribe();
     };
   }

@@ -25,7 +25,12 @@ export type PendingLogin = {
 
 /** Authenticates the callers of both ports. Without a users file, every caller is anonymous. */
 export class Users {
-  readonly #passwords = new Passwords();
+  /** The identities of the passwords with which callers have logged in, by digest. */
+  readonly #byPassword = new Map<string, Identity>();
+  readonly #passwords = new Passwords((digest) => {
+    this.#byPassword.get(digest)?.revoke();
+    this.#byPassword.delete(digest);
+  });
   readonly #throttle: PasswordThrottle;
   readonly #queue: HashingQueue;
   #identities: ReadonlyMap<string, Identity> = new Map();
@@ -42,7 +47,11 @@ export class Users {
     return this.#hasFile;
   }
 
-  /** The number of keyspaces that have a user, including that of anonymous callers. */
+  /** The keyspaces that have a user, including that of anonymous callers. */
+  get keyspaces(): ReadonlySet<string> {
+    return this.#keyspaces;
+  }
+
   get keyspaceCount(): number {
     return this.#keyspaces.size;
   }
@@ -60,20 +69,23 @@ export class Users {
   /** Classifies an identity that is not revoked. Its name cannot, because a user may have any name. */
   kindOf(identity: Identity): 'anonymous' | 'user' | 'administrator' {
     if (identity === this.#anonymous) return 'anonymous';
-    return identity === this.#identities.get(identity.user) ? 'user' : 'administrator';
+    return identity.owner === this.#identities.get(identity.user) ? 'user' : 'administrator';
   }
 
-  /** Activates a file, and revokes the identities that it removes or changes. */
-  replace({ allowAnonymous, users }: UsersFile): void {
+  /**
+   * Activates a file, and revokes the identities that it removes or changes. Those of retired passwords
+   * follow after some hashing, and then `onEnforced` is called, unless another file has come by then.
+   */
+  replace({ allowAnonymous, users }: UsersFile, onEnforced: () => void = () => undefined): void {
     const previous = [...this.#identities.values(), this.#anonymous];
     this.#hasFile = true;
-    this.#passwords.replace(users);
     this.#identities = new Map(users.map((user) => [user.name, this.#identityOf(user)]));
     this.#anonymous = allowAnonymous ? (this.#anonymous ?? new Identity(ANONYMOUS)) : undefined;
     if (this.#anonymous !== undefined) this.#anonymous.seesCallers = false;
     const active = new Set([...this.#identities.values(), this.#anonymous]);
     this.#keyspaces = new Set([...active].flatMap((each) => each?.keyspace ?? []));
     for (const identity of previous) if (!active.has(identity)) identity?.revoke();
+    this.#passwords.replace(users, onEnforced);
   }
 
   /** Returns the identity of a caller that sends no password: its certificate's, or the anonymous one. */
@@ -102,7 +114,12 @@ export class Users {
    */
   recognize(digest: string): Identity | undefined {
     const user = this.#passwords.userOf(digest);
-    return user === undefined ? undefined : this.#identities.get(user);
+    if (user === undefined) return undefined;
+    const known = this.#byPassword.get(digest);
+    if (known?.isRevoked === false) return known;
+    const identity = this.#identities.get(user)?.forPassword();
+    if (identity !== undefined) this.#byPassword.set(digest, identity);
+    return identity;
   }
 
   /**

@@ -130,7 +130,7 @@ export class Login implements LoginState {
 
   #become(identity: Identity | undefined): boolean {
     if (identity !== undefined && identity !== this.#counted?.identity) {
-      const reason = identity.checkConnectionLimit();
+      const reason = identity.checkConnectionLimit(this);
       if (reason !== undefined) {
         this.#context.onRejected('user_limit', this.#host, reason);
         const report = new CallReport(this.#context, identity, this.#host);
@@ -139,7 +139,7 @@ export class Login implements LoginState {
         return false;
       }
       this.#counted?.release();
-      this.#counted = { identity, release: identity.addConnection(this.#finish) };
+      this.#counted = { identity, release: identity.addConnection(this, this.#finish) };
       this.#caller.onAuthenticated?.();
     }
     this.#identity = identity;

@@ -16,7 +16,8 @@ import { permits, TOKENS_HIDDEN, type Identity, type Permission } from '../../ac
 export const IDENTITY_REVOKED: Failure = notProposed({
   code: 'unavailable',
   reason: 'EAGAIN',
-  message: 'the user was removed, or its keyspace or access has changed; connect again',
+  message:
+    'the user or its password was removed, or its keyspace or access has changed; connect again',
 });
 
 /** The only way from a gRPC call to a keyspace. It checks the permission of every call and batch. */

@@ -96,13 +96,16 @@ export class Http2Connection {
    */
   actAs(identity: Identity): string | undefined {
     if (this.#identities.has(identity)) return undefined;
-    const reason = identity.checkConnectionLimit();
+    const reason = identity.checkConnectionLimit(this);
     if (reason !== undefined) return reason;
     const close = (): void => {
+      // The connection may have moved on to the user's next password. Streams end by themselves.
+      const identities = this.#identities.keys();
+      if (identities.some((each) => each.owner === identity.owner && !each.isRevoked)) return;
       this.#isRevoked = true;
       this.session.close();
     };
-    this.#identities.set(identity, identity.addConnection(close));
+    this.#identities.set(identity, identity.addConnection(this, close));
     // Otherwise callers without credentials could get it closed because of its public calls.
     this.account('callers', NO_KEYSPACE).isAuthenticated = true;
     return undefined;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { createHook } from 'node:async_hooks';
 import { KEYSPACE_NAME_BYTES_MAX } from '../../../../../common/model/keyspace.ts';
-import { hashPassword } from '../../../../../common/security/users-file.ts';
+import { hashPassword, type UsersFile } from '../../../../../common/security/users-file.ts';
 import type { Identity } from '../../../../../server/ports/access/identity.ts';
 import type { Users } from '../../../../../server/ports/access/users.ts';
 import { PASSWORD_CALLER, PLAINTEXT_CALLER } from '../../../../../server/ports/tls/caller-role.ts';
@@ -14,6 +14,12 @@ const STOCK = { name: 'stock', password: 'right' };
 function logIn(users: Users, user: string, password: string, host = 'a') {
   return new Promise<Identity | undefined>((resolve) => {
     users.logIn({ user, password }, host, resolve);
+  });
+}
+
+function enforce(users: Users, file: UsersFile) {
+  return new Promise<void>((resolve) => {
+    users.replace(file, resolve);
   });
 }
 
@@ -129,16 +135,41 @@ describe('a new users file', () => {
     ['removes the user', [], true],
     ['changes its keyspace', [{ ...SHOP, keyspace: 'other' }], true],
     ['changes its access', [{ ...SHOP, access: 'ReadOnly' }], true],
-    [
-      'changes its password and limits',
-      [{ ...SHOP, password: 'next', limits: { connections: 1 } }],
-      false,
-    ],
+    ['changes its password', [{ ...SHOP, password: 'next' }], true],
+    ['removes its passwords', [{ name: 'shop' }], true],
+    ['hashes its password again, with limits', [{ ...SHOP, limits: { connections: 1 } }], false],
   ] as const)('that %s revokes an identity: %j, %s', async (_change, next, isRevoked) => {
     const users = await usersWith(new ManualClock(), [SHOP]);
     const identity = await logIn(users, 'shop', 'right');
-    users.replace(await usersFileOf(next));
+    await enforce(users, await usersFileOf(next));
     expect(identity?.isRevoked).toBe(isRevoked);
+  });
+
+  it('revokes only the retired password, in each of its forms', async () => {
+    const passwordHashes = await Promise.all(['old', 'new'].map(hashPassword));
+    const users = await usersWith(new ManualClock(), [{ name: 'shop', passwordHashes }]);
+    const identities = [
+      await logIn(users, 'shop', 'old'),
+      await logIn(users, 'default', 'shop:old'),
+      await logIn(users, 'shop', 'new'),
+      users.withoutPassword({ ...PASSWORD_CALLER, certificateNames: ['shop'] }),
+    ];
+    await enforce(users, await usersFileOf([{ ...SHOP, password: 'new' }]));
+    expect(identities.map((each) => each?.isRevoked)).toEqual([true, true, false, false]);
+  });
+
+  it.each([
+    ['right', false],
+    ['next', true],
+  ])('that overtakes the check of another, with %s, revokes: %s', async (password, isRevoked) => {
+    const users = await usersWith(new ManualClock(), [SHOP]);
+    const identity = await logIn(users, 'shop', 'right');
+    const [first, second] = [await usersFileOf([SHOP]), await usersFileOf([{ ...SHOP, password }])];
+    users.replace(first);
+    const login = logIn(users, 'shop', 'right');
+    await enforce(users, second);
+    expect(identity?.isRevoked).toBe(isRevoked);
+    expect(await login).toBe(isRevoked ? undefined : identity);
   });
 
   it('retires a known password', async () => {
