@@ -90,12 +90,20 @@ export function needsRange(status: SequenceStatus): boolean {
 /** A leader's clock gives higher fencing numbers than this. */
 const RAISED_FENCE_MIN = 10n ** 9n;
 
+/** Whether a rule is meant for the fencing numbers. With a shorter prefix, it is meant for other keys too. */
+export function isFenceRule({ prefix }: KeyPrefix): boolean {
+  return prefix.startsWith('fence:') && FENCE_KEY.startsWith(prefix);
+}
+
 /**
  * Whether a rule without a range takes over fencing numbers from the leaders' clocks. A loss may have
- * taken later ones than the counter shows, so its first range starts above the clock's number.
+ * taken later ones than the counter shows, or the whole counter, so its first range starts above the
+ * clock's number. That moves all keys of the rule, so a wider rule does it only for a raised counter.
  */
-export function followsClock({ prefix, ceiling, highest }: SequenceStatus): boolean {
-  return ceiling === 0n && highest >= RAISED_FENCE_MIN && FENCE_KEY.startsWith(prefix);
+export function followsClock(status: SequenceStatus): boolean {
+  const { prefix, ceiling, highest } = status;
+  const isRaised = highest >= RAISED_FENCE_MIN && FENCE_KEY.startsWith(prefix);
+  return ceiling === 0n && (isRaised || isFenceRule(status));
 }
 
 /** Returns the largest of some numbers, and at least 0. */

@@ -1,4 +1,4 @@
-// Fencing numbers rise across every loss of their counter, without a sequence rule.
+// Fencing numbers rise across every loss of their counter, because they follow the clock.
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { cpSync, rmSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
@@ -73,6 +73,21 @@ it('continues above an older copy of the volume, a restore and a new empty group
   );
   await expectRise('wait');
   await replaceData(() => undefined, ['--initial-state=new']);
+  await expectRise();
+});
+
+it('continues in a new group with a rule, also if its first range is granted by hand', async () => {
+  await expectRise();
+  const rule = { keyspace: 'default', prefix: 'fence:', step: 100 };
+  const flags = ['--initial-state=new', `--sequences=${JSON.stringify([rule])}`];
+  await replaceData(() => undefined, flags);
+  await admin(
+    'grant_range',
+    '--keyspace=default',
+    '--prefix=fence:',
+    '--from=0',
+    `--to=${10 ** 15}`,
+  );
   await expectRise();
 });
 

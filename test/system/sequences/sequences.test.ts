@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { env } from 'node:process';
 import { MembershipClient, ReplicaClient } from '../../../client/admin/index.ts';
 import { connect } from '../../../client/index.ts';
+import { fenceFloorAt } from '../../../common/counters/locks.ts';
 import { afterPlan } from '../../../common/model/lineage-path.ts';
 import { messageOf } from '../../../common/model/error.ts';
 import { AddRequest, AtomicServiceClient } from '../../../proto/gen/atomic/v1/atomic.ts';
@@ -189,17 +190,20 @@ it('repeats the numbers of a block allocator after a restore, unless its key is 
   expect(await nextNumbers(second)).toEqual({ plain: 1n, underRule: 101n });
 });
 
-it('raises fencing numbers across a restore, and renews and releases locks while their rule is closed', async () => {
+it('starts fencing numbers above the clock, raises them across a restore, and renews and releases locks while their rule is closed', async () => {
   const rules = RULES.replace('orders', 'fence:');
   const lock = (redis: RawClient, name: string, token: string): Promise<string> =>
     redis.call('ATOMIC.LOCK', name, token, '600000');
   const first = newCluster(1, 'fenced', rules);
   await first.start();
+  const ofClock = fenceFloorAt(Date.now());
   await take(first, 'fences');
   const original = await redisAt(first, 0);
-  expect(await lock(original, 'report', 'ada')).toBe(':1\r\n');
+  const granted = await lock(original, 'report', 'ada');
+  const firstFence = BigInt(granted.slice(1));
+  expect(firstFence).toBeGreaterThan(ofClock);
   const [location] = (await admin(first, 'backup', '--into=s3://backups/fences')).split(': ');
-  expect(await lock(original, 'export', 'bob')).toBe(':2\r\n');
+  expect(await lock(original, 'export', 'bob')).toBe(`:${firstFence + 1n}\r\n`);
 
   const second = newCluster(1, 'restored', rules);
   const target = [`--data-path=${join(second.folder, '0')}`, '--restore-id=r'];
@@ -207,12 +211,12 @@ it('raises fencing numbers across a restore, and renews and releases locks while
   await second.start();
   const restored = await redisAt(second, 0);
   expect(await lock(restored, 'export', 'eve')).toMatch(EXHAUSTED);
-  expect(await lock(restored, 'report', 'ada')).toBe(':1\r\n');
+  expect(await lock(restored, 'report', 'ada')).toBe(granted);
   expect(await restored.call('ATOMIC.UNLOCK', 'ada')).toBe(':1\r\n');
 
   const client = resources.use(connect({ servers: second.conf, timeoutMs }));
   const [{ fence }] = await Promise.all([client.lock('export'), take(second, 'restored-fences')]);
-  expect(fence).toBe(101n);
+  expect(fence).toBe(firstFence + 100n);
 });
 
 it('keeps fencing numbers above the raised counter under a rule that is added later', async () => {

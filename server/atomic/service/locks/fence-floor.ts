@@ -8,8 +8,9 @@ import { RowReader } from '../../../../common/counters/row-reader.ts';
 import { encodeRows } from '../../../../common/counters/row-writer.ts';
 import type { Rows } from '../../../../common/counters/rows.ts';
 import { largest } from '../../../../common/counters/sequences.ts';
+import type { WriteCall } from '../../../../common/counters/service.ts';
 import { REJECTIONS } from '../../../../common/counters/status-table.ts';
-import { throwAsNotProposed } from '../../../../common/model/error.ts';
+import { RaftError, throwAsNotProposed } from '../../../../common/model/error.ts';
 import { FENCE_KEY } from '../../../../common/model/keyspace.ts';
 import type { LogId, Task, Term } from '../../../raft/index.ts';
 import type { Proposal } from '../../proposal.ts';
@@ -70,6 +71,37 @@ export class FenceFloor {
     return failure;
   }
 
+  /**
+   * Raises a keyspace's counter before a rule covers it. Until its first range, the rule lets locks draw
+   * from the counter as it is. This is a caller's write, so other writes may be in flight.
+   *
+   * @throws RaftError if a later attempt may succeed.
+   */
+  async raiseBeforeRule(
+    keyspace: string,
+    write: (call: Omit<WriteCall, 'deadline'>) => void,
+  ): Promise<void> {
+    if (!this.#isDue(keyspace)) return;
+    const max = fenceFloorAt(this.#deps.wallTimeMs());
+    const delta = max - largest(this.#lastFenceOf(keyspace), 0n);
+    if (delta <= 0n) return;
+    // The bound rejects the add if a grant has had the counter raised meanwhile.
+    const rows = encodeRows([{ type: 'add', key: FENCE_KEY, delta, max }]);
+    const { promise, resolve } = Promise.withResolvers<Failure | undefined>();
+    const succeeded = (): void => {
+      resolve(undefined);
+    };
+    write({ batch: { rows }, succeeded, failed: resolve });
+    const failure = await promise;
+    // A full keyspace must not delay the rules of the others.
+    if (failure !== undefined && failure.reason !== 'ENOSPC')
+      throw new RaftError('EAGAIN', failure.message);
+  }
+
+  #lastFenceOf(keyspace: string): bigint {
+    return this.#deps.stateMachine.state.keyspaces.view(keyspace).counters.get(FENCE_KEY) ?? 0n;
+  }
+
   /** A sequence has its own protection, and rejects so large an add. */
   #isDue(keyspace: string): boolean {
     const { leaderTerm, state } = this.#deps.stateMachine;
@@ -79,11 +111,10 @@ export class FenceFloor {
   }
 
   async #add(keyspace: string, term: Term): Promise<Failure | undefined> {
-    const { stateMachine, groupClock, expiry, opening, apply, wallTimeMs } = this.#deps;
+    const { groupClock, expiry, opening, apply, wallTimeMs } = this.#deps;
     // An opening can raise the counter, or make it a sequence.
     await opening.prepareWrites();
-    const last = stateMachine.state.keyspaces.view(keyspace).counters.get(FENCE_KEY) ?? 0n;
-    const delta = fenceFloorAt(wallTimeMs()) - largest(last, 0n);
+    const delta = fenceFloorAt(wallTimeMs()) - largest(this.#lastFenceOf(keyspace), 0n);
     if (delta <= 0n || !this.#isDue(keyspace)) return undefined;
     const rows = encodeRows([{ type: 'add', key: FENCE_KEY, delta }]);
     const results = new Results(1);

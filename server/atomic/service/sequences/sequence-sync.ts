@@ -6,6 +6,7 @@ import { fenceFloorAt } from '../../../../common/counters/locks.ts';
 import {
   covers,
   followsClock,
+  isFenceRule,
   largest,
   overlaps,
   ruleText,
@@ -41,22 +42,29 @@ export type SequenceOptions = {
   readonly drawToken: () => string;
 };
 
-type Dependencies = SequenceOptions & {
-  readonly node: ServiceNode;
-  readonly stateMachine: AtomicStateMachine;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Returns the Unix time. */
-  readonly wallTimeMs: () => number;
-  /** See `Opening`. */
-  readonly opening: () => {
-    prepareWrites(): Promise<void> | undefined;
-    isOpen(): boolean;
-    hasLineage(): boolean;
-  };
+/** How the leader's service writes for the sequences. */
+export type SequenceWrites = {
   /** Proposes an entry that procedures wait for. */
   readonly propose: (task: Parameters<ServiceNode['apply']>[0]) => Promise<void>;
+  /** See `FenceFloor.raiseBeforeRule`. */
+  readonly raiseFence: (keyspace: string) => Promise<void>;
 };
+
+type Dependencies = SequenceOptions &
+  SequenceWrites & {
+    readonly node: ServiceNode;
+    readonly stateMachine: AtomicStateMachine;
+    readonly clock: Clock;
+    readonly logger: Logger;
+    /** Returns the Unix time. */
+    readonly wallTimeMs: () => number;
+    /** See `Opening`. */
+    readonly opening: () => {
+      prepareWrites(): Promise<void> | undefined;
+      isOpen(): boolean;
+      hasLineage(): boolean;
+    };
+  };
 
 const REFRESH_INTERVAL_MS = 1_000;
 
@@ -237,7 +245,10 @@ export class SequenceSync {
       'these sequences stay closed until --sequences has them, or grant_range opens them',
       kept.map(ruleText),
     );
-    await this.#setRules(rules, (data) => propose({ data, expectedTerm: term }));
+    await this.#setRules(rules, async (data) => {
+      for (const { keyspace } of rules.filter(isFenceRule)) await this.#deps.raiseFence(keyspace);
+      await propose({ data, expectedTerm: term });
+    });
   }
 
   async #setRules(

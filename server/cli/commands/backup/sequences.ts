@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { DEFAULT_TIMEOUT_MS } from '../../../../client/api/connect-options.ts';
 import { DATABASES } from '../../../../common/counters/rows.ts';
 import {
+  followsClock,
   largest,
   remainderOf,
   ruleText,
@@ -192,7 +193,9 @@ function grantOf(flags: GrantFlags, rules: readonly SequenceStatus[]): RangeGran
     throw new ExitError(`--from must be at least the rule's ceiling, ${ceiling}`, EXIT.badInput);
   if (to <= largest(from, highest))
     throw new ExitError(`--to must be above ${largest(from, highest)}`, EXIT.badInput);
-  return { keyspace, prefix, token, from, to, isRecorded: false };
+  // Nobody can give the clock's fencing number in a flag, because it keeps rising.
+  const start = followsClock(status) ? largest(from, highest) : from;
+  return { keyspace, prefix, token, from: start, to, isRecorded: false };
 }
 
 function grantText(grant: RangeGrant): string {

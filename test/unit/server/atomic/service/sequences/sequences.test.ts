@@ -1,9 +1,11 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { NEWEST_FORMAT, OLDEST_FORMAT } from '../../../../../../common/counters/format.ts';
+import { fenceFloorAt } from '../../../../../../common/counters/locks.ts';
 import { INT64_MAX, type RowOperation } from '../../../../../../common/counters/operation.ts';
 import * as status from '../../../../../../common/counters/results.ts';
 import { needsRange, type SequenceRule } from '../../../../../../common/counters/sequences.ts';
 import { RaftError } from '../../../../../../common/model/error.ts';
+import { FENCE_KEY } from '../../../../../../common/model/keyspace.ts';
 import type { SequenceOptions } from '../../../../../../server/atomic/service/sequences/sequence-sync.ts';
 import { takeRanges } from '../../../../../../server/backup/ranges/take-ranges.ts';
 import { MemoryBucket, STORE_KINDS } from '../../../../../model/sequences/memory-bucket.ts';
@@ -15,6 +17,7 @@ import { StateLog } from '../../../../../support/counters/state-log.ts';
 
 const keyspace = 'default';
 const ORDERS: SequenceRule = { keyspace, prefix: 'orders', step: 100 };
+const WALL_TIME_MS = Date.UTC(2027, 0, 1);
 const groups: SequenceGroup[] = [];
 
 afterEach(() => {
@@ -285,6 +288,23 @@ describe('a rule that is added to a running group', () => {
     await group.clock.advance(120_000, 10_000);
     await takeRanges(group, new MemoryBucket().folder());
     expect(await add(group, 'orders')).toBe(5_005n);
+  });
+
+  it.each([
+    ['fence:', true],
+    ['fence:atomic.lock', true],
+    ['fence:other', false],
+    ['fence', false],
+    ['', false],
+  ])('with the prefix "%s" starts above the clock: %s', async (prefix, isAbove) => {
+    const ofClock = fenceFloorAt(WALL_TIME_MS);
+    const options = { rules: [{ ...ORDERS, prefix }], wallTimeMs: () => WALL_TIME_MS };
+    const key = FENCE_KEY.startsWith(prefix) ? FENCE_KEY : prefix;
+    const first = isAbove ? ofClock + 1n : 1n;
+    const added = await start({ ...options, isContinuous: true, log: (await running()).log });
+    await added.refresh();
+    expect(await added.listSequences()).toMatchObject([{ state: 'pending' }]);
+    expect([await add(added, key), await add(await opened(options), key)]).toEqual([first, first]);
   });
 
   it('starts closed if it has had a range before', async () => {
