@@ -1,5 +1,5 @@
 import process from 'node:process';
-import { createInterface } from 'node:readline/promises';
+import { terminalPrompt, type Prompt } from '../../../common/process/prompt.ts';
 import { processOutput } from '../../../common/process/process-output.ts';
 import { printable } from '../../../common/text/printable.ts';
 
@@ -12,11 +12,8 @@ export type Terminal = {
   readonly stopSignal: () => AbortSignal;
   /** Switches to the alternate screen. Undefined when the output is not a terminal. */
   readonly openScreen: (() => Screen) | undefined;
-  /**
-   * Prompts for one line; resolves to undefined if the user cancels. The function itself is
-   * undefined when the session is not interactive.
-   */
-  readonly ask: ((question: string) => Promise<string | undefined>) | undefined;
+  /** Undefined when the session is not interactive. */
+  readonly ask: Prompt | undefined;
   readonly setExitCode: (code: number) => void;
 };
 
@@ -49,26 +46,11 @@ export function processTerminal(): Terminal {
       return AbortSignal.any([stopping.signal, unread]);
     },
     openScreen: process.stdout.isTTY ? openScreen : undefined,
-    ask: process.stdin.isTTY && process.stderr.isTTY ? ask : undefined,
+    ask: terminalPrompt(),
     setExitCode: (code) => {
       process.exitCode = code;
     },
   };
-}
-
-async function ask(question: string): Promise<string | undefined> {
-  using lines = createInterface({ input: process.stdin, output: process.stderr });
-  const closed = new AbortController();
-  // Ctrl-C and Ctrl-D close the interface.
-  lines.once('close', () => {
-    closed.abort();
-  });
-  try {
-    return await lines.question(printable(question), { signal: closed.signal });
-  } catch (error) {
-    if (!closed.signal.aborted) throw error;
-    return undefined;
-  }
 }
 
 function openScreen(): Screen {

@@ -3,7 +3,6 @@ import { ExitError, EXIT } from '../exit-code.ts';
 import { bootstrapGroup } from '../../../client/admin/bootstrap-group.ts';
 import {
   addAndConfirm,
-  confirmSoleVoter,
   removeAndConfirm,
   removeLearnerAndConfirm,
   transferAndConfirm,
@@ -24,13 +23,14 @@ import {
   type ServersFallback,
 } from './access-flags.ts';
 import { groupOption, wholeNumber } from './arguments.ts';
-import { messageOf } from '../../../common/model/error.ts';
-import { parsePeers, toPeerId, shortPeerIds } from '../../../common/model/peer-id.ts';
+import { toPeerId, shortPeerIds } from '../../../common/model/peer-id.ts';
 import { backupCommand } from './backup/backup.ts';
+import { withKeyspaceNotice } from './keyspace-notice.ts';
 import { hashPasswordCommand } from './members/hash-password.ts';
 import { inspectCommand } from './members/inspect.ts';
 import { deleteKeyspaceCommand, listKeyspacesCommand } from './members/keyspaces.ts';
 import { exitCodeOf, replicaText } from './members/replica-text.ts';
+import { resetPeer } from './members/reset-peer.ts';
 import { checkDestinationCommand } from './backup/check-destination.ts';
 import { findBackupCommand } from './backup/find-backup.ts';
 import { listBackupsCommand } from './backup/list-backups.ts';
@@ -47,7 +47,6 @@ type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 
 type AdminFlags = AccessFlags &
   Readonly<Record<Exclude<FlagName, 'conf'>, string>> & {
     readonly conf?: string;
-    readonly allowEmpty?: boolean;
     readonly timeoutMs: number;
     readonly maxRetry: number;
     readonly json?: boolean;
@@ -107,17 +106,6 @@ function changed(group: string, change: MembershipChange, warning = UNCHANGED): 
   };
 }
 
-/** As in braft, a member accepts a configuration that excludes it. */
-function resetReport(peer: string, newPeers: string): Report {
-  const id = toPeerId(peer);
-  const parsed = parsePeers(newPeers);
-  if (!parsed.ok || [...parsed.peers].includes(id)) return silent();
-  const warning =
-    `--new-peers does not include ${shortPeerIds(id)}, so it cannot be elected and has no leader until one ` +
-    'adds it; to keep it as a voter, run reset_peer again with it in --new-peers';
-  return { ...silent(), warning };
-}
-
 const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   add_peer: {
     description: 'Add a voter; waits until it has caught up and the change is committed.',
@@ -144,18 +132,11 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       'Force a new list of voters on one member, after the group has lost its majority. ' +
       'Acknowledged writes that the member has not received are lost.',
     needs: ['group', 'peer', 'newPeers'],
-    switches: [['--allow-empty', 'also reset an empty disk, which may start a group without data']],
-    run: async (client, flags) => {
-      const { peer, newPeers, allowEmpty = false } = flags;
-      await client.resetPeer(peer, newPeers, { allowEmpty });
-      try {
-        await confirmSoleVoter(peer, newPeers, clientOptionsOf(flags));
-      } catch (error) {
-        // An exit code of failure would suggest that the reset has not happened.
-        return { ...silent(), warning: `the reset is done, but ${messageOf(error)}` };
-      }
-      return resetReport(peer, newPeers);
-    },
+    switches: [
+      ['--allow-empty', 'also reset an empty disk, which may start a group without data'],
+      ['--yes', 'do not ask for confirmation on a terminal'],
+    ],
+    run: (client, flags) => resetPeer(client, flags, clientOptionsOf(flags)),
   },
   snapshot: {
     description: 'Take a snapshot on one member; waits until it is complete.',
@@ -303,7 +284,7 @@ export function adminCommand(terminal: Terminal): Command {
     listKeyspacesCommand(terminal),
     deleteKeyspaceCommand(terminal),
     hashPasswordCommand(terminal),
-    listReservationsCommand(terminal),
+    withKeyspaceNotice(listReservationsCommand(terminal), terminal, accessOptionsOf),
     backupCommand(terminal),
     listBackupsCommand(terminal),
     findBackupCommand(terminal),

@@ -1,6 +1,7 @@
 import { addAbortListener } from 'node:events';
 import { performance } from 'node:perf_hooks';
 import type { AtomicClient } from '../../../client/atomic-client.ts';
+import type { Key } from '../../../common/counters/operation.ts';
 import { TIMER_MS_MAX } from '../../../common/scheduling/timer-limit.ts';
 import { pauseFor } from '../terminal.ts';
 import {
@@ -29,6 +30,8 @@ export type LoadOptions = {
   readonly keys: number;
   /** First of the consecutive counter IDs. */
   readonly firstId: bigint;
+  /** Precedes the IDs and names of all counters. Default: none, so the IDs are those of braft's API. */
+  readonly prefix?: string;
   readonly durationMs: number;
   readonly warmUpMs: number;
   /** Pause of a worker after each operation; 0 disables it. */
@@ -107,7 +110,7 @@ class Load {
   constructor(client: LoadTarget, options: LoadOptions) {
     this.#client = client;
     this.#options = options;
-    this.#names = new NamedKeys(options.firstId, options.keys);
+    this.#names = new NamedKeys(options.firstId, options.keys, options.prefix);
     this.#recorder = options.record ? new HistoryRecorder() : undefined;
   }
 
@@ -175,9 +178,9 @@ class Load {
   }
 
   async #work(worker: number): Promise<void> {
-    const { keys, firstId, paceMs, stop } = this.#options;
+    const { keys, paceMs, stop } = this.#options;
     const register = worker % keys;
-    const id = firstId + BigInt(register);
+    const id = this.#keyOf(register);
     while (!this.#ended) {
       if ((this.#recorder?.size ?? 0) >= RECORDED_MAX) this.#finish();
       const start = performance.now();
@@ -281,7 +284,13 @@ class Load {
     return { kind: 'compareExchange', expectedValue: this.#seen[register] ?? 0n, newValue };
   }
 
-  #begin(id: bigint, call: RegisterCall): Promise<bigint | CompareExchangeResult> {
+  #keyOf(register: number): Key {
+    const { firstId, prefix } = this.#options;
+    const id = firstId + BigInt(register);
+    return prefix === undefined ? id : `${prefix}${id}`;
+  }
+
+  #begin(id: Key, call: RegisterCall): Promise<bigint | CompareExchangeResult> {
     if (call.kind === 'compareExchange') return this.#client.compareExchange(id, call);
     return call.kind === 'get' ? this.#client.get(id) : this.#client.exchange(id, call.newValue);
   }
@@ -293,7 +302,7 @@ class Load {
   }
 
   async #readOne(register: number, when: 'first' | 'last'): Promise<void> {
-    const id = this.#options.firstId + BigInt(register);
+    const id = this.#keyOf(register);
     const open = this.#recorder?.invoke(OBSERVER, id, { kind: 'get' });
     const result = await this.#begin(id, { kind: 'get' }).then(resultOf, resultOfError);
     if (open !== undefined) this.#recorder?.return(open, result);

@@ -14,16 +14,18 @@ type Pair = { suffix: string; unknown: number };
 export class NamedKeys {
   readonly #firstId: bigint;
   readonly #count: number;
+  readonly #prefix: string;
   readonly #pairs = new Map<number, Pair>();
 
-  constructor(firstId: bigint, count: number) {
+  constructor(firstId: bigint, count: number, prefix = '') {
+    this.#prefix = prefix;
     this.#firstId = firstId;
     this.#count = count;
   }
 
-  /** Returns `load/ID`, with a random suffix if the pair has been replaced. */
+  /** Returns `load/ID` after the prefix, with a random suffix if the pair has been replaced. */
   nameOf(register: number): string {
-    return `load/${this.#firstId + BigInt(register)}${this.#pairOf(register).suffix}`;
+    return `${this.#prefix}load/${this.#firstId + BigInt(register)}${this.#pairOf(register).suffix}`;
   }
 
   partnerOf(register: number): string {

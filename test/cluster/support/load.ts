@@ -8,7 +8,7 @@ import { checkHistory } from '../../support/linearizability/verdict.ts';
 export const LOAD_POD = 'load';
 const WORKERS = 8;
 /** The first counter that `atomic bench` uses. */
-const LOAD_COUNTER = '1000000';
+const LOAD_COUNTER = 'atomic-bench:1000000';
 const PID_FILE = '/tmp/load.pid';
 const REPORT_FILE = '/tmp/load.json';
 const HISTORY_FILE = '/tmp/history.json';

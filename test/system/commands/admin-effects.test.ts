@@ -1,8 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { MembershipClient } from '../../../client/admin/index.ts';
 import { connect } from '../../../client/index.ts';
 import { ClusterProcess, type ServerProcess } from '../../support/processes/cluster-process.ts';
+import { programFile } from '../../support/processes/programs.ts';
+import { requires } from '../../support/requires.ts';
 
 const CALL_MS = 60_000;
 
@@ -19,6 +23,20 @@ async function admin(
   const target = ['--group=Atomic', `--conf=${cluster.conf}`, `--peer=${peer}`];
   const { code, stderr } = await cluster.atomic('admin', command, ...target, ...flags);
   return `exit ${String(code)} ${stderr}`.trim();
+}
+
+/** Runs an admin command on a terminal, answers its question, and returns its exit code and the screen. */
+async function onTerminal(args: readonly string[], answer: string): Promise<string> {
+  const words = [process.execPath, programFile('server/cli/main.ts'), 'admin', ...args];
+  const child = spawn('script', ['-qec', words.map((word) => `'${word}'`).join(' '), '/dev/null']);
+  let screen = '';
+  child.stdout.on('data', (chunk: Buffer) => {
+    const wasAsked = screen.includes('[y/N]');
+    screen += chunk.toString();
+    if (!wasAsked && screen.includes('[y/N]')) child.stdin.write(`${answer}\r`);
+  });
+  await once(child, 'close');
+  return `exit ${String(child.exitCode)} ${screen}`;
 }
 
 function running(server: ServerProcess): Promise<void> {
@@ -92,6 +110,20 @@ describe('admin commands exit with 0 only if they had their effect', () => {
   });
 });
 
+it('bench changes no key outside its prefix', async () => {
+  await Promise.all(['1000000', 'load/1000000'].map((key) => client.exchange(key, 42)));
+  const flags = ['--mix=cas,add', '-n=1', '--warm-up=0', '--duration=1', `--timeout-ms=${CALL_MS}`];
+  await cluster.atomic('bench', `--conf=${cluster.conf}`, ...flags);
+  const keys = await Array.fromAsync(client.list());
+  const others = keys.filter(({ name }) => !name.startsWith('atomic-bench:'));
+  expect(others.length).toBeLessThan(keys.length);
+  expect(Object.fromEntries(others.map(({ name, value }) => [name, value]))).toEqual({
+    n: 20n,
+    '1000000': 42n,
+    'load/1000000': 42n,
+  });
+});
+
 describe('a survivor and two empty servers', () => {
   const survivor = (): ServerProcess => cluster.server(0);
 
@@ -110,9 +142,28 @@ describe('a survivor and two empty servers', () => {
     }
     expect(await admin('reset_peer', survivor(), all)).toMatch(/^exit 255 .*already has these/);
     const alone = `--new_peers=${survivor().peer}`;
-    expect(await admin('reset_peer', survivor(), alone)).toBe('exit 0');
-    expect(await admin('reset_peer', survivor(), alone)).toBe('exit 0');
+    const reset = ['admin', 'reset_peer', `--peer=${survivor().peer}`, alone];
+    expect(await cluster.atomic(...reset)).toEqual({
+      code: 0,
+      stdout: expect.stringMatching(/^Reset the voters of \S+ from \S+,\S+,\S+ to [^,]+\n$/),
+      stderr: '',
+    });
+    expect(await cluster.atomic(...reset)).toEqual({
+      code: 0,
+      stdout: expect.stringContaining('nothing has changed'),
+      stderr: '',
+    });
     expect(await client.get('n')).toBe(20n);
+  });
+
+  requires('linux')('ask before a reset on a terminal, unless it has --yes', async () => {
+    const { peer } = cluster.server(1);
+    const reset = ['reset_peers', `--peer=${peer}`, `--new-peers=${peer}`, '--allow-empty'];
+    expect(await onTerminal(reset, '')).toMatch(/^exit 255 .*are lost.*not confirmed/s);
+    expect(await members.getStatus(peer)).not.toMatchObject({ peers: [peer] });
+    expect(await onTerminal(reset, 'y')).toMatch(/^exit 0 .*Reset the voters/s);
+    expect(await members.getStatus(peer)).toMatchObject({ peers: [peer] });
+    expect(await onTerminal([...reset, '--yes'], 'n')).toMatch(/^exit 0 \S+ already had/);
   });
 
   it('resets an empty disk with --allow_empty', async () => {

@@ -450,6 +450,21 @@ describe('admin', () => {
     expect(exit).toMatchObject({ code: 0, stderr: expect.stringContaining('already a voter') });
   });
 
+  it('reset_peer sends the new voters, and prints them', async () => {
+    const peer = `127.0.0.1:${PORT}`;
+    const exit = await atomic(
+      'admin',
+      'reset_peer',
+      '--group=G',
+      `--peer=${peer}`,
+      `--new_peers=${peer}`,
+    );
+    expect(exit).toEqual({ code: 0, stdout: expect.stringContaining(peer), stderr: '' });
+    expect(server.adminCalls.map(({ request }) => request)).toContainEqual(
+      expect.objectContaining({ groupId: 'G', newPeers: [`${peer}:0:0`] }),
+    );
+  });
+
   it('reset_peer warns if the new voters exclude the member', async () => {
     const peer = `--peer=127.0.0.1:${PORT}`;
     const exit = await atomic('admin', 'reset_peer', '--group=G', peer, `--new_peers=${PEER}`);
@@ -470,11 +485,6 @@ describe('admin', () => {
 
   it.each([
     ['transfer_leader', [`--peer=127.0.0.1:${PORT}`, CONF], { peerId: `127.0.0.1:${PORT}:0:0` }],
-    [
-      'reset_peer',
-      [`--peer=127.0.0.1:${PORT}`, `--new_peers=127.0.0.1:${PORT}`],
-      { newPeers: [`127.0.0.1:${PORT}:0:0`] },
-    ],
     ['snapshot', [`--peer=127.0.0.1:${PORT}`], {}],
     ['add_learner', [`--peer=127.0.0.1:${NEW_PEER_PORT}`, CONF], { peerId: PEER }],
     ['promote_learner', [`--peer=127.0.0.1:${NEW_PEER_PORT}`, CONF], { peerId: PEER }],

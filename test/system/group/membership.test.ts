@@ -163,7 +163,7 @@ async function survivesLossOfQuorum(): Promise<void> {
   // Use another counter, because this write may still commit after the reset to one voter.
   expect(await cluster.atomic('exchange', '9', '1', CONF)).not.toMatchObject({ code: 0 });
   const to = `--new_peers=${peer(survivor)}`;
-  expect(await admin('reset_peer', `--peer=${peer(survivor)}`, to)).toBe('');
+  expect(await admin('reset_peer', `--peer=${peer(survivor)}`, to)).toMatch(/^Reset the voters/);
   expect(await cluster.atomic('get', '1', CONF, '--timeout_ms=20000')).toMatchObject({
     stdout: value,
   });

@@ -5,6 +5,7 @@ import { ExitError, EXIT } from '../../exit-code.ts';
 import { historyToJson, type History } from '../../load/history.ts';
 import { latencyText } from '../../load/latencies.ts';
 import { runLoad, type LoadKind, type LoadOptions, type LoadReport } from '../../load/load.ts';
+import { isPermanent } from '../../load/permanent-errors.ts';
 import { jsonOf, type Terminal } from '../../terminal.ts';
 import { int64, seconds, wholeNumber } from '../arguments.ts';
 import {
@@ -28,11 +29,16 @@ type BenchFlags = CounterFlags & {
   readonly history?: string;
 };
 
+/** Keeps the load away from the keys of applications. */
+const KEY_PREFIX = 'atomic-bench:';
+
 /** Creates `atomic bench`, which runs a closed-loop load and can record its history. */
 export function benchCommand(terminal: Terminal): Command {
   const command = withCounterFlags(new Command('bench'), 2_000)
     .summary('Measure throughput and latency.')
-    .description('Measure throughput, latency percentiles and client CPU.')
+    .description(
+      `Measure throughput, latency percentiles and client CPU. It uses only keys that start with ${KEY_PREFIX}, and leaves them in place.`,
+    )
     .option('-n, --in-flight <n>', 'number of concurrent operations', wholeNumber(1, 100_000), 64)
     .option(
       '--keys <n>',
@@ -40,7 +46,7 @@ export function benchCommand(terminal: Terminal): Command {
       wholeNumber(1, 10_000_000),
     )
     .addOption(
-      new Option('--first-id <id>', 'first of the consecutive counter IDs')
+      new Option('--first-id <id>', 'first of the consecutive numbers in the names of the counters')
         .argParser(int64)
         .default(1_000_000n, '1000000'),
     )
@@ -51,7 +57,7 @@ export function benchCommand(terminal: Terminal): Command {
       '--mix <shares>',
       'the operations to run: cas, get, exchange, add, varied (bounds, TTLs, deletes and ' +
         'transactions), or weights such as get=90,cas=10; "add" and "varied" first delete the ' +
-        'counters named load/ID',
+        `counters named ${KEY_PREFIX}load/ID`,
       mix,
       mix('cas'),
     )
@@ -63,14 +69,20 @@ export function benchCommand(terminal: Terminal): Command {
 
 async function bench(flags: BenchFlags, terminal: Terminal): Promise<void> {
   await using client = connect(connectOptionsOf(flags));
+  const stop = terminal.stopSignal();
+  // The load would repeat a refused call for ever, without a word.
+  await client.get(KEY_PREFIX, { signal: stop }).catch((error: unknown) => {
+    if (isPermanent(error)) throw error;
+  });
   const { report, history } = await runLoad(client, {
     ...flags,
+    prefix: KEY_PREFIX,
     named: namedLoad(flags.mix, client),
     keys: flags.keys ?? flags.inFlight,
     durationMs: flags.duration === 0 ? Infinity : flags.duration * 1_000,
     warmUpMs: flags.warmUp * 1_000,
     record: flags.history !== undefined,
-    stop: terminal.stopSignal(),
+    stop,
   });
   if (history !== undefined) await save(flags.history, history);
   const { inFlight, json } = flags;

@@ -1,7 +1,8 @@
 import { Command, Option } from 'commander';
 import { connect, type AtomicClient } from '../../../../client/atomic-client.ts';
-import { AtomicError, type AtomicErrorCode } from '../../../../client/errors/atomic-error.ts';
+import { AtomicError } from '../../../../client/errors/atomic-error.ts';
 import { EXIT } from '../../exit-code.ts';
+import { isPermanent } from '../../load/permanent-errors.ts';
 import { jsonOf, pauseFor, type Terminal } from '../../terminal.ts';
 import { int64 } from '../arguments.ts';
 import {
@@ -17,15 +18,6 @@ type TestFlags = CounterFlags & {
   readonly atomicNewVal: bigint;
 };
 
-/** Errors that a retry cannot fix. */
-const PERMANENT: ReadonlySet<AtomicErrorCode> = new Set([
-  'rejected',
-  'tlsFailed',
-  'unauthenticated',
-  'permissionDenied',
-  'lineageMismatch',
-  'historyLost',
-]);
 /** Pause before retrying a failure that had no effect. */
 const RETRY_PAUSE_MS = 200;
 
@@ -71,7 +63,7 @@ async function runUntilDecided(
       if (!(error instanceof AtomicError) || error.code === 'invalidArgument') throw error;
       terminal.warn(`atomic: ${error.message}`);
       if (error.code === 'timeout' || error.outcome === 'unknown') return EXIT.timedOut;
-      if (PERMANENT.has(error.code)) return EXIT.braftFailure;
+      if (isPermanent(error)) return EXIT.braftFailure;
       await pauseFor(RETRY_PAUSE_MS, stop);
     }
   }
