@@ -12,6 +12,7 @@ import { countCommand } from './commands/load/count.ts';
 import { dataCommands } from './commands/counters/data.ts';
 import { lockCommand, unlockCommand } from './commands/counters/lock.ts';
 import { reservationCommands } from './commands/counters/reservations.ts';
+import { withKeyspaceNotice } from './commands/keyspace-notice.ts';
 import { statusCommand } from './commands/members/status.ts';
 import { testCommand } from './commands/load/test.ts';
 import { monitorCommand } from './commands/watch/monitor.ts';
@@ -66,19 +67,22 @@ export function programOf(terminal: Terminal, argv: readonly string[]): Command 
     .hook('preAction', (_program, command) => {
       checkPaths(command);
     });
-  const commands = [
+  const inKeyspace = [
     ...dataCommands(terminal),
     ...reservationCommands(terminal),
     lockCommand(terminal, argv),
     unlockCommand(terminal),
-    copyCommand(terminal),
     countCommand(terminal),
     benchCommand(terminal),
+    testCommand(terminal),
+  ];
+  const commands = [
+    ...inKeyspace.map((command) => withKeyspaceNotice(command, terminal)),
+    copyCommand(terminal),
     statusCommand(terminal),
     topCommand(terminal),
     monitorCommand(terminal),
     adminCommand(terminal),
-    testCommand(terminal),
     completionCommand(terminal),
   ];
   return throwOnError(addGroupedCommands(program, commands, ATOMIC_HELP));

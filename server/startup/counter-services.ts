@@ -13,6 +13,7 @@ import { grpcErrorOf } from '../raft/transport/grpc-status.ts';
 import { GROUP_METADATA, MEMBER_METADATA } from '../../common/grpc/call-metadata.ts';
 import { SECRET_METADATA } from '../../common/security/secret-file.ts';
 import { credentialsOfHeader } from '../ports/access/credentials.ts';
+import { KeyspaceGuard } from '../ports/access/keyspace-guard.ts';
 import type { Users } from '../ports/access/users.ts';
 import { CallReport } from '../ports/calls/call-report.ts';
 import type { ErrorKind } from '../ports/calls/error-kind.ts';
@@ -30,12 +31,17 @@ export function addCounterServices(
     messageBytesMax,
   }: { readonly relay: AdminRelay; readonly users: Users; readonly messageBytesMax: number },
 ): void {
-  const served = groups.map(({ group, service, router, origin, calls, leadershipTransfer }) => {
+  const served = groups.map((each) => {
+    const { group, service, router, origin, calls, leadershipTransfer, stateMachine } = each;
     const heardMember = (): void => {
       leadershipTransfer.heardFollower();
     };
     const senderOf = (keyspace: string) => router.senderOf(keyspace);
-    return [group, { core: service, senderOf, origin, calls, heardMember }] as const;
+    const keyspaces = new KeyspaceGuard(users, {
+      local: () => stateMachine.state.keyspaces.summaries(),
+      confirmed: () => service.listKeyspaces(),
+    });
+    return [group, { core: service, senderOf, origin, calls, heardMember, keyspaces }] as const;
   });
   addServedGroups(port, new ServedGroups(new Map(served)), messageBytesMax);
   const maintained = new Map(groups.map((group) => [group.group, group]));

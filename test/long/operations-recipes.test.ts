@@ -108,7 +108,9 @@ requires('valkey')('erases a customer from every volume, and keeps the others', 
 
   const deleteKeys = codeBlock('--scan') + codeBlock('<keys.txt');
   for (const url of urls) await shell(`REDIS_URL=${url}\n${deleteKeys}`);
-  const [takeSnapshots = '', grep = ''] = codeBlock('for peer in').split(/^(?=grep)/m);
+  const [takeSnapshots = '', grep = ''] = codeBlock('for peer in')
+    .replace('=KEYSPACE', '=shop')
+    .split(/^(?=grep)/m);
   const searchSnapshot = ({ dataPath }: ServerProcess): Promise<string> =>
     shell(
       `CUSTOMER=${CUSTOMER}; ${grep.trimEnd().replace('/var/lib/atomic', dataPath)} || [ $? = 1 ]`,

@@ -58,7 +58,8 @@ async function trafficDistributionIs(value: string): Promise<void> {
 }
 
 const operatorLog = (): Promise<string> => kubectl('logs', '-n', SYSTEM, `deployment/${RELEASE}`);
-const count = (pod: string): Promise<string> => cluster.operation(pod, 'add', 'views');
+const count = (pod: string): Promise<string> =>
+  cluster.operation(pod, 'add', 'views', '--keyspace=shop');
 
 beforeAll(async () => {
   if (externalKubeconfig !== undefined) return;

@@ -160,7 +160,11 @@ describe('the recipes for single keys', () => {
     // test/long/operations-recipes.test.ts runs the runbook's deletion in all databases.
     await inShop('delete', `visits:${CUSTOMER}`);
     const output = await runBlock('for pod in', prelude, (block) =>
-      block.replace('NAMESPACE', cluster.namespace).trimEnd().concat(ALLOW_NO_MATCH),
+      block
+        .replace('NAMESPACE', cluster.namespace)
+        .replace('=KEYSPACE', '=shop')
+        .trimEnd()
+        .concat(ALLOW_NO_MATCH),
     );
     expect(output).not.toContain('/data/atomic/snapshot');
     expect(await volumesWithCustomer()).toBe(3);

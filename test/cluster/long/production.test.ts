@@ -74,7 +74,7 @@ describe('the production example', () => {
   it(
     'keeps the administrator, the chart test, the plugin and backups working without flags',
     async () => {
-      expect(await cluster.operation('counters-0', 'add', 'orders')).toBe('1');
+      expect(await cluster.operation('counters-0', 'add', 'repairs', '--keyspace=shop')).toBe('1');
       expect(await cluster.client('counters-0', 'admin', 'list_keyspaces')).toContain('shop');
       const output = await helm('test', cluster.name, '-n', cluster.namespace);
       expect(output).toMatch(/Phase:\s+Succeeded/);

@@ -55,7 +55,11 @@ const APPLICATION = `
   await client.close();`;
 
 const MEMBERS = '--selector=atomicraft.dev/cluster=counters,!batch.kubernetes.io/job-name';
-const USERS = [{ name: 'shop' }, { name: 'reports', keyspace: 'shop', access: 'ReadOnly' }];
+const USERS = [
+  { name: 'default' },
+  { name: 'shop' },
+  { name: 'reports', keyspace: 'shop', access: 'ReadOnly' },
+];
 const STEP = 1_000_000;
 const REDIS_KEY = 'orders-by-redis';
 

@@ -88,6 +88,9 @@ export class FixtureServer implements AsyncDisposable {
     await writeUsersFile(this.#usersFile, [
       { name: 'default', password: PASSWORD },
       { name: 'shop', password: PASSWORD, limits: { memoryBytes } },
+      // Only the administrator writes in these.
+      { name: RULE.keyspace },
+      { name: 'removed' },
     ]);
   }
 

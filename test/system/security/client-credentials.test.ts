@@ -175,7 +175,8 @@ describe('the client', () => {
 
 describe('the command line', () => {
   it("acts as the administrator in a member's pod, in any keyspace", async () => {
-    expect(await atomic(POD, ['add', 'pod', '7'])).toEqual(printed('7\n'));
+    expect(await atomic(POD, ['add', 'pod', '7'])).toEqual(failed(3, 'no keyspace was named'));
+    expect(await atomic(POD, ['add', 'pod', '7', '--keyspace=games'])).toEqual(printed('7\n'));
     expect(await atomic(POD, ['add', 'pod', '--keyspace=shop'])).toEqual(printed('1\n'));
     expect(await atomic({ ATOMIC_URL: urlOf('shop') }, ['get', 'pod'])).toEqual(printed('1\n'));
   });

@@ -2,7 +2,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/glo
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
+import { connect } from '../../../client/index.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceService } from '../../../proto/gen/raft/v1/cli.ts';
@@ -19,6 +21,7 @@ import { writeUsersFile, type TestUser } from '../../support/processes/users.ts'
 const ports = leasePorts();
 const ADMINISTRATOR = { [SECRET_METADATA]: 'the secret of this group' };
 const COUNTERS = api.AtomicServiceService;
+const PATIENT = { timeoutMs: 60_000 };
 const OK = '+OK\r\n';
 const DEFAULT = { name: 'default', password: 'hunter1' };
 const SHOP = { name: 'shop', password: 'hunter2' };
@@ -159,12 +162,94 @@ describe('a password', () => {
       { name: 'shop', passwordHashes: await Promise.all(['hunter2', 'next'].map(hashPassword)) },
     ]);
     expect([await add(caller, 'd', AS_SHOP), await add(caller, 'd', next)]).toEqual([1n, 2n]);
+    await client.call('AUTH', 'shop', 'next');
     await activate([{ ...SHOP, password: 'next' }]);
     expect([await add(caller, 'd', AS_SHOP), await add(caller, 'd', next)]).toEqual([
       'UNAUTHENTICATED',
       3n,
     ]);
     expect(await client.call('INCR', 'd')).toBe(':4\r\n');
+  });
+
+  it('that is hashed again ends nothing, and ends its clients once it is retired', async () => {
+    using client = await newClient();
+    using caller = newCaller();
+    await client.call('AUTH', 'shop', 'hunter2');
+    const stream = caller.begin(COUNTERS.session.path, AS_SHOP);
+    stream.write(grpcFrame(new Uint8Array()));
+    const ending = endingOf(stream);
+    await once(stream, 'response');
+    await using application = connect(`atomicraft://shop:hunter2@${cluster.conf}`, PATIENT);
+    await application.add('retired');
+    await activate([DEFAULT, SHOP]);
+    expect(await client.call('INCR', 'retired')).toBe(':2\r\n');
+    expect(await add(caller, 'retired', AS_SHOP)).toBe(3n);
+    expect(await Promise.race([ending, setImmediate('open')])).toBe('open');
+
+    await activate([DEFAULT, { ...SHOP, password: 'next' }]);
+    await expect(application.add('retired')).rejects.toMatchObject({ code: 'unauthenticated' });
+    expect(await client.rest()).toBe('');
+    expect(await ending).toMatchObject({ code: status.UNAVAILABLE });
+    stream.end();
+    await caller.closed;
+    using renewed = newCaller();
+    expect(await add(renewed, 'retired', { authorization: 'Bearer shop:next' })).toBe(4n);
+  });
+
+  it("counts towards one limit of connections with the user's other password", async () => {
+    const passwordHashes = await Promise.all(['old', 'new'].map(hashPassword));
+    await activate([{ name: 'single', passwordHashes, limits: { connections: 1 } }]);
+    using client = await newClient();
+    using second = await newClient();
+    expect(await pipeline(client, 'AUTH single old', 'AUTH single new')).toEqual(['+OK', '+OK']);
+    expect(await pipeline(second, 'AUTH single old')).toEqual(['-ERR']);
+  });
+});
+
+describe('an administrator', () => {
+  const inKeyspace = (name: string) => ({ ...ADMINISTRATOR, [KEYSPACE_METADATA]: name });
+  const atomic = (...args: string[]) =>
+    cluster.atomic(...args, `--conf=${cluster.conf}`, `--auth-secret-file=${secretFile}`);
+
+  it('needs a keyspace that has a user, or that it names and that has data', async () => {
+    await activate([DEFAULT, { name: 'former' }]);
+    using caller = newCaller();
+    await add(caller, 'repair', ADMINISTRATOR);
+    await add(caller, 'repair', inKeyspace('former'));
+    await activate([{ name: 'unused' }]);
+    const callers = [ADMINISTRATOR, ...['shpo', 'default', 'former', 'unused'].map(inKeyspace)];
+    const results = await Promise.all(callers.map((headers) => add(caller, 'repair', headers)));
+    expect(results).toEqual(['PERMISSION_DENIED', 'PERMISSION_DENIED', 2n, 2n, 1n]);
+    expect(await atomic('add', 'repair', '--keyspace=former')).toEqual({
+      code: 0,
+      stdout: '3\n',
+      stderr: '',
+    });
+  });
+
+  it("cannot run a command beside the only user's keyspace, and gets the keyspaces", async () => {
+    await activate([SHOP]);
+    for (const [line, cause] of [
+      ['set orders 2000', 'no keyspace was named'],
+      ['get orders', 'no keyspace was named'],
+      ['bench --duration=0.1', 'no keyspace was named'],
+      ['add orders 500 --keyspace=shpo', 'shpo has no user and no data'],
+      ['admin list_reservations --keyspace=shpo', 'shpo has no user and no data'],
+    ] as const) {
+      expect(await atomic(...line.split(' '), '--timeout-ms=60000')).toEqual({
+        code: 3,
+        stdout: '',
+        stderr: expect.stringMatching(`${cause}.* --keyspace: .*shop`),
+      });
+    }
+  });
+
+  it('learns which of several keyspaces a command uses', async () => {
+    expect(await atomic('add', 'noticed')).toEqual({
+      code: 0,
+      stdout: '1\n',
+      stderr: 'atomic: using the keyspace default; select another with --keyspace\n',
+    });
   });
 });
 

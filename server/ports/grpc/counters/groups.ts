@@ -10,14 +10,21 @@ import type { RowSource } from '../../../../common/counters/rows.ts';
 import type { CounterService } from '../../../../common/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { grpcErrorOf } from '../../../../common/grpc/failure.ts';
-import { isFailure, notProposed, type Failure } from '../../../../common/counters/failure.ts';
+import {
+  DEADLINE_PASSED,
+  isFailure,
+  notProposed,
+  type Failure,
+} from '../../../../common/counters/failure.ts';
 import { checkPosition, type OriginMetadata } from './origin.ts';
 import {
   GROUP_METADATA,
   MEMBER_METADATA,
   type CallMetadata,
 } from '../../../../common/grpc/call-metadata.ts';
+import { KEYSPACE_METADATA } from '../../../../common/model/keyspace.ts';
 import type { Identity } from '../../access/identity.ts';
+import type { KeyspaceGuard } from '../../access/keyspace-guard.ts';
 import { CallReport } from '../../calls/call-report.ts';
 import type { Calls } from '../../calls/calls.ts';
 
@@ -29,12 +36,16 @@ export type ServedGroup = {
   readonly calls: Calls;
   /** Called for each message that another member has forwarded. */
   readonly heardMember?: () => void;
+  /** Default: an administrator may use every keyspace. */
+  readonly keyspaces?: KeyspaceGuard;
 };
 
 /** The part of a streaming call needed to select its group, send metadata and reject it. */
 export type ServedStream = {
   readonly metadata: Metadata;
   readonly identity?: Identity | undefined;
+  readonly cancelled: boolean;
+  readonly guard?: UnaryCall<unknown>['guard'];
   sendMetadata(metadata: Metadata): void;
   emit(event: 'error', end: StatusObject): unknown;
 };
@@ -103,11 +114,15 @@ export class ServedGroups {
     const namesSession = 'sessionId' in call.request && call.request.sessionId !== 0;
     const sent = String(call.metadata.get(POSITION_METADATA)[0] ?? '');
     const seen = sent === '' ? undefined : parsePosition(sent);
-    const rejection =
-      origin.checkCaller(call.metadata, isNumbered || namesSession) ?? checkPosition(sent, seen);
-    if (rejection === undefined)
-      handler(group, { seen, succeededWith, failed, guard, report, startReport }, identity);
-    else failed(rejection);
+    afterKeyspaceCheck(group, call, (refusal) => {
+      const rejection =
+        refusal ??
+        origin.checkCaller(call.metadata, isNumbered || namesSession) ??
+        checkPosition(sent, seen);
+      if (rejection === undefined)
+        handler(group, { seen, succeededWith, failed, guard, report, startReport }, identity);
+      else failed(rejection);
+    });
   }
 
   /**
@@ -125,15 +140,20 @@ export class ServedGroups {
     }
     const { origin } = group;
     const isMember = call.metadata.get(MEMBER_METADATA).length > 0;
-    const rejection = isMember
-      ? origin.checkMember(call.metadata)
-      : origin.checkCaller(call.metadata, true);
-    if (rejection !== undefined) {
-      call.emit('error', trailersOnlyError(rejection, group));
-      return;
-    }
-    call.sendMetadata(origin.current());
-    handler(group, isMember ? 'member' : 'client', identityOf(call));
+    const start = (rejection: Failure | undefined): void => {
+      if (rejection !== undefined) {
+        call.emit('error', trailersOnlyError(rejection, group));
+        return;
+      }
+      call.sendMetadata(headersOf(call, group));
+      handler(group, isMember ? 'member' : 'client', identityOf(call));
+    };
+    // A member has checked its own callers, and may have other users than this one.
+    if (isMember) start(origin.checkMember(call.metadata));
+    else
+      afterKeyspaceCheck(group, call, (refusal) => {
+        start(refusal ?? origin.checkCaller(call.metadata, true));
+      });
   }
 
   /** The calls of one log entry have the same position, so they share their metadata. */
@@ -160,6 +180,36 @@ export class ServedGroups {
     const message = `there is no group ${String(named)} on this server; it has ${known}`;
     return grpcErrorOf(notProposed({ code: 'notFound', reason: 'ENOENT', message }));
   }
+}
+
+/** Calls `proceed` with the failure of a call that may not use its keyspace. That is usually at once. */
+function afterKeyspaceCheck(
+  { keyspaces }: ServedGroup,
+  call: Pick<ServedStream, 'metadata' | 'identity' | 'cancelled' | 'guard'>,
+  proceed: (refusal: Failure | undefined) => void,
+): void {
+  const checking = keyspaces?.check(identityOf(call), namesKeyspace(call));
+  if (checking === undefined) proceed(undefined);
+  else
+    void checking.then((refusal) => {
+      call.guard?.(() => {
+        // A handler that starts after a cancellation would wait for that event forever.
+        proceed(call.cancelled ? DEADLINE_PASSED : refusal);
+      });
+    });
+}
+
+/** An administrator who has named none of several keyspaces learns which one the stream uses. */
+function headersOf(call: ServedStream, { origin, keyspaces }: ServedGroup): Metadata {
+  const identity = identityOf(call);
+  if (namesKeyspace(call) || keyspaces?.hasChoice(identity) !== true) return origin.current();
+  const headers = origin.current().clone();
+  headers.set(KEYSPACE_METADATA, identity.keyspace);
+  return headers;
+}
+
+function namesKeyspace({ metadata }: Pick<ServedStream, 'metadata'>): boolean {
+  return metadata.get(KEYSPACE_METADATA).length > 0;
 }
 
 function identityOf({ identity }: Pick<ServedStream, 'identity'>): Identity {
