@@ -56,6 +56,7 @@ export const WITHOUT_HISTORY = {
   lacks: undefined,
   choice: undefined,
   provisional: undefined,
+  onDemand: undefined,
 } as const;
 
 /** The content of `MANIFEST_FILE`, which is stored with `sealedJson`. */
@@ -79,6 +80,8 @@ export const manifestSchema = z.object({
   choice: z.object({ abandons: namesSchema, keeps: namesSchema }).optional(),
   /** It was taken during a recovery that could still be rolled back. */
   provisional: z.boolean().optional(),
+  /** Someone asked for this backup, so retention keeps it apart from the scheduled ones. */
+  onDemand: z.boolean().optional(),
   /** Present if a restore has made this backup, by raising counters of its first ancestor. */
   raised: z
     .object({

@@ -3,6 +3,8 @@ import * as z from 'zod';
 
 export const HOURLY_MAX = 72;
 export const DAILY_MAX = 180;
+/** The number of backups on demand that remain under every retention. */
+export const ON_DEMAND_KEPT = 8;
 /** More than the hourly and daily backups, and few enough for a termination message. */
 const LISTED_MAX = 256;
 /** IDs are random hex digits, so fewer than 1 in 250 deleted backups resemble one that is listed. */
@@ -10,12 +12,14 @@ const PACKED_ID_LENGTH = 4;
 
 /** Which of a cluster's backups remain. A backup remains if any of the rules selects it. */
 export type Retention = {
-  /** The newest backups; at least 1. */
+  /** The newest backups, and the newest that were not taken on demand; at least 1. */
   readonly count: number;
   /** The last backup of each of this many hours, among those that have one. */
   readonly hourly?: number | undefined;
   /** The same for days in UTC. */
   readonly daily?: number | undefined;
+  /** Names of backups that were taken on demand. Those of 0.8.0 do not say so in their manifests. */
+  readonly onDemandNames?: readonly string[] | undefined;
 };
 
 /** The oldest backups that remain in a folder. Retention leaves no gaps among the later ones. */

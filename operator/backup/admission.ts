@@ -16,6 +16,7 @@ import {
   type ClusterBackups,
   type ValidCluster,
 } from './backup-view.ts';
+import { onDemandNamesOf, retentionOf } from './retention.ts';
 
 const NO_DESTINATION =
   'there is no destination: set spec.backup.destination of the cluster, or create a backup ' +
@@ -79,7 +80,9 @@ export function keepOf(backup: AtomicBackupObject, view: ClusterBackups): Retent
   const followsPolicy =
     spec?.destination === undefined && isDeepStrictEqual(status?.destination, policy?.destination);
   const isIntact = integrityProblemOf(view.cluster) === undefined;
-  return followsPolicy && isIntact && hasCurrentBackup(view) ? policy?.retention : undefined;
+  if (policy === undefined || !followsPolicy || !isIntact || !hasCurrentBackup(view))
+    return undefined;
+  return { ...retentionOf(policy), onDemandNames: onDemandNamesOf(view, policy) };
 }
 
 /** Returns the reason of the DataIntact condition if it is False. */

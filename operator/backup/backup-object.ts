@@ -41,6 +41,12 @@ export function scheduledTimeOf({ metadata }: AtomicBackupObject): number | unde
   return Number.isNaN(timeMs) ? undefined : timeMs;
 }
 
+/** Returns whether a user has asked for a backup, and not the schedule or a recovery. */
+export function isOnDemand(backup: AtomicBackupObject): boolean {
+  const isChoice = backup.metadata.annotations?.[ANNOTATIONS.choice] !== undefined;
+  return scheduledTimeOf(backup) === undefined && !isChoice;
+}
+
 /**
  * Returns the backup for a scheduled time, named CLUSTER-YYYYMMDD-HHMM in UTC, so that it cannot be
  * created twice. It has no owner, because a new cluster may restore from it after this one is gone.

@@ -27,7 +27,7 @@ import { withCustomMetadata } from '../resources/custom-metadata.ts';
 import { OPERATOR } from '../api/names.ts';
 import { admit, keepOf } from './admission.ts';
 import { backupEvent, failed, statusAfter, type Transition } from './backup-status.ts';
-import { isPending, isRunning, jobNameOf } from './backup-object.ts';
+import { isOnDemand, isPending, isRunning, jobNameOf } from './backup-object.ts';
 import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
 import { historyOf } from './history.ts';
 import { dueBackup } from './due-backup.ts';
@@ -306,6 +306,7 @@ function jobFor(
       destination,
       writerId: cluster.metadata.uid,
       keep: keepOf(backup, view),
+      isOnDemand: isOnDemand(backup),
       history: historyOf(backup, view),
     },
   );

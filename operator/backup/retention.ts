@@ -1,14 +1,15 @@
 // Keeps the AtomicBackups in line with the storage. Only Jobs delete stored backups.
 import { posix } from 'node:path';
-import { isMissingFrom } from '../../common/backup/retention.ts';
+import { isMissingFrom, ON_DEMAND_KEPT, type Retention } from '../../common/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
-import type { BackupPolicy } from '../api/cluster/backup-spec.ts';
+import { DEFAULT_RETENTION, type BackupPolicy } from '../api/cluster/backup-spec.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { isStoredIn } from '../resources/backup-location.ts';
-import { belongsTo, scheduledTimeOf } from './backup-object.ts';
+import { belongsTo, isOnDemand, scheduledTimeOf } from './backup-object.ts';
 import type { Transition } from './backup-status.ts';
 import type { ClusterBackups } from './backup-view.ts';
 import { originalBackupOf } from './restored-object.ts';
+import { storedNameOf } from './stored-name.ts';
 
 /** Number of failed scheduled backups that are kept for diagnosis, and of those in phase Unknown. */
 const FAILED_KEPT = 3;
@@ -21,6 +22,28 @@ type Stored = {
   readonly folder: string;
   readonly name: string;
 };
+
+/** Returns the retention that a policy means. On a short schedule, the default count alone would cover minutes. */
+export function retentionOf({ retention }: BackupPolicy): Retention {
+  const { count, hourly, daily } = retention;
+  const isDefault =
+    count === DEFAULT_RETENTION.count && hourly === undefined && daily === undefined;
+  return isDefault ? DEFAULT_RETENTION : retention;
+}
+
+/** Returns the stored names of the cluster's newest backups on demand in the destination of a policy. */
+export function onDemandNamesOf(
+  { cluster, backups }: ClusterBackups,
+  { destination }: BackupPolicy,
+): string[] {
+  return backups
+    .filter((one) => isOnDemand(one) && belongsTo(one, cluster.status.clusterID))
+    .flatMap(({ status }) => (status?.phase === 'Complete' ? (status.location ?? []) : []))
+    .filter((location) => isStoredIn(location, destination))
+    .map((location) => storedNameOf(location))
+    .toSorted()
+    .slice(-ON_DEMAND_KEPT);
+}
 
 /** Returns the complete backups that the Job of a later backup has deleted from the storage. */
 export function expiredBackups(
@@ -88,7 +111,7 @@ function surplusOf(
   policy: BackupPolicy | undefined,
 ): readonly AtomicBackupObject[] {
   if (policy === undefined) return [];
-  const { count, hourly = 0, daily = 0 } = policy.retention;
+  const { count, hourly = 0, daily = 0 } = retentionOf(policy);
   return complete
     .filter(({ status }) => status?.location && isStoredIn(status.location, policy.destination))
     .slice(count + hourly + daily, -SURPLUS_KEPT);

@@ -87,6 +87,25 @@ export async function checkOwner(destination: BackupFolder, writer: Writer): Pro
 }
 
 /**
+ * Checks that a new cluster which is to take a destination over finds an owner there. At a mistyped
+ * location it would otherwise start empty. A running cluster is not checked, because it may keep
+ * the claim from its first start when it gets another destination.
+ *
+ * @throws BackupError NotFound, or the failure of the storage.
+ */
+export async function checkTakeover(
+  destination: BackupFolder,
+  { takeOverFrom }: Writer,
+): Promise<void> {
+  if (takeOverFrom === undefined || (await readOwner(destination)) !== undefined) return;
+  throw new BackupError(
+    'NotFound',
+    `${destination.location} has no owner, so it is not the destination of ${takeOverFrom}; ` +
+      'correct the location, or remove spec.backup.takeOverFrom (--take-over-from) if it is right',
+  );
+}
+
+/**
  * Makes a writer the owner of a destination that has none, or whose claim it takes over. `isShared`
  * is true if another `writerId` has written since the last but one call with this one. Calls with
  * `hasRivals`, which says that the other's backups may remain, do not count.

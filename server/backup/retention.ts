@@ -1,5 +1,10 @@
 import { MANIFEST_FILE, type BackupManifest } from '../../common/backup/manifest.ts';
-import { keptOf, type Kept, type Retention } from '../../common/backup/retention.ts';
+import {
+  keptOf,
+  ON_DEMAND_KEPT,
+  type Kept,
+  type Retention,
+} from '../../common/backup/retention.ts';
 import { messageOf } from '../../common/model/error.ts';
 import { clusterEntries, isComplete, timeInName, type CompleteEntry } from './catalog.ts';
 import { abandonedAmong, continuedBeside, haveDiverged, precedes } from './order.ts';
@@ -72,18 +77,26 @@ export async function applyRetention(
 /** Only periods with a backup count, so that an outage does not use up the history. */
 function expiredAmong(
   history: readonly CompleteEntry[],
-  { count, hourly = 0, daily = 0 }: Retention,
+  { count, hourly = 0, daily = 0, onDemandNames = [] }: Retention,
 ): CompleteEntry[] {
   const lastOfEach = (periodMs: number, periods: number): CompleteEntry[] => {
     const last = new Map(history.map((one) => [Math.floor(timeInName(one.name) / periodMs), one]));
     return [...last.values()].reverse().slice(0, periods);
   };
-  const selected = new Set([...lastOfEach(HOUR_MS, hourly), ...lastOfEach(DAY_MS, daily)]);
+  const isOnDemand = ({ name, manifest }: CompleteEntry): boolean =>
+    manifest.onDemand === true || onDemandNames.includes(name);
+  const selected = new Set([
+    ...history.slice(-count),
+    ...history.filter((one) => !isOnDemand(one)).slice(-count),
+    ...history.filter(isOnDemand).slice(-ON_DEMAND_KEPT),
+    ...lastOfEach(HOUR_MS, hourly),
+    ...lastOfEach(DAY_MS, daily),
+  ]);
   const exempt = history
     .flatMap(({ name, manifest: { choice } }) => (choice ? [[name, ...choice.keeps]] : []))
     .slice(-CHOICES_KEPT)
     .flat();
-  return history.slice(0, -count).filter((one) => !selected.has(one) && !exempt.includes(one.name));
+  return history.filter((one) => !selected.has(one) && !exempt.includes(one.name));
 }
 
 type Partition = {

@@ -7,6 +7,7 @@ import { admit, keepOf } from '../../operator/backup/admission.ts';
 import { scheduledBackup } from '../../operator/backup/backup-object.ts';
 import type { ClusterBackups } from '../../operator/backup/backup-view.ts';
 import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
+import { flagOf, variableOf } from '../support/operator/fake-backup-jobs.ts';
 
 const C0 = { namespace: 'demo', name: 'c0' };
 const schedule = '*/2 * * * *';
@@ -140,16 +141,41 @@ describe('a schedule', () => {
 describe('retention', () => {
   beforeEach(() => rig.create({ schedule, retention: { count: 2 } }));
 
-  it('deletes expired scheduled backups, and marks those on demand', async () => {
+  it('deletes expired scheduled backups, and keeps one on demand', async () => {
     await rig.request('manual');
-    await endAt(['00:01', '00:02']);
-    expect(rig.phases()).toEqual({ manual: 'Complete', [at('0002')]: 'Complete' });
-    await endAt(['00:04', '00:06']);
-    const kept = { [at('0004')]: 'Complete', [at('0006')]: 'Complete' };
-    expect(rig.phases()).toEqual({ manual: 'Expired', ...kept });
-    expect(rig.backup('manual')?.status?.conditions).toMatchObject([{ status: 'False' }]);
+    await endAt(['00:01', '00:02', '00:04', '00:06']);
+    const kept = { manual: 'Complete', [at('0004')]: 'Complete', [at('0006')]: 'Complete' };
+    expect(rig.phases()).toEqual(kept);
     const urls = Object.keys(kept).map((name) => rig.backup(name)?.status?.location?.s3?.url);
     expect(urls).toEqual(rig.jobs.stored);
+  });
+
+  it('marks a backup on demand after eight later ones, and names those to the Jobs', async () => {
+    for (let number = 0; number <= 8; number++) {
+      await rig.request(`manual-${number}`);
+      rig.jobs.succeed();
+      await rig.poll();
+    }
+    expect(rig.phases()).toMatchObject({ 'manual-0': 'Expired', 'manual-1': 'Complete' });
+    expect(rig.backup('manual-0')?.status?.conditions).toMatchObject([{ status: 'False' }]);
+    await rig.until('00:02');
+    const names = rig.jobs.stored.map((location) => basename(location));
+    expect(variableOf(rig.jobs.only, 'ATOMIC_ON_DEMAND_NAMES')).toBe(names.join(','));
+    expect(variableOf(rig.jobs.only, 'ATOMIC_ON_DEMAND')).toBeUndefined();
+  });
+
+  it.each([
+    [{}, ['7', '24', '7']],
+    [{ count: 7 }, ['7', '24', '7']],
+    [{ count: 7, daily: 30 }, ['7', '0', '30']],
+    [{ hourly: 0 }, ['7', undefined, undefined]],
+    [{ count: 8 }, ['8', undefined, undefined]],
+  ])('of %j keeps the newest, hourly and daily backups %j', async (retention, numbers) => {
+    rig.configure({ schedule, retention });
+    await endAt(['00:02']);
+    await rig.until('00:04');
+    const flags = ['--keep', '--keep-hourly', '--keep-daily'];
+    expect(flags.map((flag) => flagOf(rig.jobs.only, flag))).toEqual(numbers);
   });
 
   it.each([
@@ -162,7 +188,11 @@ describe('retention', () => {
       await endAt(['00:02', '00:04']);
       await rig.until('00:06');
       const [oldest = ''] = rig.jobs.stored.map((location) => basename(location));
-      rig.jobs.succeed({ oldestKept: oldest, ...report(keptOf([oldest, '20260101T000600Z-new'])) });
+      rig.jobs.succeed({
+        oldestKept: oldest,
+        kept: undefined,
+        ...report(keptOf([oldest, '20260101T000600Z-new'])),
+      });
       await rig.poll();
       expect(Object.keys(rig.phases())).toEqual([at('0002'), at('0006')]);
     },
@@ -174,7 +204,7 @@ describe('retention', () => {
     );
     for (const minute of minutes) {
       await rig.until(`00:${minute}`);
-      rig.jobs.succeed({ oldestKept: '2025' });
+      rig.jobs.succeed({ oldestKept: '2025', kept: undefined });
     }
     await rig.poll();
     const kept = minutes.filter((minute) => minute !== '06' && minute !== '08');
@@ -238,12 +268,12 @@ describe('after a loss', () => {
   }
 
   it.each([
-    ['runs for an intact cluster', 'x', { DataIntact: 'True' }, { count: 7 }],
+    ['runs for an intact cluster', 'x', { DataIntact: 'True' }, 7],
     ['pauses while data may be lost', 'x', { DataIntact: 'False' }, undefined],
     ['pauses while a recovery is read-only', 'x', readOnly, undefined],
     ['pauses until the new lineage has a backup', 'x.1', { Available: 'True' }, undefined],
   ] as const)('retention %s', (...[, id, states, keep]) => {
-    expect(keepOf(requested, viewOf(id, states))).toEqual(keep);
+    expect(keepOf(requested, viewOf(id, states))?.count).toBe(keep);
   });
 
   it('only a backup on demand starts during a read-only recovery, and records no lineage', () => {

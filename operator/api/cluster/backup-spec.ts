@@ -1,10 +1,16 @@
 // The parts of an AtomicCluster and an AtomicBackup that describe backups and restores.
 import { z } from 'zod';
 import { RAISE_PREFIX_LENGTH_MAX, RAISES_MAX } from '../../../common/backup/raise.ts';
-import { DAILY_MAX, HOURLY_MAX } from '../../../common/backup/retention.ts';
+import { DAILY_MAX, HOURLY_MAX, ON_DEMAND_KEPT } from '../../../common/backup/retention.ts';
 import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../../common/model/keyspace.ts';
 import { rule } from '../fields/validation-rule.ts';
 import { optionalTime, optionalText } from '../fields/common-fields.ts';
+
+/**
+ * The retention without any setting. Only `count` is a default of the CRD, which the API server has
+ * stored in every cluster, so that value alone stands for all three.
+ */
+export const DEFAULT_RETENTION = { count: 7, hourly: 24, daily: 7 } as const;
 
 const objectName = (description: string) =>
   z
@@ -98,7 +104,8 @@ export const backupPolicySchema = z
         description:
           'Takes over a destination that belongs to another cluster, once. Copy the value, ' +
           'NAMESPACE/NAME@ID, from the condition with the reason DestinationOwned. The other ' +
-          'cluster can then no longer write there.',
+          'cluster can then no longer write there. With this field, a new cluster stalls if the ' +
+          'destination has no owner.',
       }),
     schedule: z
       .string()
@@ -128,9 +135,16 @@ export const backupPolicySchema = z
       .meta({ description: 'Start only backups on demand, and no first or scheduled backups.' }),
     retention: z
       .object({
-        count: z.int().min(1).max(10_000).default(7).meta({
-          description: 'Number of the newest complete backups of this cluster to keep.',
-        }),
+        count: z
+          .int()
+          .min(1)
+          .max(10_000)
+          .default(DEFAULT_RETENTION.count)
+          .meta({
+            description:
+              'Number of the newest complete backups of this cluster to keep. Backups on demand ' +
+              'displace no scheduled ones.',
+          }),
         hourly: z
           .int()
           .min(0)
@@ -153,7 +167,12 @@ export const backupPolicySchema = z
           }),
       })
       .prefault({})
-      .meta({ description: 'Deletion of old backups, after a new one is complete.' }),
+      .meta({
+        description:
+          'Deletion of old backups, after a new one is complete. With the default count and neither ' +
+          `hourly nor daily, ${DEFAULT_RETENTION.hourly} hourly and ${DEFAULT_RETENTION.daily} daily backups are kept too. ` +
+          `The newest ${ON_DEMAND_KEPT} backups that were taken on demand are always kept.`,
+      }),
   })
   .meta({ description: 'Destination, schedule and retention of backups.' });
 

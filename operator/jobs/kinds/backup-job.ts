@@ -24,6 +24,7 @@ export type BackupTask = JobOptions & {
   readonly writerId: string | undefined;
   /** If undefined, the Job deletes no backups. */
   readonly keep: Retention | undefined;
+  readonly isOnDemand?: boolean;
   readonly history?: {
     /** The lineage that replaces all other histories, and the name of the backup that it began with. */
     readonly lineage?: string;
@@ -38,7 +39,7 @@ export type BackupTask = JobOptions & {
 
 /** Returns a Job that streams a backup from the members to the destination and verifies it. */
 export function backupJob(source: JobSource, task: BackupTask): BuiltJob {
-  const { tls, clusterId, destination, writerId, keep, history } = task;
+  const { tls, clusterId, destination, writerId, history } = task;
   const storage = destinationAccess(source, destination, writerId);
   const command = [
     'backup',
@@ -50,7 +51,7 @@ export function backupJob(source: JobSource, task: BackupTask): BuiltJob {
   const access = [
     clientAccess(source, tls, jobAddress(source)),
     storage,
-    retentionSettings(keep),
+    retentionSettings(task),
     historySettings(history),
   ];
   return buildJob(source, task, { kind: 'backup', command, access });
@@ -67,9 +68,15 @@ function historySettings(history: BackupTask['history'] = {}): PodAccess {
   return { env: variablesOf(values) };
 }
 
-function retentionSettings(keep: Retention | undefined): PodAccess {
-  if (keep === undefined) return {};
+/** The Job runs the members' image, which ignores a variable that it is too old to know. */
+function retentionSettings({ keep, isOnDemand }: BackupTask): PodAccess {
+  const names = keep?.onDemandNames ?? [];
+  const env = variablesOf({
+    ATOMIC_ON_DEMAND: isOnDemand === true ? 'true' : undefined,
+    ATOMIC_ON_DEMAND_NAMES: names.length > 0 ? names.join(',') : undefined,
+  });
+  if (keep === undefined) return { env };
   const { count, hourly = 0, daily = 0 } = keep;
   const periods = hourly + daily === 0 ? [] : [`--keep-hourly=${hourly}`, `--keep-daily=${daily}`];
-  return { flags: [`--keep=${count}`, ...periods] };
+  return { flags: [`--keep=${count}`, ...periods], env };
 }

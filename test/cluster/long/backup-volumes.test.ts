@@ -53,6 +53,8 @@ describe('a claim as the destination', () => {
       const { location, counters } = await backups.take('second');
       expect(location?.volume?.path).toMatch(/^daily\/[^/]+\/[^/]+$/);
       expect(counters).toBe(DATA.created + 1);
+      // Retention keeps the newest eight backups on demand.
+      for (let more = 3; more <= 9; more++) await backups.take(`number-${String(more)}`);
       await backups.waitForPhase('first', 'Expired');
 
       await restored.apply({ replicas: 3, bootstrap: { restoreFrom: { backupName: 'second' } } });

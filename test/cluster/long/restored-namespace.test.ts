@@ -133,8 +133,9 @@ describe('a namespace that is restored with older volumes', () => {
     await cluster.ready(3);
     await expectData(withOldSecret, '7');
     await backups.take('decided');
-    // The abandoned backup, the one with the choice, and the newest.
-    expect(await storedBackups()).toEqual([missing, expect.any(String), expect.any(String)]);
+    // The abandoned backup, the one with the choice, and the two later ones on demand.
+    const stored = await storedBackups();
+    expect([stored[0], stored.length]).toEqual([missing, 4]);
   });
 
   step('is rebuilt with that data', () => expectRebuild('7'));

@@ -1,3 +1,5 @@
+import { basename } from 'node:path';
+import { keptOf, ON_DEMAND_KEPT } from '../../../common/backup/retention.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
 import type { JobObject } from '../../../operator/observation/jobs/job-state.ts';
 import type {
@@ -40,6 +42,7 @@ export function variableOf({ spec }: BackupJob, name: string): string | undefine
 export class FakeBackupJobs {
   readonly #api: FakeApiServer;
   readonly #clock: FakeClock;
+  readonly #onDemand = new Set<string>();
   #pods = 0;
   /** Locations of the stored backups, oldest first. */
   stored: readonly string[] = [];
@@ -71,11 +74,18 @@ export class FakeBackupJobs {
     const inFolder = [...this.stored.filter((one) => one.startsWith(folder)), location];
     // The tests of hourly and daily retention say themselves which backups remain.
     const deletesNone = keep === undefined || flagOf(job, '--keep-daily') !== undefined;
-    const deleted = deletesNone ? [] : inFolder.slice(0, -Number(keep));
+    if (variableOf(job, 'ATOMIC_ON_DEMAND') !== undefined) this.#onDemand.add(location);
+    const kept = [
+      ...inFolder.slice(-Number(keep)),
+      ...inFolder.filter((one) => !this.#onDemand.has(one)).slice(-Number(keep)),
+      ...inFolder.filter((one) => this.#onDemand.has(one)).slice(-ON_DEMAND_KEPT),
+    ];
+    const deleted = deletesNone ? [] : inFolder.filter((one) => !kept.includes(one));
     this.stored = [...this.stored, location].filter((one) => !deleted.includes(one));
-    const oldestKept = inFolder[deleted.length]?.slice(folder.length);
+    const names = inFolder.filter((one) => !deleted.includes(one)).map((one) => basename(one));
+    const retention = { oldestKept: names[0], kept: keptOf(names) };
     const result = { ok: true, location, sizeBytes: 900, index: 42, counters: 7, startedAt };
-    const all = { ...result, warnings: [], ...(keep !== undefined && { oldestKept }), ...changes };
+    const all = { ...result, warnings: [], ...(keep !== undefined && retention), ...changes };
     this.addPod({ terminated: { exitCode: 0, message: JSON.stringify(all) } });
     this.end('Complete');
   }

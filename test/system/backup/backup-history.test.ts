@@ -71,6 +71,44 @@ it('names the backup that an older volume lacks, after it has passed that index 
   expect((await findNewest()).stdout.trim()).toBe(chosen.location);
 });
 
+it('keeps backups on demand, which their manifests or the operator identify', async () => {
+  const into = `--into=${pathOf('on-demand')}`;
+  const taken = [await backUp(into, '--on-demand'), await backUp(into), await backUp(into)];
+  const unmarked = basename(taken[1]?.location ?? '');
+  await backUp(into, '--keep=1', `--on-demand-names=other,${unmarked}`);
+  expect(taken.map(({ location }) => existsSync(location))).toEqual([true, true, false]);
+});
+
+it('starts a new cluster with a takeover code only from a destination that has an owner', async () => {
+  const [moved, typo] = [pathOf('moved'), pathOf('movde')];
+  await backUp(`--into=${moved}`, '--owner=old/shop');
+  const { stdout } = await cluster.atomic('admin', 'get_owner', `--from=${moved}`);
+  const takeover = ['--owner=new/shop', `--take-over-from=${/\S+@\w+/.exec(stdout)?.[0] ?? ''}`];
+  const restore = ['restore', '--if-present', `--data-path=${pathOf('new')}`, '--restore-id=a'];
+  const raise = ['--raise=[{"keyspace":"a","prefix":"","amount":1}]', '--cluster-id=new'];
+  for (const args of [
+    ['check_destination', `--from=${typo}`],
+    [...restore, `--from=${typo}`],
+    [...restore, ...raise, `--from=${moved}`, `--into=${typo}`],
+    [...restore, ...raise, `--from=${typo}`, `--into=${moved}`],
+  ]) {
+    expect(await cluster.atomic('admin', ...args, ...takeover)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`${typo} has no owner`),
+    });
+  }
+  expect(existsSync(typo)).toBe(false);
+  expect(await cluster.atomic('admin', ...restore, `--from=${moved}`, ...takeover)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('ready to start'),
+  });
+
+  // A running cluster keeps the code when it gets another destination, and so may its rebuild.
+  const { location } = await backUp(`--into=${pathOf('later')}`, ...takeover);
+  const rebuild = [...restore, `--from=${pathOf('later')}`, `--data-path=${pathOf('again')}`];
+  expect((await cluster.atomic('admin', ...rebuild, ...takeover)).stdout).toContain(location);
+});
+
 it('restores the pending raises of the backup that records a choice', async () => {
   {
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });

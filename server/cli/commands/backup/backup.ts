@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
 import { isPlainName, type BackupSource } from '../../../../common/backup/manifest.ts';
 import { raisesSchema } from '../../../../common/backup/raise.ts';
-import { DAILY_MAX, HOURLY_MAX } from '../../../../common/backup/retention.ts';
+import { DAILY_MAX, HOURLY_MAX, ON_DEMAND_KEPT } from '../../../../common/backup/retention.ts';
 import { parseJson } from '../../../../common/files/parse-json.ts';
 import { messageOf } from '../../../../common/model/error.ts';
 import { peerAddress, toPeerId } from '../../../../common/model/peer-id.ts';
@@ -45,6 +45,8 @@ type BackupFlags = GroupFlags &
     readonly keep?: number;
     readonly keepHourly?: number;
     readonly keepDaily?: number;
+    readonly onDemand?: boolean;
+    readonly onDemandNames?: readonly string[];
     readonly pendingRaises?: string;
     readonly peer?: string;
     readonly dataPath?: string;
@@ -128,6 +130,12 @@ function withBackupFlags(command: Command): Command {
     new Option(flag, `with --keep: also keep the last backup of each of n ${unit}`).argParser(
       wholeNumber(0, max),
     );
+  const onDemand = new Option(
+    '--on-demand',
+    `with --into: mark the backup as unscheduled; --keep spares the newest ${ON_DEMAND_KEPT} of those`,
+  ).env('ATOMIC_ON_DEMAND');
+  // For the operator, which knows them from its AtomicBackups.
+  const onDemandNames = new Option('--on-demand-names <names>').env('ATOMIC_ON_DEMAND_NAMES');
   const offline = new Option('--data-path <folder>', 'back up the directory of a stopped server');
   return withOwnerFlags(withStorageFlags(withGroupFlags(command, 600_000)))
     .option(
@@ -140,6 +148,8 @@ function withBackupFlags(command: Command): Command {
     .addOption(keep.argParser(wholeNumber(1)).conflicts(['to', 'allowStale', 'dataPath']))
     .addOption(periods('--keep-hourly <n>', 'hours', HOURLY_MAX).env('ATOMIC_KEEP_HOURLY'))
     .addOption(periods('--keep-daily <n>', 'days (UTC)', DAILY_MAX).env('ATOMIC_KEEP_DAILY'))
+    .addOption(onDemand.conflicts('to'))
+    .addOption(onDemandNames.argParser((names) => names.split(',')).hideHelp())
     .option('--peer <peer>', 'the member to back up; default: the leader')
     .addOption(offline.conflicts('peer'))
     .option(
@@ -241,7 +251,8 @@ async function saveInto(destination: BackupFolder, run: BackupRun): Promise<Save
     earlier,
   );
   if (count === undefined) return saved;
-  const retention = await applyRetention(clusterFolder, { name, count, hourly, daily });
+  const rules = { count, hourly, daily, onDemandNames: run.flags.onDemandNames };
+  const retention = await applyRetention(clusterFolder, { name, ...rules });
   return { ...saved, ...retention, warnings: [...saved.warnings, ...retention.warnings] };
 }
 
@@ -280,9 +291,9 @@ async function save(
   flags: BackupFlags,
   { started, destination, earlier }: SaveContext,
 ): Promise<SavedBackup> {
-  const { mibPerSecond } = flags;
+  const { mibPerSecond, onDemand } = flags;
   const pace: Pace = mibPerSecond === undefined ? (bytes) => bytes : paceAt(mibPerSecond);
-  const description = { ...source.description, startedAt: started.toISOString() };
+  const description = { ...source.description, startedAt: started.toISOString(), onDemand };
   const paced = { description, files: pacedFiles(await filesOf(source, flags), pace) };
   const warnings: string[] = [];
   const ancestry = async () => {

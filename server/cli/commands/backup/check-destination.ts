@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
 import { DestinationInUseError } from '../../../backup/backup-error.ts';
-import { checkOwner, claimDestination, type Writer } from '../../../backup/owner.ts';
+import { checkOwner, checkTakeover, claimDestination, type Writer } from '../../../backup/owner.ts';
 import { describeContent } from '../../../backup/selection.ts';
 import type { Terminal } from '../../terminal.ts';
 import {
@@ -42,6 +42,7 @@ export function checkDestinationCommand(terminal: Terminal): Command {
 async function check(flags: CheckFlags, signal: AbortSignal): Promise<EmptyOutcome> {
   using destination = await locationOf(flags.from, flags, signal);
   const { location } = destination.folder;
+  await checkTakeover(destination.folder, flags);
   await checkOwner(destination.folder, flags);
   const content = await describeContent(destination.folder);
   // A cluster that will not start must not lock out the one that wrote these backups.

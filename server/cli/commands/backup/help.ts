@@ -18,7 +18,9 @@ cannot be combined with --allow-stale or --data-path.
 Once a destination has an owner, backup --into, restore --into, restore
 --if-present, take_ranges and check_destination need that --owner. In a
 destination without one, they record it; check_destination does so only if the
-destination is empty or missing. backup --to and other restores ignore the owner.`;
+destination is empty or missing. backup --to and other restores ignore the owner.
+restore and check_destination refuse --take-over-from for a destination without
+an owner, because its location is probably mistyped.`;
 
 export const RESTORE_HELP = `
 Give every member the same restore ID, backup and --conf, or the members reject

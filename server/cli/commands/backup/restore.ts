@@ -20,7 +20,7 @@ import { unsealedJson } from '../../../../common/files/sealed-json.ts';
 import { BackupError } from '../../../backup/backup-error.ts';
 import { warningsOf } from '../../../backup/backup.ts';
 import { discardUnfinishedStaging } from '../../../backup/directory-store.ts';
-import { checkOwner, claimDestination, type Writer } from '../../../backup/owner.ts';
+import { checkOwner, checkTakeover, claimDestination, type Writer } from '../../../backup/owner.ts';
 import { describeContent, findBackup } from '../../../backup/selection.ts';
 import {
   stageDataPath,
@@ -248,10 +248,13 @@ async function checkBeforeClaim({ flags, signal }: RestoreRun): Promise<void> {
   const { from, ifPresent = false, into = ifPresent ? from : undefined } = flags;
   if (from === undefined || into === undefined) return;
   using destination = await locationOf(into, flags, signal);
+  await checkTakeover(destination.folder, flags);
   const isNewOwner = await checkOwner(destination.folder, flags);
   if (!isNewOwner) return;
   using source = await locationOf(from, flags, signal);
   if (!ifPresent || (await describeContent(source.folder))) await findBackup(source.folder);
+  // With --into, the mistyped location can also be the source.
+  else await checkTakeover(source.folder, flags);
 }
 
 async function stageSource(

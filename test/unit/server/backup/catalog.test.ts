@@ -150,6 +150,23 @@ describe('retention', () => {
     expect(names.filter((name) => !isMissingFrom(kept, name))).toEqual(await remaining());
   });
 
+  it.each([
+    ['DDDDDDDDDDSSS', 2, '--DDDDDDDD-SS'],
+    ['SSSDDD', 2, '-SSDDD'],
+    ['DDDDDDDDDD', 9, '-DDDDDDDDD'],
+  ])('keeps those on demand apart from the scheduled: %s, %i', async (kinds, count, expected) => {
+    const names: string[] = [];
+    for (const kind of kinds) {
+      const time = `2026-03-01T12:${10 + names.length}:00Z`;
+      names.push(await saveSample(cluster, time, { onDemand: kind === 'D' }));
+    }
+    await applyRetention(cluster, { name: names.at(-1) ?? '', count });
+    const kept = await remaining();
+    expect(names.map((name, at) => (kept.includes(name) ? kinds[at] : '-')).join('')).toBe(
+      expected,
+    );
+  });
+
   it('deletes nothing of another cluster or group, nothing unreadable and nothing unknown', async () => {
     const unreadable = await saveSample(cluster, day(1));
     await writeFile(pathOf(unreadable, 'manifest.json'), '{}');
