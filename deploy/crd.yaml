@@ -78,16 +78,9 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 34
+          title: Schema revision 35
           type: object
           description: A replicated group of atomic counters.
-          x-kubernetes-validations:
-            - rule: "!self.metadata.name.matches('-(peer|leader|auth|[0-9]+)$')"
-              message: "a name that ends in -peer, -leader, -auth or a number can collide with the objects of another cluster: choose another name"
-            - rule: "!(self.metadata.name in ['default', 'kubernetes'])"
-              message: "default and kubernetes are names of built-in Kubernetes objects: choose another name"
-            - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
-              message: 'the name becomes part of host names: at most 40 lower-case letters, digits and "-", beginning with a letter'
           properties:
             apiVersion:
               type: string
@@ -97,6 +90,25 @@ spec:
               description: Kind of this object.
             metadata:
               type: object
+              properties:
+                name:
+                  type: string
+                  description: Name of the cluster, and prefix of the names of its objects.
+                  maxLength: 253
+                  x-kubernetes-validations:
+                    - rule: "!self.matches('-(peer|leader|auth|[0-9]+)$')"
+                      message: "a cluster NAME has objects named NAME-0, NAME-1, NAME-peer, NAME-leader and NAME-auth, so a name with such an ending can collide with those of another cluster: choose another name"
+                      messageExpression: "'a cluster NAME has objects named NAME-0, NAME-1, NAME-peer, NAME-leader and NAME-auth, so a name with such an ending can collide with those of another cluster: choose another name, such as ' + ((self.matches('^[a-zA-Z]') ? '' : 'c') + self).lowerAscii().replace('.', '-').replace('_', '-').find('^[-a-z0-9]{1,32}') + '-cluster'"
+                    - rule: "!(self in ['default', 'kubernetes'])"
+                      message: "default and kubernetes are names of built-in Kubernetes objects: choose another name"
+                      messageExpression: "'default and kubernetes are names of built-in Kubernetes objects: choose another name, such as ' + ((self.matches('^[a-zA-Z]') ? '' : 'c') + self).lowerAscii().replace('.', '-').replace('_', '-').find('^[-a-z0-9]{1,32}') + '-cluster'"
+                    - rule: self.size() <= 40 && self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+                      message: "the name becomes part of host names, so it has at most 40 lower-case letters, digits and hyphens, and begins with a letter: choose another name"
+                      messageExpression: "'the name becomes part of host names, so it has at most 40 lower-case letters, digits and hyphens, and begins with a letter: choose another name, such as ' + ((self.matches('^[a-zA-Z]') ? '' : 'c') + self).lowerAscii().replace('.', '-').replace('_', '-').find('^[-a-z0-9]{1,32}') + '-cluster'"
+                generateName:
+                  type: string
+                  description: Prefix of a generated name.
+                  maxLength: 253
             spec:
               type: object
               properties:
@@ -4147,7 +4159,7 @@ spec:
                         - rule: has(self.s3) != has(self.volume)
                           message: set exactly one of s3 and volume
                     takeOverFrom:
-                      description: Takes over a destination that belongs to another cluster, once. Copy the value, NAMESPACE/NAME@ID, from the condition with the reason DestinationOwned. The other cluster can then no longer write there.
+                      description: Takes over a destination that belongs to another cluster, once. Copy the value, NAMESPACE/NAME@ID, from the condition with the reason DestinationOwned. The other cluster can then no longer write there. With this field, a new cluster stalls if the destination has no owner.
                       type: string
                       maxLength: 128
                       pattern: ^[A-Za-z0-9_./-]+@[0-9a-f]{8}$
@@ -4167,14 +4179,14 @@ spec:
                       description: Start only backups on demand, and no first or scheduled backups.
                       type: boolean
                     retention:
-                      description: Deletion of old backups, after a new one is complete.
+                      description: Deletion of old backups, after a new one is complete. With the default count and neither hourly nor daily, 24 hourly and 7 daily backups are kept too. The newest 8 backups that were taken on demand are always kept.
                       default:
                         count: 7
                       type: object
                       properties:
                         count:
                           default: 7
-                          description: Number of the newest complete backups of this cluster to keep.
+                          description: Number of the newest complete backups of this cluster to keep. Backups on demand displace no scheduled ones.
                           type: integer
                           minimum: 1
                           maximum: 10000
@@ -5145,7 +5157,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 34
+          title: Schema revision 35
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5749,7 +5761,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 34
+          title: Schema revision 35
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

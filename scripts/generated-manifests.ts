@@ -12,6 +12,8 @@ import {
   type Guard,
 } from '../operator/api/definitions/guard-policy.ts';
 import { SCHEMA } from '../operator/api/definitions/schema-revision.ts';
+import { LABELS } from '../operator/api/names.ts';
+import type { ObjectMeta } from '../operator/controller/kubernetes-object.ts';
 import { chartReadme } from './chart-readme.ts';
 import { generatedReferences } from './docs/references.ts';
 import { metricsReference } from './metrics-reference.ts';
@@ -75,10 +77,30 @@ export const SCHEMA = {
 `;
 }
 
+type ChartObject = {
+  readonly kind?: string | undefined;
+  readonly metadata: Pick<ObjectMeta, 'name' | 'labels' | 'annotations'>;
+};
+
+/**
+ * Marks an object that outlasts the operator as Helm itself would. `helm install` then adopts it
+ * even if it is left from deploy/operator.yaml, which is rendered from the chart.
+ */
+function ofRelease(object: ChartObject): ChartObject {
+  const { metadata } = object;
+  const labels = { ...metadata.labels, [LABELS.managedBy]: '{{ .Release.Service }}' };
+  const annotations = {
+    ...metadata.annotations,
+    'meta.helm.sh/release-name': '{{ .Release.Name }}',
+    'meta.helm.sh/release-namespace': '{{ .Release.Namespace }}',
+  };
+  return { ...object, metadata: { ...metadata, labels, annotations } };
+}
+
 /** Renders the CRDs for the chart. */
-function chartDefinitions(definitions: readonly object[], revision: number): string {
+function chartDefinitions(definitions: readonly ChartObject[], revision: number): string {
   const check = `{{- include "atomic-operator.rejectCrdDowngrade" ${revision} }}`;
-  return `{{- if .Values.crds.enabled }}\n${check}\n${NOTICE}${withCommonLabels(yaml(definitions))}{{- end }}\n`;
+  return `{{- if .Values.crds.enabled }}\n${check}\n${NOTICE}${withCommonLabels(yaml(definitions.map(ofRelease)))}{{- end }}\n`;
 }
 
 /** Adds the operator chart's common labels to each object of a YAML stream. */
@@ -106,7 +128,7 @@ function plainGuards(): string {
   return `${NOTICE}${GUARDS_NOTICE}${yaml([...guards.flatMap(objectsOf), approverRole()])}`;
 }
 
-function objectsOf({ policy, binding }: Guard): readonly object[] {
+function objectsOf({ policy, binding }: Guard): readonly ChartObject[] {
   return [policy, binding];
 }
 
@@ -132,9 +154,22 @@ function chartGuards(): string {
 
 /** Only the release that leaves the CRDs behind also leaves their guard. */
 function chartRemovalGuard(): string {
-  const withCrds = yaml(objectsOf(retained(removalGuard())));
-  const alone = yaml(objectsOf(removalGuard()));
+  const withCrds = unlessDeleted(objectsOf(retained(removalGuard())).map(ofRelease));
+  const alone = unlessDeleted(objectsOf(removalGuard()));
   return `{{- if .Values.crds.enabled }}\n${withCrds}{{- else }}\n${alone}{{- end }}\n`;
+}
+
+/**
+ * Renders the objects of the removal guard, except those that were deleted. Their finalizer keeps
+ * them in force but Terminating, and `helm --wait` would wait in vain for them to become ready.
+ */
+function unlessDeleted(objects: readonly ChartObject[]): string {
+  const texts = objects.map((object) => {
+    const live = `lookup "admissionregistration.k8s.io/v1" "${object.kind ?? ''}" "" "${object.metadata.name}"`;
+    const condition = `{{- if not (${live} | dig "metadata" "deletionTimestamp" "") }}`;
+    return `${condition}\n${yaml([object])}{{- end }}\n`;
+  });
+  return texts.join('---\n');
 }
 
 /** Renders a binding that applies only to the namespaces that the operator watches, if any are set. */

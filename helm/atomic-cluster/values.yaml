@@ -84,7 +84,8 @@ annotations: {}
 
 test:
   # Image for `helm test`, which writes to counter 9007199254740991. Default: the image given by
-  # `image` and `version`, otherwise that of the installed operator.
+  # `image` and `version`, that of an operator which lists this namespace in watchNamespaces, or in
+  # an upgrade the one that the cluster runs. Without any of these, the release has no test.
   image: ''
   # The user as which `helm test` runs. Default: the first that has a password and may write.
   user: ''

@@ -37,8 +37,8 @@ global: {}
 # For the `condition` of a parent chart's dependency. This chart itself ignores the value.
 enabled: true
 
-# Create the ConfigMap atomicraft-image, from which the chart atomic-cluster takes the image for
-# `helm test`. It is in each watched namespace, or else in kube-public, where all users may read it.
+# With watchNamespaces or watchNamespace, create the ConfigMap atomicraft-image in each of those
+# namespaces. The chart atomic-cluster takes the image for `helm test` from it.
 shareImageName: true
 
 # Up to 50 namespaces to watch, with a Role in each. Empty means all namespaces. Only then can the

@@ -2,7 +2,6 @@ import type {
   V1CustomResourceColumnDefinition,
   V1CustomResourceDefinition,
   V1CustomResourceSubresources,
-  V1ValidationRule,
 } from '@kubernetes/client-node';
 import {
   ATOMIC_BACKUP,
@@ -20,6 +19,7 @@ import {
 } from '../../operator/api/atomic-cluster-recovery.ts';
 import type { ResourceType, Json, Resource } from '../../operator/controller/kubernetes-object.ts';
 import { REVISION_TITLE } from '../../operator/api/definitions/custom-resources.ts';
+import { CLUSTER_METADATA } from './cluster-name.ts';
 import { withKubernetesTypes } from './kubernetes-types.ts';
 import { RETAINED } from '../../operator/api/definitions/retention.ts';
 import { SCHEMA } from '../../operator/api/definitions/schema-revision.ts';
@@ -32,36 +32,11 @@ import {
 type Definition = Resource<V1CustomResourceDefinition>;
 type Column = Json<V1CustomResourceColumnDefinition>;
 
-const NAME_LENGTH_MAX = 40;
-
-/** Suffixes of generated names: cluster `a` has a Service `a-peer` and a member `a-0`. */
-const GENERATED_SUFFIXES = '-(peer|leader|auth|[0-9]+)$';
-
-/** Names of the built-in `default` ServiceAccount and `kubernetes` Service. */
-const RESERVED = ['default', 'kubernetes'];
-
 /**
  * The status of a new object. Tools that use kstatus, such as Helm and Flux, consider an object
  * without a status ready, but wait while its observed generation is behind.
  */
 const UNOBSERVED = { observedGeneration: 0 };
-
-const clusterRules: Json<V1ValidationRule[]> = [
-  {
-    rule: `!self.metadata.name.matches('${GENERATED_SUFFIXES}')`,
-    message:
-      'a name that ends in -peer, -leader, -auth or a number can collide with the ' +
-      'objects of another cluster: choose another name',
-  },
-  {
-    rule: `!(self.metadata.name in [${RESERVED.map((name) => `'${name}'`).join(', ')}])`,
-    message: `${RESERVED.join(' and ')} are names of built-in Kubernetes objects: choose another name`,
-  },
-  {
-    rule: `self.metadata.name.size() <= ${NAME_LENGTH_MAX} && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')`,
-    message: `the name becomes part of host names: at most ${NAME_LENGTH_MAX} lower-case letters, digits and "-", beginning with a letter`,
-  },
-];
 
 /** Returns the CustomResourceDefinition of AtomicCluster, generated from its zod schemas. */
 export function atomicClusterDefinition(revision = SCHEMA.revision): Definition {
@@ -78,10 +53,8 @@ export function atomicClusterDefinition(revision = SCHEMA.revision): Definition 
       },
     },
     columns: clusterColumns(),
-    root: {
-      description: 'A replicated group of atomic counters.',
-      'x-kubernetes-validations': clusterRules,
-    },
+    root: { description: 'A replicated group of atomic counters.' },
+    metadata: CLUSTER_METADATA,
     spec: structuralSchema(atomicClusterSpecSchema, (spec) => ({
       ...withKubernetesTypes(spec),
       default: {},
@@ -141,7 +114,6 @@ export function specJsonSchema(): object {
 const OBJECT_FIELDS: Readonly<Record<string, StructuralSchema>> = {
   apiVersion: { type: 'string', description: 'Version of the schema of this object.' },
   kind: { type: 'string', description: 'Kind of this object.' },
-  metadata: { type: 'object' },
 };
 
 function definitionOf(definition: {
@@ -152,12 +124,19 @@ function definitionOf(definition: {
   readonly columns: readonly Column[];
   /** Keywords of the root schema, such as its description and rules. */
   readonly root: StructuralSchema;
+  readonly metadata?: StructuralSchema;
   readonly spec: StructuralSchema;
   readonly status: StructuralSchema;
 }): Definition {
   const { revision, resource, shortNames, subresources, columns, root, spec, status } = definition;
   const { group, version, plural, kind } = resource;
-  const properties = { ...OBJECT_FIELDS, spec, status: { ...status, default: UNOBSERVED } };
+  const { metadata = { type: 'object' } } = definition;
+  const properties = {
+    ...OBJECT_FIELDS,
+    metadata,
+    spec,
+    status: { ...status, default: UNOBSERVED },
+  };
   const schema: StructuralSchema = { type: 'object', ...root, properties };
   return {
     apiVersion: 'apiextensions.k8s.io/v1',

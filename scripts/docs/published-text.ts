@@ -64,7 +64,10 @@ function replacementsFor(publisher: Publisher): Readonly<Record<string, string |
       `The [release](${repositoryUrl}/releases/tag/v${version}) also has the files that are described below.`,
     ),
     'operator-chart': shell(operator, 'helm test atomic-operator -n atomicraft-system'),
-    'cluster-chart': shell(`${cluster} --set storage.size=10Gi`, 'helm test counters'),
+    'cluster-chart': shell(
+      `${cluster} --set storage.size=10Gi --set test.image=${registry}/atomicraft:${version}`,
+      'helm test counters',
+    ),
     'npm-server': hasNpm
       ? paragraphs('With Node 26.14 or newer, start a group of one server:', server)
       : undefined,

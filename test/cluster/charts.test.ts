@@ -16,6 +16,7 @@ import { CLUSTER_CHART, OPERATOR_CHART, trimDocuments } from './support/helm.ts'
 const GOLDEN = join(import.meta.dirname, 'golden');
 const EXAMPLES = resolve(import.meta.dirname, '../../deploy/examples');
 const IMAGE = { repository: 'registry.example/atomicraft' };
+const TESTED = { test: { image: 'registry.example/atomicraft:1.0.0' } };
 const INSTALL_MS = 600_000;
 
 type Render = { readonly chart: string; readonly values: object };
@@ -73,7 +74,10 @@ const RENDERS: Readonly<Record<string, Render>> = {
     },
   },
   'cluster-by-default': { chart: CLUSTER_CHART, values: {} },
-  'cluster-like-the-example': { chart: CLUSTER_CHART, values: exampleSpec('production') },
+  'cluster-like-the-example': {
+    chart: CLUSTER_CHART,
+    values: { ...exampleSpec('production'), ...TESTED },
+  },
   'cluster-of-another-image': {
     chart: CLUSTER_CHART,
     values: {
@@ -97,7 +101,7 @@ const RENDERS: Readonly<Record<string, Render>> = {
         { name: 'certified', passwordKeys: [] },
         { name: 'shop', passwordSecretName: 'access' },
       ],
-      test: { tlsSecretName: 'client' },
+      test: { ...TESTED.test, tlsSecretName: 'client' },
     },
   },
 };
@@ -213,7 +217,10 @@ describe('a platform that assigns user IDs and requires digests', () => {
 });
 
 it('the cluster chart passes a pod template on, and its test pod runs as the same user', async () => {
-  const rendered = await helm(['template', 'release', CLUSTER_CHART], ALLOWED_OVERRIDES);
+  const rendered = await helm(['template', 'release', CLUSTER_CHART], {
+    ...ALLOWED_OVERRIDES,
+    ...TESTED,
+  });
   const objects = parseAllDocuments(rendered).map((document) => document.toJS() as unknown);
   const { securityContext } = ALLOWED_OVERRIDES.podTemplate.spec;
   const { commonMetadata: metadata } = ALLOWED_OVERRIDES;
@@ -228,7 +235,7 @@ it.each([
   [{ cpu: '2' }, { cpu: '2', memory: '256Mi' }],
   [{ memory: '128Mi' }, { memory: '128Mi' }],
 ])('the test pod has a memory limit, which a quota may require, with %j', async (given, limits) => {
-  const values = { pod: { resources: { limits: given } } };
+  const values = { pod: { resources: { limits: given } }, ...TESTED };
   const rendered = await helm(['template', 'release', CLUSTER_CHART], values);
   const [cluster, pod] = parseAllDocuments(rendered).map((document) => document.toJS() as unknown);
   expect(cluster).toHaveProperty('spec.pod.resources.limits', given);
@@ -239,7 +246,11 @@ it('the cluster chart accepts the nulls that the CRD accepts', async () => {
   const containers = [{ name: 'server', env: [{ name: 'A', value: 'b', valueFrom: null }] }];
   const podTemplate = { spec: { tolerations: null, affinity: null, containers } };
   const pod = { tolerations: [{ key: 'pool', operator: 'Exists', value: null }] };
-  const rendered = await helm(['template', 'release', CLUSTER_CHART], { pod, podTemplate });
+  const rendered = await helm(['template', 'release', CLUSTER_CHART], {
+    pod,
+    podTemplate,
+    ...TESTED,
+  });
   expect(parseAllDocuments(rendered)[0]?.toJS()).toMatchObject({ spec: { pod } });
 });
 
@@ -261,12 +272,13 @@ it('rejects an operator without an image, and names the command that builds one'
 it("the guide's kustomize overlay leaves neither the old namespace nor the old image", async () => {
   using folder = overlay({ repository: 'mirror.example/counters', tag: 'v7' });
   const rendered = await run(join(programs, 'kubectl'), ['kustomize', folder.path]);
-  expect(rendered).not.toMatch(/atomicraft-system|ghcr\.io|registry\.invalid/);
+  // That annotation only says which Helm release may adopt the CRDs later.
+  expect(rendered).not.toMatch(
+    /(?<!release-namespace: )atomicraft-system|ghcr\.io|registry\.invalid/,
+  );
   const distinct = (pattern: RegExp): readonly string[] => [...new Set(rendered.match(pattern))];
   expect(distinct(/(?<=^ +image: ).*/gm)).toEqual(['mirror.example/counters:v7']);
   expect(distinct(/(?<=^ +namespace: ).*/gm)).toEqual(['platform']);
-  // Moved out of kube-public, these objects would only grant all users access to the namespace.
-  expect(rendered).not.toContain('atomicraft-image');
 });
 
 describe('as a dependency', () => {
@@ -316,7 +328,7 @@ describe('as a dependency', () => {
       'app.kubernetes.io/name': 'x',
       'app.kubernetes.io/part-of': 'x',
     };
-    const counters = { fullnameOverride: 'numbers' };
+    const counters = { fullnameOverride: 'numbers', ...TESTED };
     const objects = await render(both, {
       global: {
         commonLabels: { team: 'parent', cost: 7 },
@@ -344,7 +356,10 @@ describe('as a dependency', () => {
     [{ nameOverride: 'ignored', fullnameOverride: 'manager' }, 'manager'],
   ])("%j renames the operator's objects, but not its Lease or labels", async (values, name) => {
     const plain = JSON.stringify(await renderOperator({}));
-    const renamed = plain.replaceAll(/(?<!instance":"|lease-name=|name=\\")\bshop\b/g, name);
+    const renamed = plain.replaceAll(
+      /(?<!instance":"|release-name":"|lease-name=|name=\\")\bshop\b/g,
+      name,
+    );
     expect(await renderOperator(values)).toEqual(JSON.parse(renamed));
   });
 

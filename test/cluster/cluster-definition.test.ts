@@ -101,6 +101,24 @@ async function verdictsOn(spec: object): Promise<object> {
 
 const unanimous = (verdict: boolean) => ({ crd: verdict, operator: verdict, chart: verdict });
 
+it.each([
+  ['counters-eu-west-1', 'can collide with those of another cluster', 'counters-eu-west-1-cluster'],
+  [`${'c'.repeat(35)}-peer`, 'can collide', `${'c'.repeat(32)}-cluster`],
+  ['default', 'names of built-in Kubernetes objects', 'default-cluster'],
+  ['c'.repeat(253), 'at most 40', `${'c'.repeat(32)}-cluster`],
+  ['2027.shop', 'begins with a letter', 'c2027-shop-cluster'],
+  ['My_Shop', 'lower-case letters', 'my-shop-cluster'],
+])(
+  'the name %s is refused with its cause and a name that is accepted',
+  async (name, cause, other) => {
+    const named = (text: string) => ({ metadata: { namespace: 'default', name: text } });
+    const message = await create(ATOMIC_CLUSTER, named(name)).then(() => '', String);
+    expect(message).toMatch(new RegExp(`metadata.name: .*${cause}.*, such as ${other}\\]?$`));
+    expect(message).not.toContain('<nil>');
+    await api.delete(ATOMIC_CLUSTER, (await create(ATOMIC_CLUSTER, named(other))).metadata);
+  },
+);
+
 describe('spec.service', () => {
   const balancer = { type: 'LoadBalancer' };
 

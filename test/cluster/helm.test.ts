@@ -164,7 +164,8 @@ describe('Helm', () => {
   it(
     'installs a cluster, and the commands of its notes work',
     async () => {
-      await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE);
+      const image = `--set=test.image=${PRODUCT_IMAGE}`;
+      await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE, image);
       const [output] = await Promise.all([
         runNotes('counters', NAMESPACE),
         cluster.ready(3).then(() => redis.start()),
@@ -257,9 +258,9 @@ describe('Helm', () => {
       });
       const kinds = [
         'crd,validatingadmissionpolicies,validatingadmissionpolicybindings',
-        'clusterroles,clusterrolebindings,roles,rolebindings,configmaps',
+        'clusterroles,clusterrolebindings',
       ];
-      const names = await kubectl('get', kinds.join(), '-n', 'kube-public', '-o=name');
+      const names = await kubectl('get', kinds.join(), '-o=name');
       expect(names).not.toContain('atomicraft');
     },
     5 * MINUTES,
@@ -277,7 +278,7 @@ describe('Helm', () => {
             serviceAccount: { name: 'robot' },
             image: { repository: REPOSITORY, tag: TAG },
           },
-          counters: { fullnameOverride: 'numbers', replicas: 1 },
+          counters: { fullnameOverride: 'numbers', replicas: 1, test: { image: PRODUCT_IMAGE } },
         },
       );
       const release = ['shop', parent.path, '-n', NAMESPACE];

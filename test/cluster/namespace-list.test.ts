@@ -147,3 +147,33 @@ describe('an operator with a list of namespaces', () => {
     MINUTES,
   );
 });
+
+describe("the cluster chart's test, for a user who is limited to one namespace", () => {
+  const release = (verb: string, namespace: string) =>
+    command('helm', verb, 'own', CLUSTER_CHART, '-n', namespace, '--kube-as-user=ann');
+  const hooksIn = (namespace: string) => command('helm', 'get', 'hooks', 'own', '-n', namespace);
+
+  beforeAll(async () => {
+    for (const namespace of ['one', UNLISTED]) {
+      const role = ['--clusterrole=cluster-admin', '--user=ann'];
+      await kubectl('create', 'rolebinding', 'ann', ...role, '-n', namespace);
+    }
+  });
+
+  it("has the operator's image in a listed namespace", async () => {
+    expect(await release('install', 'one')).toContain('helm test own -n one');
+    expect(await hooksIn('one')).toContain('image: "registry.example/a:');
+  });
+
+  it('is omitted elsewhere, until an upgrade finds the image that the cluster runs', async () => {
+    expect(await release('install', UNLISTED)).toContain('set test.image');
+    expect(await hooksIn(UNLISTED)).toBe('');
+    const status = JSON.stringify({
+      status: { imageRepository: 'mirror.example/a', version: '2' },
+    });
+    const patch = ['--subresource=status', '--type=merge', '-p', status];
+    await kubectl('patch', 'ac/own', '-n', UNLISTED, ...patch);
+    expect(await release('upgrade', UNLISTED)).not.toContain('test.image');
+    expect(await hooksIn(UNLISTED)).toContain('image: "mirror.example/a:2"');
+  });
+});

@@ -1,9 +1,11 @@
-// Removes the operator of deploy/operator.yaml from a real API server. The steps depend on their order.
+// Removes the operator of deploy/operator.yaml from a real API server, and installs it again. The
+// steps depend on their order.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { run } from '../../scripts/local-kubernetes/command.ts';
+import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { codeBlock } from '../support/documents/readme-commands.ts';
-import { BareApiServer, findKubectl } from './support/bare-api-server.ts';
+import { BareApiServer } from './support/bare-api-server.ts';
 import { stepsOf } from './support/steps.ts';
 
 const MINUTES = 60_000;
@@ -11,19 +13,37 @@ const FILE = 'deploy/operator.yaml';
 const SYSTEM = 'atomicraft-system';
 const DENIED = 'atomicraft.dev/confirm-deletion=true';
 const CRDS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+const GUARD = 'atomicraft-removals';
 const POLICIES = 'validatingadmissionpolicies,validatingadmissionpolicybindings';
 
 const step = stepsOf(it);
 let server: BareApiServer;
-let program: string;
+let programs: string;
 
 async function shell(commands: string): Promise<string> {
-  const script = `kubectl() { ${program} "$@"; }\n${commands}`;
+  const script = `PATH=${programs}:$PATH\n${commands}`;
   return (await run('bash', ['-ec', script], { env: server.environment })).trim();
 }
 
 async function install(): Promise<void> {
   await shell(`kubectl apply --server-side --force-conflicts -f ${FILE}`);
+}
+
+/** Runs the README's `helm install --wait`. No pods run here, so this reports the Deployment as ready. */
+async function installWithHelm(): Promise<void> {
+  const conditions = [
+    { type: 'Available', status: 'True' },
+    { type: 'Progressing', status: 'True', reason: 'NewReplicaSetAvailable' },
+  ];
+  const pods = { replicas: 1, updatedReplicas: 1, readyReplicas: 1, availableReplicas: 1 };
+  const patch = JSON.stringify({ status: { observedGeneration: 1, ...pods, conditions } });
+  const deployment = `deployment/atomic-operator -n ${SYSTEM}`;
+  const commands = codeBlock('--namespace atomicraft-system --create-namespace --wait').trim();
+  await Promise.all([
+    shell(`docker() { :; }\n${commands} --timeout=1m`),
+    shell(`for _ in {1..120}; do kubectl get ${deployment} && break; sleep 0.5; done
+      kubectl patch ${deployment} --subresource=status --type=merge -p '${patch}'`),
+  ]);
 }
 
 function isRefused(command: string): Promise<boolean> {
@@ -41,9 +61,9 @@ async function expectOnlyTheOperatorIsGone(): Promise<void> {
 }
 
 beforeAll(async () => {
-  [server, program] = await Promise.all([
+  [server, programs] = await Promise.all([
     BareApiServer.start({ controllers: false }),
-    findKubectl(),
+    findPrograms(['helm', 'kubectl'], console.log),
   ]);
   await install();
   for (const namespace of ['default', SYSTEM])
@@ -57,6 +77,13 @@ afterAll(() => server[Symbol.asyncDispose]());
 
 step("the guide's command removes the operator without an error", async () => {
   await shell(codeBlock('delete -f operator.yaml').replace('operator.yaml', FILE));
+  await expectOnlyTheOperatorIsGone();
+});
+
+step('Helm then adopts the CRDs and their guard', async () => {
+  await installWithHelm();
+  expect(await shell(`helm get manifest atomic-operator -n ${SYSTEM}`)).toContain(GUARD);
+  await shell(`helm uninstall atomic-operator -n ${SYSTEM}`);
   await expectOnlyTheOperatorIsGone();
 });
 
@@ -76,6 +103,19 @@ step('deleting the whole file keeps the clusters, also if it is repeated', async
   expect(await isRefused(command)).toBe(true);
   await expectOnlyTheOperatorIsGone();
 });
+
+step(
+  'Helm installs again although the guard is Terminating, and the guard still works',
+  async () => {
+    const deleted = `kubectl get ${POLICIES} ${GUARD} -o=jsonpath={.items[*].metadata.deletionTimestamp}`;
+    expect((await shell(deleted)).split(' ')).toHaveLength(2);
+    await installWithHelm();
+    expect(await isRefused('kubectl delete crd --all')).toBe(true);
+    await shell(
+      `helm upgrade atomic-operator helm/atomic-operator -n ${SYSTEM} --reuse-values --wait --timeout=1m`,
+    );
+  },
+);
 
 step('no other request deletes a CRD without a confirmation', async () => {
   await install();

@@ -197,10 +197,13 @@ describe(`an upgrade from ${LATEST_RELEASE.version}`, () => {
       cleanup.defer(async () => {
         await helm('uninstall', 'old');
       });
-      const before = await objectsOf('old');
+      // The objects that showed the image's name to all users must go.
+      const before = (await objectsOf('old')).filter((one) => !one.includes('atomicraft-image'));
       for (const mode of ['--reuse-values', '--reset-then-reuse-values']) {
         await helm('upgrade', 'old', chart, mode, '--set=commonLabels.team=storage');
         expect(await objectsOf('old')).toEqual(expect.arrayContaining(before));
+        const bindings = await kubectl('get', 'rolebindings', '-n', 'kube-public', '-o=name');
+        expect(bindings).not.toContain('atomicraft');
       }
     },
     2 * MINUTES,

@@ -280,6 +280,7 @@ rules:
       - approve
 ---
 {{- if .Values.crds.enabled }}
+{{- if not (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" "atomicraft-removals" | dig "metadata" "deletionTimestamp" "") }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -289,10 +290,13 @@ metadata:
     {{- nindent 4 . }}
   {{- end }}
     atomicraft.dev/guarded: "true"
+    app.kubernetes.io/managed-by: "{{ .Release.Service }}"
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
+    meta.helm.sh/release-name: "{{ .Release.Name }}"
+    meta.helm.sh/release-namespace: "{{ .Release.Namespace }}"
   finalizers:
     - atomicraft.dev/keep-until-uninstall
 spec:
@@ -326,7 +330,9 @@ spec:
     - expression: oldObject.metadata.?annotations[?'atomicraft.dev/confirm-deletion'].orValue('') == 'true'
       message: deleting it also deletes every AtomicCluster, backup object or recovery that it holds. Removing the operator does not need that. To remove everything, follow docs/start/kubernetes.md#uninstall, which confirms with the annotation atomicraft.dev/confirm-deletion=true
       reason: Forbidden
+{{- end }}
 ---
+{{- if not (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" "atomicraft-removals" | dig "metadata" "deletionTimestamp" "") }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
@@ -336,17 +342,22 @@ metadata:
     {{- nindent 4 . }}
   {{- end }}
     atomicraft.dev/guarded: "true"
+    app.kubernetes.io/managed-by: "{{ .Release.Service }}"
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
+    meta.helm.sh/release-name: "{{ .Release.Name }}"
+    meta.helm.sh/release-namespace: "{{ .Release.Namespace }}"
   finalizers:
     - atomicraft.dev/keep-until-uninstall
 spec:
   policyName: atomicraft-removals
   validationActions:
     - Deny
+{{- end }}
 {{- else }}
+{{- if not (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" "atomicraft-removals" | dig "metadata" "deletionTimestamp" "") }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -387,7 +398,9 @@ spec:
     - expression: oldObject.metadata.?annotations[?'atomicraft.dev/confirm-deletion'].orValue('') == 'true'
       message: deleting it also deletes every AtomicCluster, backup object or recovery that it holds. Removing the operator does not need that. To remove everything, follow docs/start/kubernetes.md#uninstall, which confirms with the annotation atomicraft.dev/confirm-deletion=true
       reason: Forbidden
+{{- end }}
 ---
+{{- if not (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" "atomicraft-removals" | dig "metadata" "deletionTimestamp" "") }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
@@ -401,6 +414,7 @@ spec:
   policyName: atomicraft-removals
   validationActions:
     - Deny
+{{- end }}
 {{- end }}
 ---
 apiVersion: admissionregistration.k8s.io/v1

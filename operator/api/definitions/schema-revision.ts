@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 34,
-  hash: 'c794750108a127cb62a92daa3cdae65ab52f2b78dba715f81014c4149d29ea51',
+  revision: 35,
+  hash: '5d5f934a9143a650c3558799675e89e0400555e38f5817437ab807d04290cfee',
 };

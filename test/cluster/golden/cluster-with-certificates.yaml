@@ -57,7 +57,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: ""
+      image: "registry.example/atomicraft:1.0.0"
       imagePullPolicy: IfNotPresent
       resources:
         limits:

@@ -30,6 +30,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.9.0
   annotations:
+    # Makes kustomize omit this object, which it would move and leave with the old image.
     config.kubernetes.io/local-config: "true"
 data:
   image: registry.example/atomicraft:0.9.0

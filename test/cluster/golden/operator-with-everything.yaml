@@ -36,26 +36,6 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.9.0
 ---
-# Source: atomic-operator/templates/image.yaml
-# The chart atomic-cluster reads this to run its test with the installed image.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: atomicraft-image
-  namespace: kube-public
-  labels:
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.9.0"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.9.0
-  annotations:
-    config.kubernetes.io/local-config: "true"
-data:
-  image: registry.example/atomicraft:2.0.0
----
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -241,29 +221,6 @@ subjects:
     name: release
     namespace: space
 ---
-# Source: atomic-operator/templates/image.yaml
-# Without this permission, a user who is limited to one namespace could not install that chart.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: atomicraft-image
-  namespace: kube-public
-  labels:
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.9.0"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.9.0
-  annotations:
-    config.kubernetes.io/local-config: "true"
-rules:
-  - apiGroups: ['']
-    resources: [configmaps]
-    resourceNames: [atomicraft-image]
-    verbs: [get]
----
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -286,32 +243,6 @@ rules:
   - apiGroups: ['']
     resources: [pods]
     verbs: [get]
----
-# Source: atomic-operator/templates/image.yaml
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: atomicraft-image
-  namespace: kube-public
-  labels:
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.9.0"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.9.0
-  annotations:
-    config.kubernetes.io/local-config: "true"
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: atomicraft-image
-subjects:
-  - apiGroup: rbac.authorization.k8s.io
-    kind: Group
-    name: system:authenticated
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -86,11 +86,14 @@ step(
   async () => {
     const { repository, tag = '' } = imageName(PRODUCT_IMAGE);
     // Helm does not adopt the CRDs that other tests have applied.
-    const commands = codeBlock('docker-registry').replace(
-      'mirror.example.com/atomicraft',
-      `${repository},image.tag=${tag},crds.enabled=false`,
-    );
-    await runCommands(`cd ${folder}\n${commands}`);
+    const commands = codeBlock('docker-registry')
+      .replace(/(?<=test\.image=)\S+/, PRODUCT_IMAGE)
+      .replace(
+        'mirror.example.com/atomicraft',
+        `${repository},image.tag=${tag},crds.enabled=false`,
+      );
+    const output = await runCommands(`cd ${folder}\n${commands}`);
+    expect(output.match(/Phase:\s+Succeeded/g)).toHaveLength(2);
     await cluster.ready(3);
   },
 );

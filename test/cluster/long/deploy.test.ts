@@ -153,6 +153,8 @@ onTestCluster('tests both charts with the installed image, also for a limited us
   await kubectl('create', 'rolebinding', 'ann', '--clusterrole=admin', '--user=ann', '-n', TENANT);
   const asTenant = ['--kube-as-user=ann', '-n', TENANT];
   await helm('install', 'one', CLUSTER_CHART, '--set=replicas=1', '--wait', ...asTenant);
+  // Only now does the chart know an image, from the cluster's status.
+  await helm('upgrade', 'one', CLUSTER_CHART, '--reuse-values', ...asTenant);
   expect(await helm('get', 'hooks', 'one', ...asTenant)).toContain(await operatorImage());
   expect(await helm('test', 'one', ...asTenant)).toMatch(/Phase:\s+Succeeded/);
   await helm('uninstall', 'one', ...asTenant);

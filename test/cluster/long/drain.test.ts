@@ -25,7 +25,7 @@ const cluster = new ClusterUnderTest(NAMESPACE);
 const backups = new BackupsUnderTest(cluster);
 const step = stepsOf(it);
 const placement = specWith(CAPACITY);
-const optOut = specWith('karpenter.sh/do-not-disrupt');
+const optOut = specWith('cluster-autoscaler.kubernetes.io/safe-to-evict');
 let drained = '';
 
 function specWith(text: string) {

@@ -71,7 +71,9 @@ it("installs as the charts' READMEs show, and adds monitoring", async () => {
   await apply(...MONITORING_CRDS);
   const image = { 'REGISTRY/atomicraft': REPOSITORY, TAG: VERSION };
   expect(await reader.follow('--set-string image.tag=TAG', image)).toMatch(/Phase:\s+Succeeded/);
-  expect(await reader.follow('--set storage.size=10Gi', ONE_MEMBER)).toMatch(/Phase:\s+Succeeded/);
+  expect(await reader.follow('--set storage.size=10Gi', { ...ONE_MEMBER, ...image })).toMatch(
+    /Phase:\s+Succeeded/,
+  );
   expect((await reader.status()).volumeSize).toBe('10Gi');
 
   await reader.follow('monitoring.prometheusRule=true');
@@ -86,7 +88,7 @@ it("installs as the charts' READMEs show, and adds monitoring", async () => {
 it('builds the files of a release, installs from them, and upgrades with them', async () => {
   const { PATH } = isolatedEnvironment();
   await shell(WITHOUT_DOCKER + sample('scripts/build-release.sh', OWN_REGISTRY), { PATH });
-  const install = sample('cd dist/release', ONE_MEMBER);
+  const install = sample('cd dist/release', { ...ONE_MEMBER, ...OWN_REGISTRY });
   expect(await reader.type(IN_CLONE + install)).toMatch(/Phase:\s+Succeeded/);
   expect((await reader.pod(0))?.spec.containers[0]?.image).toBe(`${REPOSITORY}:${VERSION}`);
   // release.test.ts upgrades an earlier release.

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parse } from 'yaml';
 import { atomicClusterSpecSchema } from '../../../operator/api/cluster/cluster-spec.ts';
+import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { requires } from '../../support/requires.ts';
 import { startRedis } from '../../support/resp/copy-sides.ts';
 import {
@@ -38,6 +39,7 @@ setUpBackupTests(async () => {
   const values = {
     ...example.spec,
     replicas: 3,
+    test: { image: PRODUCT_IMAGE },
     pod: { resources: { ...pod.resources, requests: { cpu: '100m', memory: '128Mi' } } },
     backup: { ...backup, destination: { s3: { ...s3Location('production').s3, secretName } } },
   };

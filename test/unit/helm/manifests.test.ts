@@ -25,6 +25,7 @@ type Manifest = {
     readonly labels?: Readonly<Record<string, string>>;
   };
   readonly rules?: readonly Rule[];
+  readonly subjects?: readonly { readonly kind: string }[];
   readonly spec?: object;
 };
 
@@ -173,7 +174,12 @@ function podSpecs({ kind, spec }: Manifest): readonly PodSpec[] {
 }
 
 describe('the pods of the charts', () => {
-  const files = globSync(`${GOLDEN}/*.yaml`, { cwd: PROJECT });
+  const withoutImage = `${GOLDEN}/cluster-by-default.yaml`;
+  const files = globSync(`${GOLDEN}/*.yaml`, { cwd: PROJECT, exclude: [withoutImage] });
+
+  it('include no test whose image is unknown', () => {
+    expect(manifests(withoutImage).map(({ kind }) => kind)).toEqual(['AtomicCluster']);
+  });
 
   it.each(files)('meet the restricted Pod Security Standard: %s', (file) => {
     const pods = manifests(file).flatMap(podSpecs);
@@ -217,6 +223,13 @@ it("the operator's probes tolerate a slow start and a busy node", () => {
 });
 
 const isRemovalGuard = ({ metadata }: Manifest): boolean => metadata.name === 'atomicraft-removals';
+
+it('no installation grants anything to a group, which on GKE can hold every Google account', () => {
+  for (const objects of [manifests('deploy/operator.yaml'), everything, guarded, oneNamespace]) {
+    const kinds = objects.flatMap(({ subjects = [] }) => subjects.map(({ kind }) => kind));
+    expect(new Set(kinds)).toEqual(new Set(['ServiceAccount']));
+  }
+});
 
 describe('the guard policies', () => {
   const named = (objects: readonly Manifest[], kind: string): readonly string[] =>

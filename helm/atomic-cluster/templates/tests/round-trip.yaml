@@ -1,3 +1,5 @@
+{{- $image := include "atomic-cluster.testImage" . }}
+{{- if $image }}
 {{- $name := include "atomic-cluster.name" . }}
 {{- $inherited := include "atomic-cluster.testPod" . | fromYaml }}
 {{- $user := include "atomic-cluster.testUser" . }}
@@ -35,7 +37,7 @@ spec:
   {{- toYaml $inherited.spec | nindent 2 }}
   containers:
     - name: test
-      image: {{ include "atomic-cluster.testImage" . | quote }}
+      image: {{ quote $image }}
       {{- toYaml $inherited.container | nindent 6 }}
       env:
         {{- with $inherited.env }}
@@ -102,3 +104,4 @@ spec:
             path: ca.crt
         {{- end }}
       {{- end }}
+{{- end }}

@@ -103,8 +103,10 @@ describe.each(Object.entries(DEFINITIONS))('the definition of %s', (_, definitio
 
 describe('the definition of AtomicCluster', () => {
   it('rejects the names of built-in Kubernetes objects', () => {
-    const rule = `!(self.metadata.name in ['default', 'kubernetes'])`;
-    expect(rulesAt(DEFINITIONS.AtomicCluster, '')).toContain(rule);
+    const rule = `!(self in ['default', 'kubernetes'])`;
+    expect(rulesAt(DEFINITIONS.AtomicCluster, '.properties.metadata.properties.name')).toContain(
+      rule,
+    );
   });
 
   it('has the same defaults as the operator', () => {
@@ -118,7 +120,7 @@ describe('the definition of AtomicCluster', () => {
         schema['type'] === 'object' &&
         !('properties' in schema || 'additionalProperties' in schema),
     );
-    expect(untyped.map(([path]) => path)).toEqual(['.openAPIV3Schema.properties.metadata']);
+    expect(untyped.map(([path]) => path)).toEqual([]);
   });
 
   it('does not offer volumes of the host', () => {
