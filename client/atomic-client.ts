@@ -58,7 +58,6 @@ import {
 import { settingsOf, type ConnectOptions } from './api/connect-options.ts';
 import { checkNames, invalidArgument } from './api/option-names.ts';
 import { counterPage, valueOf } from './api/results.ts';
-import { withSpentAmounts } from './api/spent.ts';
 import type {
   AddOptions,
   AddResult,
@@ -239,7 +238,7 @@ export class AtomicClient implements AsyncDisposable {
       exactlyOnce: true,
       isBackground: true,
     });
-    this.#settlements = new Settlements(guard, rest.operationsWaitingMax);
+    this.#settlements = new Settlements(guard, this.#upkeep.sender, rest.operationsWaitingMax);
     this.#allocators = new AllocatorCache({
       waitingMax: rest.operationsWaitingMax,
       add: (key, delta, bounds) => untraced(() => this.add(key, delta, bounds)),
@@ -554,7 +553,7 @@ export class AtomicClient implements AsyncDisposable {
     if (await this.#settleInBackground(terms.id, 0n, this.#timeoutMs)) return;
     // No caller waits, so it is postponed at once.
     const deps = { route: this.#upkeep, settlements: this.#settlements, timeoutMs: 1 };
-    void untraced(() => new Bill(deps, terms, () => false).release());
+    void untraced(() => new Bill(deps, terms, { mayHaveExpired: () => false }).release());
   }
 
   /** Returns the milliseconds that are left of the call's timeout afterwards. */
@@ -707,12 +706,7 @@ export class AtomicClient implements AsyncDisposable {
   async listPage(options: ListOptions = {}): Promise<CounterPage> {
     checkNames('options', options, OPTION_NAMES.list);
     const page = await traced('list', () => this.#page(listQuery(options), options));
-    if (options.withSpent !== true) return counterPage(page, page.counters);
-    const { timeoutMs, signal } = options;
-    const counters = await withSpentAmounts(page.counters, ({ name, database }) =>
-      this.describe(name, { database, timeoutMs, signal }),
-    );
-    return counterPage(page, counters);
+    return counterPage(page, options.withSpent);
   }
 
   /**
@@ -801,8 +795,8 @@ export class AtomicClient implements AsyncDisposable {
   /**
    * Settles what was spent on open reservations, returns the unused slices of allowances, rejects the
    * calls in progress with `closed`, releases the exactly-once sessions, and closes all connections.
-   * Waits at most a second for the servers in each step, and never rejects. A settlement that is not
-   * complete by then causes a warning. Other reservations and held locks are not released, because
+   * Waits for the client's timeout for unsettled usage, and at most a second in each other step. It never
+   * rejects, and warns of each settlement that is not complete by then. Other reservations and held locks are not released, because
    * their work may still be running: their signals abort, and they expire.
    */
   close(): Promise<void> {
@@ -819,7 +813,7 @@ export class AtomicClient implements AsyncDisposable {
     const returned = this.#allowances.close();
     const refunded = this.#throttles.close();
     const unlocked = this.#locks.close();
-    const settled = this.#settlements.close();
+    const settled = this.#settlements.close(this.#timeoutMs);
     if (settled !== undefined) await settled;
     if (unlocked !== undefined) await unlocked;
     if (returned !== undefined) await returned;

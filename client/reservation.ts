@@ -93,7 +93,12 @@ export class Reservation implements AsyncDisposable {
     this.#terms = terms;
     this.#expiry = new Alarm(deps.clock);
     this.#renewal = new Alarm(deps.clock);
-    this.#bill = new Bill(deps, terms, () => deps.clock.now() >= this.#trustedUntil);
+    this.#bill = new Bill(deps, terms, {
+      mayHaveExpired: () => deps.clock.now() >= this.#trustedUntil,
+      onGone: () => {
+        this.#lose('ended');
+      },
+    });
     this.#ttlMs = this.#shortestTtlMs = terms.ttlMs;
     if (terms.applied) {
       deps.onClose.add(this.#onClose);
@@ -105,8 +110,8 @@ export class Reservation implements AsyncDisposable {
 
   /**
    * Aborts before the reservation can have expired: after 90 % of the TTL, counted from the start of
-   * the last successful `reserve` or `extend`. It also aborts if an extension finds the reservation
-   * gone, if the client is closed, and if `applied` is false. It no longer aborts once `settle` or
+   * the last successful `reserve` or `extend`. It also aborts if an extension or a report of
+   * usage finds the reservation gone, if the client is closed, and if `applied` is false. It no longer aborts once `settle` or
    * `release` was called. Its reason is an `AtomicError` with the code `reservationLost`.
    *
    * It can abort late if the process is paused or blocked, or if another client ends or shortens the
@@ -119,13 +124,17 @@ export class Reservation implements AsyncDisposable {
   }
 
   /**
-   * Records usage as it happens, without a call to the group. The amounts add up, and `release`, the
-   * client's `close` or an empty event loop settles their sum, which no maximum limits. It is charged
-   * even if the reservation has expired. No other client may settle a reservation on which its holder spends.
+   * Records usage as it happens, and does not wait. The amounts add up, and `release`, the client's
+   * `close` or an empty event loop settles their sum, which no maximum limits. It is charged even if
+   * the reservation has expired. No other client may settle a reservation on which its holder spends.
+   *
+   * The client reports usage to the servers once it is a second old. If the process dies, the
+   * reservation's expiry charges what was reported. A report does not renew the reservation.
    *
    * @param amounts - one for each key. Each is at least 0.
    * @throws AtomicError `reservationLost` if `applied` is false, or after `settle` or `release`;
-   * `closed` if the client was closed; or `invalidArgument`. Nothing is recorded then.
+   * `closed` if the client was closed; or `invalidArgument`, also if the reservation was made with
+   * the option `id`. Nothing is recorded then.
    */
   spend(amounts: Amounts): void {
     if (!this.applied) throw this.#errorOf(DENIED);
@@ -136,12 +145,12 @@ export class Reservation implements AsyncDisposable {
 
   /**
    * Replaces the held amounts with the actual ones, which no maximum limits, and ends the
-   * reservation and its renewal. After `spend`, they replace its sum, and are charged even if the
-   * reservation has expired.
+   * reservation and its renewal. After `spend`, they replace its sum, also with less. If the
+   * reservation has expired, what exceeds the reported usage is charged, and nothing is refunded.
    *
    * @param amounts - one for all keys, or one for each. Each is at least 0.
-   * @returns false if the reservation had expired or ended, and this call charged nothing.
-   * A repeated call with equal amounts returns true again.
+   * @returns false if the reservation had expired or ended, and this call charged nothing, or if its
+   * expiry has charged more than these amounts. A repeated call with equal amounts returns true again.
    * @throws AtomicError. After a timeout or a cancellation, the settlement continues as that of
    * `release` does. After another error, `release` tries these amounts again. If they were invalid,
    * it charges the sum of `spend`, or else the reserved amounts.
@@ -159,7 +168,7 @@ export class Reservation implements AsyncDisposable {
    * and reports problems with `process.emitWarning`.
    *
    * After the client's timeout it returns, and continues in the background until the group answers
-   * or the client is closed. With the option `id`, it continues only after `spend`. Unsettled usage
+   * or the client is closed. With the option `id`, it does not continue. Unsettled usage
    * keeps the process alive for a minute at most. The client postpones up to `operationsWaitingMax`
    * settlements, and drops further ones.
    */

@@ -186,10 +186,7 @@ export type LockOptions = {
 export type ListOptions = CallOptions & {
   /** Lists the keys of all databases with `database` and `bytes`, and adds `usage` to each page. */
   readonly withUsage?: boolean | undefined;
-  /**
-   * Adds `spent` to each counter and sequence. It costs a further call for each counter that has
-   * holds, and needs servers of version 0.8.0.
-   */
+  /** Adds `spent` to each counter and sequence. It needs servers of version 0.9.0. */
   readonly withSpent?: boolean | undefined;
   /** Selects the keys that start with this text. An ID matches by its decimal form. */
   readonly prefix?: string | undefined;

@@ -36,7 +36,7 @@ const (
 	defaultTimeout = 10 * time.Second
 	// callsMax limits the calls in progress, and separately the releases.
 	callsMax = 65_536
-	// closeGrace is how long Close waits for releases, and then for the end of the sessions.
+	// closeGrace is how long Close waits for releases without usage, and then for the end of the sessions.
 	closeGrace = time.Second
 	// The members reject larger messages without saying which argument is too long.
 	unaryBytesMax = 16 << 10
@@ -59,9 +59,11 @@ type Client struct {
 	burstStart                         atomic.Pointer[time.Time] // When a message of several calls last ended.
 	outage                             outage
 	waiters                            waiters
-	leases                             sync.Map // The keys are those that are watched.
-	unsettled                          sync.Map // The keys are the reservations that have spent, and have no settlement yet.
-	settling                           sync.Map // The settlement in progress for each ID that a caller has chosen.
+	leases                             sync.Map     // The keys are those that are watched.
+	unsettled                          sync.Map     // The keys are the reservations that have spent, and have no settlement yet.
+	settling                           sync.Map     // The settlement in progress for each ID that a caller has chosen.
+	owed                               atomic.Int64 // The settlements in progress that would lose usage if they were dropped.
+	reportsRejected                    sync.Once
 
 	// open ends when Close begins, and lingering when Close stops waiting for releases.
 	open, lingering         context.Context
@@ -70,6 +72,7 @@ type Client struct {
 	running                 sync.WaitGroup // All calls and goroutines.
 	mutex                   sync.Mutex
 	pending, releases       int
+	isReporting             bool // Whether keepReporting runs.
 }
 
 // A ClientOption configures [Connect].
@@ -139,8 +142,8 @@ func Connect(url string, options ...ClientOption) (*Client, error) {
 
 // Close fails the calls in progress with [ErrClosed], and releases the sessions, the connections and
 // all goroutines. Held locks are lost and left to expire, because their work may still be running.
-// It settles what [Reservation.Spend] has recorded, and logs the settlements that take more than 1 s.
-// It takes at most about 2 s, is safe to repeat, and returns nil.
+// It settles what [Reservation.Spend] has recorded, waits for unsettled usage until the client's timeout,
+// and logs what is lost. Without such usage, it takes at most about 2 s. It is safe to repeat, and returns nil.
 func (c *Client) Close() error {
 	c.closed.Do(func() {
 		for r := range c.unsettled.Range {
@@ -154,7 +157,12 @@ func (c *Client) Close() error {
 		for held := range c.leases.Range {
 			held.(*lease).lose(lossClosed)
 		}
-		grace := time.AfterFunc(closeGrace, func() { c.stopLingering(errClosed) })
+		patience := closeGrace
+		if c.owed.Load() > 0 {
+			// This outlasts a failover.
+			patience = max(patience, c.timeout)
+		}
+		grace := time.AfterFunc(patience, func() { c.stopLingering(errClosed) })
 		c.running.Wait()
 		grace.Stop()
 		ctx, cancel := context.WithTimeout(context.Background(), closeGrace)

@@ -51,6 +51,12 @@ func (h *history) view() view {
 	return view{h.origin, h.positions[h.lineage].text, h.epoch, h.attempts}
 }
 
+func (h *history) currentEpoch() int {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	return h.epoch
+}
+
 // observe records the metadata of a response, and returns the epoch. It returns a failure if the
 // response comes from an older or unrelated lineage, and must not be used.
 func (h *history) observe(address string, from view, md metadata.MD, succeeded bool) (int, *Error) {

@@ -33,7 +33,7 @@ type lease struct {
 	confirmedAt time.Time
 	timer       *time.Timer // Nil until the lease is watched.
 	isRenewing  bool
-	// isBroken is whether a renewal has found the lease gone before it can have expired.
+	// isBroken is whether a renewal or a report has found the lease gone before it can have expired.
 	isBroken bool
 }
 
@@ -119,14 +119,12 @@ func (l *lease) renew() {
 
 	l.mutex.Lock()
 	left := l.trustedFor()
-	if isGone {
-		l.isBroken = left > 0 && l.held.Err() == nil
-	} else if failure == nil {
+	if failure == nil && !isGone {
 		l.confirmedAt = one.part.sentAt
 	}
 	l.mutex.Unlock()
 	if isGone {
-		l.lose(lossEnded)
+		l.foundGone()
 	} else if failure != nil {
 		sleep(l.held, left/4)
 	}
@@ -134,6 +132,14 @@ func (l *lease) renew() {
 	defer l.mutex.Unlock()
 	l.isRenewing = false
 	l.schedule()
+}
+
+// foundGone records that the group no longer has the lease.
+func (l *lease) foundGone() {
+	l.mutex.Lock()
+	l.isBroken = l.isBroken || l.trustedFor() > 0 && l.held.Err() == nil
+	l.mutex.Unlock()
+	l.lose(lossEnded)
 }
 
 func (l *lease) lose(cause string) {

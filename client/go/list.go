@@ -1,20 +1,13 @@
 package atomicraft
 
 import (
-	"cmp"
 	"context"
 	"iter"
-	"slices"
-	"sync"
 
 	"atomicraft.dev/client/go/atomicv1"
 )
 
-const (
-	pageSize = 1000
-	// A report describes this many counters at a time, and each at most this often.
-	describersMax, descriptionsMax = 16, 8
-)
+const pageSize = 1000
 
 // A Counter is a key in a list.
 type Counter struct {
@@ -43,63 +36,16 @@ func (c *Client) List(ctx context.Context, prefix string, options ...Option) ite
 		counters := make([]*Counter, len(page.Counters))
 		for i, counter := range page.Counters {
 			counters[i] = &Counter{Counter: counter}
-		}
-		if o.spent && failure == nil {
-			failure = c.setSpent(ctx, counters)
+			if !o.spent {
+				continue
+			}
+			counters[i].Spent = counter.GetSpent()
+			if kind := counter.GetKind(); counter.Spent == nil && (kind == "counter" || kind == "sequence") {
+				failure = errorf(ErrUpgradePending, "a server does not report spent amounts; upgrade all servers to 0.9.0")
+			}
 		}
 		return counters, page.NextPageToken, failure
 	})
-}
-
-func (c *Client) setSpent(ctx context.Context, counters []*Counter) *Error {
-	var held []*Counter
-	for _, counter := range counters {
-		if counter.GetKind() == "sequence" {
-			counter.Spent = counter.GetValue()
-		}
-		if cmp.Or(counter.GetKind(), "counter") != "counter" {
-			continue
-		}
-		if counter.HasHolds == nil {
-			return errorf(ErrUpgradePending, "the leader does not say which counters have holds; upgrade the members to version 0.8.0 or newer")
-		}
-		if counter.Spent = counter.GetValue(); counter.GetHasHolds() {
-			held = append(held, counter)
-		}
-	}
-	for some := range slices.Chunk(held, describersMax) {
-		var describers sync.WaitGroup
-		failures := make([]*Error, len(some))
-		for i, counter := range some {
-			describers.Go(func() { failures[i] = c.subtractHolds(ctx, counter) })
-		}
-		describers.Wait()
-		if failure := cmp.Or(failures...); failure != nil {
-			return failure
-		}
-	}
-	return nil
-}
-
-// subtractHolds takes the value and the held amount from the same moment.
-func (c *Client) subtractHolds(ctx context.Context, counter *Counter) *Error {
-	for failures := range descriptionsMax {
-		found, failure := c.describe(ctx, counter.Name)
-		if failure != nil {
-			return failure
-		}
-		if found.Kind != "counter" {
-			// The counter is gone.
-			counter.Value, counter.Spent = new(int64(0)), 0
-			return nil
-		}
-		if found.Held != nil {
-			counter.Value, counter.Spent = new(found.GetValue()), found.GetValue()-found.GetHeld()
-			return nil
-		}
-		sleep(ctx, backoff(failures))
-	}
-	return errorf(ErrBusy, "the holds of %q change too fast to be summed; try again later", counter.Name)
 }
 
 // Reservations is like [Client.List], for the reservations and held locks whose ID starts with prefix.
@@ -123,11 +69,6 @@ func (c *Client) Reservations(ctx context.Context, prefix string, options ...Opt
 
 // Describe explains a key of any kind, with its holders and waiters.
 func (c *Client) Describe(ctx context.Context, key string) (*atomicv1.DescribeResponse, error) {
-	response, failure := c.describe(ctx, key)
-	return response, asError(failure)
-}
-
-func (c *Client) describe(ctx context.Context, key string) (*atomicv1.DescribeResponse, *Error) {
 	response := new(atomicv1.DescribeResponse)
 	if failure := c.unary(ctx, &request{
 		method:   atomicv1.AtomicService_Describe_FullMethodName,

@@ -3,6 +3,7 @@ package atomicraft_test
 import (
 	"context"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -157,6 +158,55 @@ func TestLostRepliesNeverChargeTwice(t *testing.T) {
 	}
 }
 
+func TestLateChargeAddsWhatNoReportHasRecorded(t *testing.T) {
+	t.Parallel()
+	direct := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials())))
+	t.Cleanup(func() { _ = direct.Close() })
+	for name, c := range map[string]struct {
+		losesReply, evicts bool
+		cost, expected     int64
+		log                string
+	}{
+		"answered":            {false, false, 2500, 2500, ""},
+		"lost reply":          {true, false, 2500, 2500, ""},
+		"lost reply, evicted": {true, true, 2500, 2500, "in doubt"},
+		"lower":               {false, false, 300, 2000, "charged [1700] more"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var hasReported atomic.Bool
+			client := connect(t, relay(t, func(method string, calls *atomicv1.SessionCallsRequest, forward func() error) error {
+				err := forward()
+				if err != nil || method != "SessionFollowUps" || calls.Calls[0].GetReportUsage() == nil || hasReported.Swap(true) {
+					return err
+				}
+				if !c.losesReply {
+					return nil
+				}
+				// The resend finds the reservation gone, so only the stored result can tell what was recorded.
+				untilExpired(t)
+				if c.evicts {
+					must(atomicv1.NewAtomicServiceClient(direct).CloseSession(t.Context(), &atomicv1.CloseSessionRequest{SessionId: calls.SessionId}))
+				}
+				return errLost
+			}))
+			reservation := reserve(t, client, 3*time.Second)
+			expect(t, reservation.Spend(2000), nil)
+			until(t, "the usage is reported", hasReported.Load)
+			untilExpired(t)
+			expect(t, must(client.Get(t.Context(), t.Name())), 2000)
+			if c.evicts {
+				// Otherwise the settlement would be in doubt too.
+				time.Sleep(time.Second)
+			}
+			expect(t, must(reservation.Settle(t.Context(), c.cost)), c.cost == c.expected)
+			expect(t, must(client.Get(t.Context(), t.Name())), c.expected)
+			expect(t, logged.about(reservation.ID) == "", c.log == "")
+			expectLog(t, reservation, c.log)
+		})
+	}
+}
+
 func TestRenewalOutlastsTheTTLAndReportsALoss(t *testing.T) {
 	t.Parallel()
 	ctx, client := t.Context(), connect(t, address)
@@ -175,10 +225,14 @@ func TestRenewalOutlastsTheTTLAndReportsALoss(t *testing.T) {
 	expectLog(t, reservation, "in doubt", "[100]")
 }
 
-func TestChosenIDIsRetriedOnlyAfterSpend(t *testing.T) {
+func TestChosenIDCannotSpendAndDelaysItsNextReservation(t *testing.T) {
 	var isDown atomic.Bool
-	client := connect(t, relay(t, func(method string, _ *atomicv1.SessionCallsRequest, forward func() error) error {
+	var refused atomic.Int32
+	client := connect(t, relay(t, func(method string, calls *atomicv1.SessionCallsRequest, forward func() error) error {
 		if method == "SessionFollowUps" && isDown.Load() {
+			if amounts := calls.Calls[0].GetSettle().GetAmounts(); slices.Contains(amounts, 70) {
+				refused.Add(1)
+			}
 			return errLost
 		}
 		return forward()
@@ -195,10 +249,11 @@ func TestChosenIDIsRetriedOnlyAfterSpend(t *testing.T) {
 	expect(t, err != nil, true)
 	expectLog(t, unspent, "[5]")
 
-	spent := reserve(t, client, time.Hour, id)
-	expect(t, spent.Spend(1), nil)
-	_, err = spent.Settle(briefly(), 70)
-	expectError(t, err, atomicraft.ErrTimeout, true)
+	again := reserve(t, client, time.Hour, id)
+	expectError(t, again.Spend(1), atomicraft.ErrInvalidArgument, false)
+	before := refused.Load()
+	go func() { _, _ = again.Settle(t.Context(), 70) }()
+	until(t, "the settlement is sent", func() bool { return refused.Load() > before })
 	_, err = client.Reserve(briefly(), []atomicraft.Hold{{Key: t.Name(), Amount: 1, Max: 1}}, time.Hour, id)
 	expectError(t, err, atomicraft.ErrTimeout, false)
 	isDown.Store(false)
@@ -206,12 +261,13 @@ func TestChosenIDIsRetriedOnlyAfterSpend(t *testing.T) {
 }
 
 func TestCloseLogsWhatItCannotRelease(t *testing.T) {
+	t.Parallel()
 	client, isDown := switchable(t)
 	reservation, lock := reserve(t, client, time.Hour), must(client.Lock(t.Context(), t.Name()+"/lock"))
 	expect(t, reservation.Spend(42), nil)
 	isDown.Store(true)
 	expect(t, client.Close(), nil)
-	expectLog(t, reservation, "dropped", t.Name(), "[42]")
+	expectLog(t, reservation, "dropped", t.Name(), "amounts=[42] recorded=[0]")
 	expect(t, strings.Contains(logged.about(lock.Name), "lost"), true)
 }
 

@@ -41,7 +41,7 @@ type Reservation struct {
 	hasChosenID, keepsOnExpiry bool
 
 	mutex      sync.Mutex
-	spent      []int64 // Nil until Spend is called.
+	usage      *usage  // Nil until Spend is called.
 	owed       []int64 // What Release settles without Spend.
 	settlement *settlement
 }
@@ -145,8 +145,8 @@ func (r *Reservation) denial() *Error {
 }
 
 // Context ends before the reservation can have expired: after 90 % of the TTL without a renewal by
-// [WithRenew]. It also ends if a renewal finds the reservation gone, the client is closed, or Applied
-// is false. Its cause is then [ErrReservationLost]. A settlement or release cancels it.
+// [WithRenew]. It also ends if a renewal or a report of usage finds the reservation gone, the client
+// is closed, or Applied is false. Its cause is then [ErrReservationLost]. A settlement or release cancels it.
 func (r *Reservation) Context() context.Context {
 	r.lease.watch()
 	return r.lease.held
@@ -156,11 +156,15 @@ func (r *Reservation) Context() context.Context {
 // It reads the clock, so it is right even just after the process was paused.
 func (r *Reservation) Err() error { return asError(r.lease.err()) }
 
-// Spend records usage as it happens, with one amount for each hold. It does not call the group.
+// Spend records usage as it happens, with one amount for each hold. It does not wait.
 // [Reservation.Release] settles the sum, and charges it even if the reservation has expired by then.
 // No other caller may settle a reservation on which its holder spends.
 //
-// It fails with [ErrReservationLost] if the reservation was denied, settled or released.
+// The client reports usage to the group once it is a second old. If the process dies, the
+// reservation's expiry charges what was reported. A report does not renew the reservation.
+//
+// It fails with [ErrReservationLost] if the reservation was denied, settled or released, and with
+// [ErrInvalidArgument] if it was made with [WithID].
 func (r *Reservation) Spend(amounts ...int64) error {
 	c := r.lease.client
 	r.mutex.Lock()
@@ -172,25 +176,32 @@ func (r *Reservation) Spend(amounts ...int64) error {
 		return errClosed.withOutcome(false)
 	case r.settlement != nil:
 		return errorf(ErrReservationLost, "the reservation %q was settled or released; spend before that", r.ID)
+	case r.hasChosenID:
+		return errorf(ErrInvalidArgument, "two callers can hold the same ID, and one would lose its usage; to spend, reserve without WithID")
 	case len(amounts) != len(r.holds) || slices.Min(amounts) < 0:
 		return errorf(ErrInvalidArgument, "the amounts are %v; give one of at least 0 for each of the %d holds", amounts, len(r.holds))
 	}
-	if r.spent == nil {
-		r.spent = make([]int64, len(amounts))
+	if r.usage == nil {
+		r.usage = newUsage(len(amounts), r.epoch)
 		c.unsettled.Store(r, nil)
+		c.startReporting()
+	}
+	if r.usage.unreportedSince.IsZero() {
+		r.usage.unreportedSince = time.Now()
 	}
 	for i, amount := range amounts {
-		r.spent[i] += min(amount, math.MaxInt64-r.spent[i])
+		r.usage.totals[i] += min(amount, math.MaxInt64-r.usage.totals[i])
 	}
 	return nil
 }
 
 // Settle replaces the held amounts and the sum of [Reservation.Spend] with the actual amounts, one for
 // all keys or one for each. It returns false if it has charged nothing, because the reservation had
-// ended, or had expired without a Spend.
+// ended, or had expired without a Spend. After a Spend and the expiry, it charges what exceeds the
+// reported usage. It refunds nothing then, and returns false if the expiry has charged more.
 //
 // ctx limits only the wait: the settlement continues in the background until the group responds.
-// With [WithID] it does so only after a Spend, because it could end a later reservation with that ID.
+// With [WithID] it does not, because it could end a later reservation with that ID.
 func (r *Reservation) Settle(ctx context.Context, amounts ...int64) (bool, error) {
 	// The ID may be that of another caller's reservation.
 	if !r.Applied {
@@ -253,15 +264,15 @@ func (r *Reservation) settlementOf(amounts []int64) (_ *settlement, isNew bool) 
 	if r.settlement != nil && !r.settlement.canBeRepeated() {
 		return r.settlement, false
 	}
-	if r.spent != nil {
+	if r.usage != nil {
 		r.lease.client.unsettled.Delete(r)
 	}
 	if amounts != nil {
 		r.owed = amounts
-	} else if r.spent != nil {
-		r.owed = r.spent
+	} else if r.usage != nil {
+		r.owed = r.usage.totals
 	}
-	r.settlement = &settlement{reservation: r, amounts: r.owed, isOwed: r.spent != nil, isExplicit: amounts != nil, done: make(chan struct{})}
+	r.settlement = &settlement{reservation: r, amounts: r.owed, isOwed: r.usage != nil, isExplicit: amounts != nil, done: make(chan struct{})}
 	return r.settlement, true
 }
 

@@ -1,10 +1,13 @@
 package atomicraft
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"atomicraft.dev/client/go/atomicv1"
@@ -20,6 +23,10 @@ type settlement struct {
 	isExplicit bool
 	startedAt  time.Time
 
+	// chargedKeys are the positions of the keys that a late charge has left nothing to add to. They are
+	// set if it fails for another key.
+	chargedKeys atomic.Pointer[[]int]
+
 	// These are set before done is closed.
 	isCharged bool
 	failure   *Error
@@ -34,6 +41,7 @@ const (
 	dropped   fate = "dropped"
 	rejected  fate = "rejected"
 	inDoubt   fate = "in doubt"
+	exceeded  fate = "exceeded"
 )
 
 // start sends the settlement. ctx limits it only if it cannot continue in the background.
@@ -45,18 +53,22 @@ func (s *settlement) start(ctx context.Context) {
 		close(s.done)
 		return
 	}
-	var earlier any
 	if r.hasChosenID {
-		earlier, _ = c.settling.Swap(r.ID, s)
+		c.settling.Store(r.ID, s)
+	}
+	// Without these, the expiry would have the same effect.
+	hasStake := r.keepsOnExpiry || s.hasAmounts()
+	if hasStake {
+		c.owed.Add(1)
 	}
 	go func() {
 		defer c.leaveRelease()
 		defer close(s.done)
+		if hasStake {
+			defer c.owed.Add(-1)
+		}
 		if r.hasChosenID {
 			defer c.settling.CompareAndDelete(r.ID, s)
-		}
-		if earlier != nil && s.isOwed {
-			<-earlier.(*settlement).done
 		}
 		if s.failure = s.run(ctx); s.failure != nil {
 			s.reportFailure()
@@ -64,24 +76,17 @@ func (s *settlement) start(ctx context.Context) {
 	}()
 }
 
-func (s *settlement) outlivesCaller() bool { return s.isOwed || !s.reservation.hasChosenID }
+func (s *settlement) outlivesCaller() bool { return !s.reservation.hasChosenID }
+
+// hasAmounts is whether the settlement or the recorded usage charges anything.
+func (s *settlement) hasAmounts() bool {
+	return slices.Max(slices.Concat(s.amounts, s.reservation.usageNow().assumed)) > 0
+}
 
 func (s *settlement) run(ctx context.Context) (failure *Error) {
 	r, c := s.reservation, s.reservation.lease.client
 	one, _ := settleCall(r.ID, s.amounts, "")
 	one.isRepeatable = !r.hasChosenID
-	if r.hasChosenID && s.isOwed {
-		// The group would take the settlement for a repeat if another holder of the ID has settled equal
-		// amounts. An extension succeeds only while the reservation exists.
-		check, _ := extendCall(r.ID, r.lease.ttl, "")
-		check.isRepeatable = true
-		if failure := c.followUps.finish(check); failure != nil {
-			return failure.withOutcome(false)
-		}
-		if !check.response.GetExtend().GetApplied() {
-			return s.withoutReservation(ctx, check.epoch, false)
-		}
-	}
 	if s.outlivesCaller() {
 		failure = c.followUps.finish(one)
 	} else {
@@ -99,8 +104,12 @@ func (s *settlement) run(ctx context.Context) (failure *Error) {
 // withoutReservation continues after the group has reported, in that epoch, that the reservation is gone.
 func (s *settlement) withoutReservation(ctx context.Context, epoch int, mayBeCharged bool) (failure *Error) {
 	r := s.reservation
+	// Only the result of the last report tells what the expiry has charged.
+	if reported := r.usageNow().reported; reported != nil {
+		<-reported
+	}
 	switch {
-	case !r.keepsOnExpiry && slices.Max(s.amounts) == 0:
+	case !r.keepsOnExpiry && !s.hasAmounts():
 		// There was nothing to charge, and nothing is held.
 		s.isCharged = s.isOwed
 	case mayBeCharged || s.isOwed && epoch != r.epoch:
@@ -112,32 +121,53 @@ func (s *settlement) withoutReservation(ctx context.Context, epoch int, mayBeCha
 	case !r.lease.canHaveExpired():
 		s.report(inDoubt, "another caller has ended the reservation, and may have charged other amounts")
 	default:
-		failure = s.chargeLate()
-		s.isCharged = failure == nil
+		s.isCharged, failure = s.chargeLate()
 	}
 	return failure
 }
 
-// chargeLate adds the usage of a reservation that has expired.
-func (s *settlement) chargeLate() *Error {
-	r := s.reservation
-	var adds []*atomicv1.Operation
+// chargeLate adds to each key what the expiry has not charged, and takes a report in doubt as recorded.
+// Each key succeeds or fails alone. It refunds nothing, and returns false if the expiry has charged more.
+func (s *settlement) chargeLate() (isCharged bool, failure *Error) {
+	r, usage := s.reservation, s.reservation.usageNow()
+	adds, excess := make([]*call, len(r.holds)), make([]int64, len(r.holds))
 	for i, hold := range r.holds {
-		amount := s.amounts[i]
+		rest := s.amounts[i] - usage.assumed[i]
 		if r.keepsOnExpiry {
-			amount -= hold.GetAmount()
+			rest = min(rest, s.amounts[i]-hold.GetAmount())
 		}
-		if amount > 0 {
-			add := &atomicv1.AddRequest{Name: hold.Name, Delta: &amount, Ttl: hold.Ttl}
-			adds = append(adds, &atomicv1.Operation{Request: &atomicv1.Operation_Add{Add: add}})
+		if rest > 0 {
+			add := &atomicv1.AddRequest{Name: hold.Name, Delta: &rest, Ttl: hold.Ttl}
+			operation := &atomicv1.Operation{Request: &atomicv1.Operation_Add{Add: add}}
+			adds[i] = &call{operation: operation, load: load{1, 1, len(hold.Name) + overheadBytes}, onlyIn: &r.epoch}
+			r.lease.client.writes.submit(adds[i])
+		} else if s.amounts[i] != usage.totals[i] {
+			// Otherwise this is a release, whose holder has asked for the estimate to stay.
+			excess[i] = -rest
 		}
 	}
-	if len(adds) == 0 {
-		return nil
+	var charged []int
+	for i, add := range adds {
+		if add != nil {
+			<-add.done
+		}
+		if add == nil || add.failure == nil {
+			charged = append(charged, i)
+		} else if failure == nil || add.failure.MayBeApplied {
+			failure = add.failure
+		}
 	}
-	one, _ := transactionCall(adds, "")
-	one.onlyIn = &r.epoch
-	return r.lease.client.writes.finish(one)
+	if failure != nil {
+		s.chargedKeys.Store(&charged)
+		return false, failure
+	}
+	if !slices.Equal(usage.recorded, usage.assumed) {
+		s.report(inDoubt, "a report has lost its result, and the client takes its totals as charged")
+	}
+	if slices.Max(excess) > 0 {
+		s.report(exceeded, fmt.Sprintf("the expiry has charged %v more, and nothing is refunded", excess))
+	}
+	return slices.Max(excess) == 0, nil
 }
 
 // wait returns the result, or fails when ctx ends.
@@ -190,12 +220,27 @@ func (s *settlement) reportFailure() {
 
 func (s *settlement) report(fate fate, cause string) {
 	var keys []string
-	for _, hold := range s.reservation.holds {
-		keys = append(keys, hold.Name)
+	var amounts, recorded, assumed []int64
+	usage, charged := s.reservation.usageNow(), *cmp.Or(s.chargedKeys.Load(), new([]int))
+	for i, hold := range s.reservation.holds {
+		if slices.Contains(charged, i) {
+			continue
+		}
+		keys, amounts = append(keys, hold.Name), append(amounts, s.amounts[i])
+		if s.isOwed {
+			recorded, assumed = append(recorded, usage.recorded[i]), append(assumed, usage.assumed[i])
+		}
+	}
+	attributes := []any{"id", s.reservation.ID, "keys", keys, "amounts", amounts}
+	if s.isOwed {
+		attributes = append(attributes, "recorded", recorded)
+	}
+	if !slices.Equal(recorded, assumed) {
+		attributes = append(attributes, "recordedAtMost", assumed)
 	}
 	// The remedy for a new call does not apply to a settlement.
 	cause = strings.TrimSuffix(positionPrefix.ReplaceAllString(cause, ""), "; create a new one")
-	slog.Warn("atomicraft: settlement "+string(fate), "id", s.reservation.ID, "keys", keys, "amounts", s.amounts, "cause", cause)
+	slog.Warn("atomicraft: settlement "+string(fate), append(attributes, "cause", cause)...)
 }
 
 func settleCall(id string, amounts []int64, requestID string) (*call, *Error) {

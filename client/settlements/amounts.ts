@@ -1,10 +1,11 @@
 // The amounts with which a reservation ends. The checks throw AtomicError `invalidArgument`.
-import type { Operation } from '../../common/counters/operation.ts';
 import { settleOperations, type Hold } from '../../common/counters/reservations.ts';
+import { largest } from '../../common/counters/sequences.ts';
 import { INT64_MAX } from '../../common/counters/words.ts';
-import { DIALECT, objectOperation } from '../api/arguments.ts';
+import { DIALECT } from '../api/arguments.ts';
 import type { Int64 } from '../api/call-types.ts';
 import { invalidArgument } from '../api/option-names.ts';
+import type { Usage } from './usage.ts';
 
 /** One amount for all keys of a reservation, or one for each. */
 export type Amounts = Int64 | readonly Int64[];
@@ -41,22 +42,39 @@ export function spentAmounts(
   throw invalidArgument('amounts', 'the sum would be outside int64; use smaller amounts');
 }
 
-/** Returns the adds that charge `amounts` after the reservation has expired. */
-export function lateCharge(
+/**
+ * Returns by how much `amounts` exceed what the expiry has charged to each key. That is negative for
+ * a key that was charged more.
+ */
+export function unchargedAmounts(
   { holds, keepOnExpiry }: Holding,
   amounts: readonly bigint[],
-): Operation[] {
-  return holds.flatMap(({ key, amount, ttlMs }, at) => {
-    const delta = amountAt(amounts, at) - (keepOnExpiry === true ? BigInt(amount) : 0n);
-    return delta > 0n ? [objectOperation({ type: 'add', key, delta, ttlMs })] : [];
+  { assumed }: Pick<Usage, 'assumed'>,
+): readonly bigint[] {
+  return holds.map(({ amount }, at) => {
+    const kept = keepOnExpiry === true ? BigInt(amount) : 0n;
+    return amountAt(amounts, at) - largest(kept, amountAt(assumed, at));
   });
 }
 
-/** Names a settlement in a warning, with all that is needed to repeat it by hand. */
-export function settlementText({ id, holds }: Holding, amounts: readonly bigint[]): string {
-  const parts = holds.map(
-    ({ key }, at) => `${JSON.stringify(String(key))}: ${amountAt(amounts, at)}`,
-  );
+/**
+ * Names a settlement in a warning, with all that is needed to repeat it by hand.
+ *
+ * @param omitted - the positions of the keys that need no remedy.
+ */
+export function settlementText(
+  { id, holds }: Holding,
+  amounts: readonly bigint[],
+  usage: Pick<Usage, 'recorded' | 'assumed'> | undefined,
+  omitted: ReadonlySet<number> | undefined,
+): string {
+  const parts = holds.flatMap(({ key }, at) => {
+    if (omitted?.has(at) === true) return [];
+    const total = `${JSON.stringify(String(key))}: ${amountAt(amounts, at)}`;
+    if (usage === undefined) return total;
+    const bounds = new Set([amountAt(usage.recorded, at), amountAt(usage.assumed, at)]);
+    return `${total} with ${[...bounds].join(' to ')} recorded`;
+  });
   return `the settlement of ${JSON.stringify(id)} (${parts.join(', ')})`;
 }
 

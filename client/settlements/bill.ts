@@ -1,12 +1,18 @@
 import { performance } from 'node:perf_hooks';
 import type { RowOperation } from '../../common/counters/operation.ts';
-import { extendOperations, settleOperations } from '../../common/counters/reservations.ts';
-import { DONE } from '../../common/counters/results.ts';
+import { settleOperations } from '../../common/counters/reservations.ts';
+import { DONE, type ResultColumns } from '../../common/counters/results.ts';
 import { encodeRows } from '../../common/counters/row-writer.ts';
 import type { PendingCall } from '../../common/session/batch.ts';
-import { checkCallOptions, DIALECT, NO_OPTIONS, OPTION_NAMES } from '../api/arguments.ts';
+import {
+  checkCallOptions,
+  DIALECT,
+  NO_OPTIONS,
+  objectOperation,
+  OPTION_NAMES,
+} from '../api/arguments.ts';
 import type { CallOptions } from '../api/call-types.ts';
-import { checkNames } from '../api/option-names.ts';
+import { checkNames, invalidArgument } from '../api/option-names.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { clientFailure, errorOf } from '../errors/failure.ts';
 import { warn } from '../errors/warning.ts';
@@ -15,15 +21,16 @@ import { CANCELLED, type ClientRoute } from '../pipeline/client-route.ts';
 import { traced } from '../tracing/spans.ts';
 import { waitFor, type WaitEnd } from '../waiting/wait-for.ts';
 import {
-  lateCharge,
   settledAmounts,
   settlementText,
   spentAmounts,
+  unchargedAmounts,
   type Amounts,
   type Holding,
 } from './amounts.ts';
-import { delayProcessEnd, onProcessEnd } from './process-end.ts';
+import { delayProcessEnd, onProcessEnd, onProcessExit } from './process-end.ts';
 import type { Settlements } from './settlements.ts';
+import { Usage } from './usage.ts';
 
 export type BillDependencies = {
   readonly route: Pick<ClientRoute, 'check' | 'timeout'> & {
@@ -39,6 +46,14 @@ export type BillTerms = Holding & {
   readonly mayReuseId?: boolean | undefined;
   /** A lock has no usage to lose. */
   readonly isLock?: boolean | undefined;
+};
+
+/** What a bill asks and tells the holder of its reservation. */
+type Lease = {
+  /** Whether the TTL can have ended by now. */
+  readonly mayHaveExpired: () => boolean;
+  /** Runs if a report of usage finds the reservation gone. */
+  readonly onGone?: () => void;
 };
 
 type Settlement = {
@@ -65,29 +80,36 @@ const ABANDONMENTS: Partial<Record<AtomicError['code'], string>> = {
  * The usage of one reservation, and its way to the group. It is charged at most once, and otherwise
  * reported. The Go and Python clients follow the same rules:
  *
- * 1. The bill has the amounts of `settle`, or else the sum of `spend`, or else 0.
+ * 1. The bill has the amounts of `settle`, or else the sum of `spend`, or else 0. Until it is
+ *    settled, usage-reporter.ts has the group record that sum, which an expiry then charges.
  * 2. It is resent under its first write ID until the servers answer, in a session that carries no
  *    new work. Only a lost session or lineage leaves doubt.
  * 3. After `spend`, a late charge follows if the servers definitely report that the settlement
  *    charged nothing, the TTL can have ended by the client's clock, and the lineage is unchanged. In
  *    any other doubt the client adds nothing, and warns.
- * 4. The late charge is one transaction of adds, without the maximum and with the TTLs of the holds.
- *    With `keepOnExpiry`, it adds only what exceeds the estimate. It is resent as the settlement is.
+ * 4. The late charge adds to each key what the expiry has not charged, without the maximum and with
+ *    the TTL of the hold. It waits for the last report, and takes one that is in doubt as recorded.
+ *    It refunds nothing, each key succeeds or fails alone, and it is resent as the settlement is.
  *
  * An ID that the caller has chosen may be reserved again, and a late settlement would end the new
- * reservation. Such a settlement therefore continues in the background only after `spend`.
+ * reservation. Such a settlement therefore does not continue in the background. Two callers can also
+ * hold that ID at once, and only one of them can settle, so it accepts no `spend`.
  */
 export class Bill {
   readonly #deps: BillDependencies;
   readonly #terms: BillTerms;
-  readonly #mayHaveExpired: () => boolean;
+  readonly #lease: Lease;
   readonly #lineageChanges: number;
-  #spent: readonly bigint[] | undefined;
+  /** Undefined until the first `spend`. */
+  #usage: Usage | undefined;
+  /** The positions of the keys that a late charge has left nothing to add to. */
+  #chargedKeys: Set<number> | undefined;
   /** What `release` settles. It is undefined until the holder begins to end the reservation. */
   #owed: Amounts | undefined;
   /** What `release` settles without `spend` or a valid `settle`. */
   #substitute: Amounts = 0n;
   #unwatchProcess: (() => void) | undefined;
+  #unwatchExit: (() => void) | undefined;
   /** It stays once the group has answered, so a repeat is not sent: the ID may be in use again. */
   #started: Started | undefined;
   /** The latest write of `#started`. */
@@ -99,11 +121,10 @@ export class Bill {
   /** The error of a write that may have charged the usage, and whose result is lost. */
   #doubt: AtomicError | undefined;
 
-  /** @param mayHaveExpired - whether the TTL can have ended by now. */
-  constructor(deps: BillDependencies, terms: BillTerms, mayHaveExpired: () => boolean) {
+  constructor(deps: BillDependencies, terms: BillTerms, lease: Lease) {
     this.#deps = deps;
     this.#terms = terms;
-    this.#mayHaveExpired = mayHaveExpired;
+    this.#lease = lease;
     this.#lineageChanges = deps.settlements.lineageChanges;
   }
 
@@ -117,21 +138,42 @@ export class Bill {
     return this.#end !== undefined;
   }
 
-  /** A late settlement could end the ID's next reservation. Only usage is worth that risk. */
+  /** A late settlement could end the ID's next reservation. */
   get #mayContinue(): boolean {
-    return this.#terms.mayReuseId !== true || this.#spent !== undefined;
+    return this.#terms.mayReuseId !== true;
   }
 
   /** Records that the group has not found the reservation. */
   recordAbsence(): void {
-    this.#end ??= this.#mayHaveExpired() ? 'mayHaveExpired' : 'endedByOther';
+    this.#end ??= this.#lease.mayHaveExpired() ? 'mayHaveExpired' : 'endedByOther';
   }
 
   /** See `Reservation.spend`. */
   spend(amounts: Amounts): void {
-    this.#spent = spentAmounts(this.#terms, this.#spent, amounts);
-    this.#deps.settlements.unsettled.add(this);
-    this.#unwatchProcess ??= onProcessEnd(() => void this.release());
+    if (this.#terms.mayReuseId === true) {
+      const cause = 'two callers can hold the same `id`, and one would lose its usage';
+      throw invalidArgument('spend', `${cause}; reserve without \`id\`, or only call settle`);
+    }
+    const totals = spentAmounts(this.#terms, this.#usage?.totals, amounts);
+    (this.#usage ??= this.#beginUsage()).raiseTo(totals);
+  }
+
+  #beginUsage(): Usage {
+    const { settlements } = this.#deps;
+    const usage = new Usage(this.#terms.id, this.#terms.holds.length, () => {
+      // The holder's own settlement can overtake a report.
+      if (!this.isOpen) return;
+      this.recordAbsence();
+      this.#lease.onGone?.();
+    });
+    settlements.unsettled.add(this);
+    settlements.reporter.add(usage);
+    this.#unwatchProcess = onProcessEnd(() => void this.release());
+    this.#unwatchExit = onProcessExit(() => {
+      if (usage.totals.every((total, at) => total === usage.recorded[at])) return;
+      this.#warn({ amounts: usage.totals }, 'was dropped, because the process is exiting');
+    });
+    return usage;
   }
 
   /** See `Reservation.settle`. */
@@ -143,7 +185,7 @@ export class Bill {
 
   /** See `Reservation.release`. */
   async release(): Promise<void> {
-    this.#owed ??= this.#spent ?? this.#substitute;
+    this.#owed ??= this.#usage?.totals ?? this.#substitute;
     const settle = (): Promise<unknown> =>
       this.#settle(this.#owed ?? 0n, NO_OPTIONS, 'released').catch(() => undefined);
     // The previous call may still fail, and must not be overtaken.
@@ -190,21 +232,57 @@ export class Bill {
       if (error instanceof AtomicError) this.#recordFailure(settlement, error);
       throw error;
     });
-    this.#deps.settlements.unsettled.delete(this);
+    const { settlements } = this.#deps;
+    settlements.unsettled.delete(this);
+    if (this.#usage !== undefined) settlements.reporter.delete(this.#usage);
     this.#unwatchProcess?.();
-    this.#deps.settlements.add(this.#terms.id, result);
+    this.#unwatchExit?.();
+    settlements.add(this.#terms.id, result);
+    if (this.#hasStake(settlement)) this.#guard({ settlement, result });
     return { settlement, result };
+  }
+
+  /** Whether the settlement or the recorded usage charges anything. */
+  #hasAmounts({ amounts }: Settlement): boolean {
+    return amounts.some(Boolean) || this.#usage?.assumed.some(Boolean) === true;
+  }
+
+  /** Whether the expiry could charge something other than the settlement does. */
+  #hasStake(settlement: Settlement): boolean {
+    const { isLock, keepOnExpiry } = this.#terms;
+    return isLock !== true && (keepOnExpiry === true || this.#hasAmounts(settlement));
+  }
+
+  /** Makes `close` wait for a settlement, and warns if the process exits before its end. */
+  #guard({ settlement, result }: Started): void {
+    const { owed } = this.#deps.settlements;
+    owed.add(result);
+    const unwatch = onProcessExit(() => {
+      const mayBeCharged = this.#doubt !== undefined || this.#call?.batch.mayBeApplied === true;
+      const fate = mayBeCharged ? 'is in doubt' : 'was dropped';
+      this.#warn(settlement, `${fate}, because the process is exiting`);
+    });
+    const end = (): void => {
+      unwatch();
+      owed.delete(result);
+    };
+    // This runs before the caller continues, who may exit at once.
+    result.then(end, end);
   }
 
   /** Returns the error for a caller who leaves, unless the settlement ends too and has its own. */
   #giveUp({ settlement, result }: Started, end: WaitEnd): AtomicError | undefined {
     const { route, settlements } = this.#deps;
-    const call = this.#call;
+    // A late charge first waits for a report, which it shares with other reservations.
+    const call = this.#call ?? this.#usage?.report?.call;
     if (call === undefined) return undefined;
     const cause = end === 'timeout' ? route.timeout(call.batch) : CANCELLED;
     // The session's window bounds the writes that may have been applied.
     const hasRoom =
-      settlement.state === 'postponed' || call.batch.mayBeApplied || !settlements.isFull;
+      settlement.state === 'postponed' ||
+      call !== this.#call ||
+      call.batch.mayBeApplied ||
+      !settlements.isFull;
     if (settlement.deadline !== Infinity || !hasRoom) {
       route.sender.cancel(call, cause);
       return undefined;
@@ -218,14 +296,13 @@ export class Bill {
   /** Follows a postponed settlement until it ends. */
   async #follow({ settlement, result }: Started, end: WaitEnd): Promise<void> {
     const report = (): void => {
+      if (this.#deps.settlements.isClosed) return;
       this.#warn(settlement, 'is postponed; the client keeps trying until it is closed');
     };
     if (end === 'timeout') report();
     // A caller who hangs up says nothing about the group.
     const timer = end === 'cancelled' ? setTimeout(report, HEALTHY_MS_MAX).unref() : undefined;
-    const { isLock, keepOnExpiry } = this.#terms;
-    // Otherwise the expiry has the same effect.
-    if (isLock !== true && (keepOnExpiry === true || settlement.amounts.some(Boolean))) {
+    if (this.#hasStake(settlement)) {
       void delayProcessEnd(result, () => {
         if (this.#call !== undefined) this.#deps.route.sender.cancel(this.#call, PROCESS_ENDS);
       });
@@ -241,12 +318,13 @@ export class Bill {
       return true;
     }
     this.recordAbsence();
-    if (this.#terms.isLock === true || settlement.amounts.every((amount) => amount === 0n))
-      return false;
+    const usage = this.#usage;
+    if (usage?.report !== undefined) await usage.report.ended;
+    if (this.#terms.isLock === true || !this.#hasAmounts(settlement)) return false;
     if (this.#doubt !== undefined && this.#doubt !== earlierDoubt) throw this.#doubt;
     const doubt = this.#causeOfDoubt();
     if (doubt !== undefined) this.#warn(settlement, `is in doubt, because ${doubt}`);
-    else if (this.#spent !== undefined) return this.#chargeLate(settlement);
+    else if (usage !== undefined) return this.#chargeLate(settlement, usage);
     else if (settlement.state !== 'awaited')
       this.#warn(settlement, 'was dropped, because the reservation had expired or ended');
     return false;
@@ -255,7 +333,7 @@ export class Bill {
   /** Returns why a settlement that has not found its reservation may have been charged all the same. */
   #causeOfDoubt(): string | undefined {
     if (this.#doubt !== undefined) return 'an earlier attempt may have charged it';
-    if (this.#spent === undefined) return undefined;
+    if (this.#usage === undefined) return undefined;
     if (this.#deps.settlements.lineageChanges !== this.#lineageChanges)
       return 'the group has been recovered since the reservation was made';
     return this.#end === 'endedByOther' ? 'the reservation has ended before its TTL' : undefined;
@@ -263,9 +341,14 @@ export class Bill {
 
   /** Unlike an add, a settlement can be repeated in another session, because it ends its reservation. */
   async #sendSettlement({ amounts, deadline }: Settlement): Promise<boolean> {
+    const operations = settleOperations(this.#terms.id, amounts, DIALECT);
+    const path = deadline === Infinity ? 'endlessWrite' : 'write';
     for (;;) {
       try {
-        return await this.#send(this.#requestOf(amounts, deadline), deadline);
+        const { results, at } = await this.#send({ operations, path }, deadline);
+        const error = errorOfResults({ operations, path }, results, at);
+        if (error !== undefined) throw error;
+        return results.statuses[at] === DONE;
       } catch (error) {
         if (!(error instanceof AtomicError) || error.code !== 'sessionExpired') throw error;
         if (error.outcome === 'unknown') this.#doubt = error;
@@ -273,25 +356,47 @@ export class Bill {
     }
   }
 
-  #requestOf(amounts: readonly bigint[], deadline: number): ClientRequest<RowOperation> {
-    const { id, mayReuseId } = this.#terms;
-    const operations = settleOperations(id, amounts, DIALECT);
-    if (mayReuseId !== true || this.#spent === undefined || this.#doubt !== undefined)
-      return { operations, path: deadline === Infinity ? 'endlessWrite' : 'write' };
-    // The group would take this for a repeat if another holder of the ID has settled equal amounts.
-    // An extension succeeds only while the reservation exists.
-    const ifLive = [...extendOperations(id, 1, DIALECT), ...operations];
-    return { operations: ifLive, path: 'write', transaction: true, method: 'settle' };
+  /** Returns false if the expiry has charged more than the settlement. */
+  async #chargeLate(settlement: Settlement, usage: Usage): Promise<boolean> {
+    const rest = unchargedAmounts(this.#terms, settlement.amounts, usage);
+    // A release with `keepOnExpiry` has asked for the estimate to stay.
+    const isExcess = (amount: bigint, at: number): boolean =>
+      amount < 0n && (settlement.amounts[at] ?? settlement.amounts[0]) !== usage.totals[at];
+    const owing = this.#terms.holds
+      .entries()
+      .filter(([at]) => (rest[at] ?? 0n) > 0n)
+      .toArray();
+    const operations = owing.map(([at, { key, ttlMs }]) =>
+      objectOperation({ type: 'add', key, delta: rest[at] ?? 0n, ttlMs }),
+    );
+    if (operations.length > 0) {
+      const request = { operations, path: 'endlessWrite' } as const;
+      const { results, at: first } = await this.#send(request, Infinity);
+      const failed = owing.filter((_, at) => results.statuses[first + at] !== DONE);
+      const error = errorOfResults(request, results, first);
+      if (error !== undefined) {
+        this.#chargedKeys = new Set(rest.keys()).difference(new Map(failed));
+        throw error;
+      }
+    }
+    if (usage.isInDoubt) {
+      const cause = 'a report has lost its result, and the client takes its totals as charged';
+      this.#warn(settlement, `is in doubt, because ${cause}`);
+    }
+    if (!rest.some(isExcess)) return true;
+    const excess = rest.map((amount, at) => (isExcess(amount, at) ? -amount : 0n)).join(', ');
+    this.#warn(
+      settlement,
+      `was exceeded: the expiry has charged ${excess} more, and nothing is refunded`,
+    );
+    return false;
   }
 
-  async #chargeLate({ amounts }: Settlement): Promise<boolean> {
-    const operations = lateCharge(this.#terms, amounts);
-    if (operations.length === 0) return true;
-    return this.#send({ operations, path: 'write', transaction: true, method: 'settle' }, Infinity);
-  }
-
-  /** Resends a write under one write ID until `deadline`. Returns whether it was applied. */
-  #send(request: ClientRequest<RowOperation>, deadline: number): Promise<boolean> {
+  /** Resends a write under one write ID until `deadline`. Its results start at `at`. */
+  #send(
+    request: Pick<ClientRequest<RowOperation>, 'path' | 'operations'>,
+    deadline: number,
+  ): Promise<{ readonly results: ResultColumns; readonly at: number }> {
     const { route } = this.#deps;
     return new Promise((resolve, reject) => {
       // No caller could repeat the write, so a full queue admits it.
@@ -300,13 +405,10 @@ export class Bill {
       this.#call = route.sender.enqueue({
         path: request.path,
         rows: encodeRows(request.operations),
-        transaction: request.transaction,
         deadline,
         succeeded: (results, _position, at) => {
           this.#call = undefined;
-          const error = errorOfResults(request, results, at);
-          if (error === undefined) resolve(results.statuses[at] === DONE);
-          else reject(error);
+          resolve({ results, at });
         },
         failed: (failure) => {
           this.#call = undefined;
@@ -327,11 +429,11 @@ export class Bill {
     else this.#warn(settlement, `was rejected: ${error.message}`);
   }
 
-  #warn({ amounts }: Settlement, text: string): void {
+  #warn({ amounts }: Pick<Settlement, 'amounts'>, text: string): void {
     const { id, isLock } = this.#terms;
     const subject = isLock
       ? `the unlock of ${JSON.stringify(id)}`
-      : settlementText(this.#terms, amounts);
+      : settlementText(this.#terms, amounts, this.#usage, this.#chargedKeys);
     warn(`${subject} ${text}`);
   }
 }

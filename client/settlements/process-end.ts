@@ -3,22 +3,30 @@ import process from 'node:process';
 
 const DELAY_MS = 60_000;
 
-/** One listener of the process serves all clients. */
-const listeners = new Set<() => void>();
+type Listener = () => void;
 
-function notify(): void {
-  for (const listener of [...listeners]) listener();
-}
-
-/** Calls `listener` whenever the event loop has emptied. Returns a function that stops that. */
-export function onProcessEnd(listener: () => void): () => void {
-  if (listeners.size === 0) process.on('beforeExit', notify);
-  listeners.add(listener);
-  return () => {
-    listeners.delete(listener);
-    if (listeners.size === 0) process.off('beforeExit', notify);
+/** Returns a function that adds a listener, and returns what removes it. The process gets only one. */
+function listenersOf(event: 'beforeExit' | 'exit'): (listener: Listener) => () => void {
+  const listeners = new Set<Listener>();
+  const notify = (): void => {
+    // After an exit, a listener that another one has added would get no further chance.
+    for (const listener of event === 'exit' ? listeners : [...listeners]) listener();
+  };
+  return (listener) => {
+    if (listeners.size === 0) process.on(event, notify);
+    listeners.add(listener);
+    return () => {
+      listeners.delete(listener);
+      if (listeners.size === 0) process.off(event, notify);
+    };
   };
 }
+
+/** Calls a listener whenever the event loop has emptied. Returns a function that stops that. */
+export const onProcessEnd = listenersOf('beforeExit');
+
+/** As `onProcessEnd`, for the exit itself, as by `process.exit` or an uncaught error. Only synchronous work runs then. */
+export const onProcessExit = listenersOf('exit');
 
 /** Keeps the process alive for `work`, up to a minute. Calls `giveUp` if it is about to end after that. */
 export async function delayProcessEnd(work: Promise<unknown>, giveUp: () => void): Promise<void> {

@@ -2,6 +2,7 @@ import { AtomicError } from '../errors/atomic-error.ts';
 import type { LineageGuard } from '../routing/lineage-guard.ts';
 import { briefly } from '../waiting/briefly.ts';
 import { waitFor } from '../waiting/wait-for.ts';
+import { UsageReporter, type ReportSender } from './usage-reporter.ts';
 
 /** A client's settlements that the group has not answered yet. */
 export class Settlements {
@@ -9,6 +10,9 @@ export class Settlements {
   lineageChanges = 0;
   /** The reservations that have recorded usage, and have not begun to settle it. */
   readonly unsettled = new Set<{ release(): Promise<void> }>();
+  /** The running settlements that would lose usage if they were dropped. */
+  readonly owed = new Set<Promise<unknown>>();
+  readonly reporter: UsageReporter;
   isClosed = false;
   /** By reservation ID. The promises never reject. */
   readonly #running = new Map<string, Promise<unknown>>();
@@ -16,10 +20,12 @@ export class Settlements {
   readonly #postponed = new Set<Promise<unknown>>();
   readonly #postponedMax: number;
 
-  constructor(guard: Pick<LineageGuard, 'onChange'>, postponedMax: number) {
+  constructor(guard: Pick<LineageGuard, 'onChange'>, sender: ReportSender, postponedMax: number) {
+    this.reporter = new UsageReporter(sender);
     this.#postponedMax = postponedMax;
     guard.onChange(() => {
       this.lineageChanges++;
+      this.reporter.reportAgain();
     });
   }
 
@@ -56,13 +62,15 @@ export class Settlements {
     return waitFor(running, limits, (end) => new AtomicError(end, `${cause}; use a new ID`));
   }
 
-  /** Settles the recorded usage, and waits briefly for all settlements. Returns undefined if there are none. */
-  close(): Promise<void> | undefined {
+  /**
+   * Settles what was spent. Waits `timeoutMs` for usage, which outlasts a failover, and briefly for
+   * the other settlements. Returns undefined if there are none.
+   */
+  close(timeoutMs: number): Promise<unknown> | undefined {
     this.isClosed = true;
-    const pending = [
-      ...Array.from(this.unsettled, (bill) => bill.release()),
-      ...this.#running.values(),
-    ];
-    return pending.length === 0 ? undefined : briefly(Promise.all(pending));
+    const usage = [...Array.from(this.unsettled, (bill) => bill.release()), ...this.owed];
+    if (usage.length + this.#running.size === 0) return undefined;
+    const others = briefly(Promise.all(this.#running.values()));
+    return Promise.all([briefly(Promise.allSettled(usage), timeoutMs), others]);
   }
 }

@@ -33,9 +33,7 @@ export type Description = {
         readonly remaining?: bigint | undefined;
       }
     | undefined;
-  /**
-   * The part of the value that reservations hold. May be undefined if the key was written during a long search.
-   */
+  /** The part of a counter's value that reservations hold. Undefined if it exceeds an int64. */
   readonly held?: bigint | undefined;
   readonly holderCount: number;
   /** Up to 20 of the key's reservations or lock holders, in no order. */

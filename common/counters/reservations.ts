@@ -7,6 +7,9 @@ import { NOT_A_BUCKET_TEXT } from './operations/throttle.ts';
 import { DONE, MISMATCH, NOT_APPLIED, type Result } from './results.ts';
 import { countOf, operationOf, typeName, type Dialect } from './validation.ts';
 
+/** The most rows of one report: one for each reservation, and one for each total. */
+export const REPORT_ROWS_MAX = 1_024;
+
 /** An amount to hold on one key. @interface */
 export type Hold = { readonly key: Key } & Arguments<typeof hold.fields>;
 
@@ -35,8 +38,14 @@ export type ReservationInfo = {
   readonly keepOnExpiry: boolean;
   /** The fencing number, if the reservation is a grant of a lock. */
   readonly fence?: bigint;
-  /** An ID appears in its decimal form. */
-  readonly holds: readonly { readonly name: string; readonly amount: bigint }[];
+  readonly holds: readonly {
+    /** An ID appears in its decimal form. */
+    readonly name: string;
+    /** The estimate, or the recorded usage if that is larger. */
+    readonly amount: bigint;
+    /** The usage that the holder has reported, unless that is 0. An expiry charges it. */
+    readonly recorded?: bigint;
+  }[];
 };
 
 // These functions throw the dialect's error for the first invalid argument. The dialect is asked for
@@ -61,9 +70,27 @@ export function settleOperations(
   amounts: readonly (bigint | number)[],
   dialect: Dialect,
 ): RowOperation[] {
+  return withAmounts('settle', id, amounts, dialect);
+}
+
+/** @param totals - all that was used so far: one for all keys, or one for each. */
+export function reportOperations(
+  id: string,
+  totals: readonly bigint[],
+  dialect: Dialect,
+): RowOperation[] {
+  return withAmounts('report', id, totals, dialect);
+}
+
+function withAmounts(
+  type: 'settle' | 'report',
+  id: string,
+  amounts: readonly (bigint | number)[],
+  dialect: Dialect,
+): RowOperation[] {
   const parts = countOf('amounts', amounts, HOLDS_MAX, dialect);
   return [
-    operationOf({ type: 'settle', key: id, parts }, ofId(id, dialect)),
+    operationOf({ type, key: id, parts }, ofId(id, dialect)),
     ...Array.from(amounts, (amount, index) => {
       const nameOf = (): string => `${dialect.nameOf('amounts')}[${index}]`;
       return operationOf({ type: 'settlement', key: 0n, amount }, { ...dialect, nameOf });

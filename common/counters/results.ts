@@ -41,6 +41,8 @@ export const HOLDS_LOCK = 24;
 export const NOT_FOR_RATE = 25;
 /** The write would separate a counter from the amounts that reservations hold in it. */
 export const HAS_RESERVATIONS = 26;
+/** The reservation is live, but cannot record usage: it is a lock, or was made before `recordedUsage`. */
+export const NOT_RECORDED = 27;
 /** The event's ID has been counted with other keys. */
 export const ALREADY_COUNTED = 29;
 /** As DONE, for an add with `keepsDirection` that has found its value beyond a bound. */

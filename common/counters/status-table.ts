@@ -45,6 +45,7 @@ const STATUSES: Readonly<Record<Status, StatusRow>> = {
   [results.OVERFLOW]: { label: 'overflow' },
   [results.CANCELLED]: { label: 'cancelled' },
   [results.MISMATCH]: { label: 'mismatch' },
+  [results.NOT_RECORDED]: { label: 'not_recorded' },
   [results.STILL_WAITING]: { label: 'still_waiting' },
   [results.HOLDS_TEXT]: { label: 'holds_text', failure: notForGrpc('text') },
   [results.NOT_A_COUNTER]: { label: 'not_a_counter', failure: notForGrpc('text') },

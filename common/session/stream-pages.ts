@@ -16,13 +16,14 @@ export function pageOf({
   const token = (page ?? reservations)?.nextPageToken ?? '';
   return {
     counters: (page?.counters ?? []).map(
-      ({ name, value, ttl, isHash, kind, hasHolds, database, bytes }) => ({
+      ({ name, value, ttl, isHash, kind, hasHolds, spent, database, bytes }) => ({
         name,
         value: value ?? 0n,
         ...(value === undefined && { isText: true as const }),
         ...(isHash === true && { isHash }),
         ...(isKind(kind) && { kind }),
         ...(hasHolds !== undefined && { hasHolds }),
+        ...(spent !== undefined && { spent }),
         ...(bytes !== undefined && { database, bytes }),
         ttlMs: ttl && millisecondsOf(ttl),
       }),
@@ -45,7 +46,11 @@ export function reservationOf({
     ttlMs: millisecondsOf(ttl),
     keepOnExpiry,
     ...(fence !== undefined && { fence }),
-    holds: holds.map(({ name, amount = 0n }) => ({ name, amount })),
+    holds: holds.map(({ name, amount = 0n, recorded }) => ({
+      name,
+      amount,
+      ...(recorded !== undefined && { recorded }),
+    })),
   };
 }
 

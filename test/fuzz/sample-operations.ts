@@ -57,6 +57,8 @@ export const BATCHES: readonly WriteBatch[] = [
       { type: 'hold', key: 'zähler', amount: 1n, max: 9n },
       { type: 'hold', key: 8n, amount: 2n, max: 9n, ttlMs: 700 },
       { type: 'extend', key: 'job', ttlMs: 600 },
+      { type: 'report', key: 'job', parts: 1n },
+      { type: 'settlement', key: 0n, amount: 2n },
       { type: 'settle', key: 'other', parts: 1n },
       { type: 'settlement', key: 0n, amount: 3n },
       { type: 'reserve', key: 'done', parts: 1n, ttlMs: 500 },

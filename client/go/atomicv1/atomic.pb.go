@@ -116,6 +116,66 @@ func (Consistency) EnumDescriptor() ([]byte, []int) {
 	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{0}
 }
 
+type ReportUsageResponse_Result int32
+
+const (
+	// Never sent.
+	ReportUsageResponse_RESULT_UNSPECIFIED ReportUsageResponse_Result = 0
+	// An expiry charges at least these totals. A key that was deleted meanwhile is skipped.
+	ReportUsageResponse_RESULT_RECORDED ReportUsageResponse_Result = 1
+	// The reservation is unknown, or has expired or ended. Nothing was recorded.
+	ReportUsageResponse_RESULT_GONE ReportUsageResponse_Result = 2
+	// The reservation is open, but cannot record usage: it is a lock, or was made in data format 8.
+	ReportUsageResponse_RESULT_NOT_RECORDED ReportUsageResponse_Result = 3
+	// The reservation has another number of holds. Nothing was recorded.
+	ReportUsageResponse_RESULT_WRONG_COUNT ReportUsageResponse_Result = 4
+)
+
+// Enum value maps for ReportUsageResponse_Result.
+var (
+	ReportUsageResponse_Result_name = map[int32]string{
+		0: "RESULT_UNSPECIFIED",
+		1: "RESULT_RECORDED",
+		2: "RESULT_GONE",
+		3: "RESULT_NOT_RECORDED",
+		4: "RESULT_WRONG_COUNT",
+	}
+	ReportUsageResponse_Result_value = map[string]int32{
+		"RESULT_UNSPECIFIED":  0,
+		"RESULT_RECORDED":     1,
+		"RESULT_GONE":         2,
+		"RESULT_NOT_RECORDED": 3,
+		"RESULT_WRONG_COUNT":  4,
+	}
+)
+
+func (x ReportUsageResponse_Result) Enum() *ReportUsageResponse_Result {
+	p := new(ReportUsageResponse_Result)
+	*p = x
+	return p
+}
+
+func (x ReportUsageResponse_Result) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ReportUsageResponse_Result) Descriptor() protoreflect.EnumDescriptor {
+	return file_atomic_v1_atomic_proto_enumTypes[1].Descriptor()
+}
+
+func (ReportUsageResponse_Result) Type() protoreflect.EnumType {
+	return &file_atomic_v1_atomic_proto_enumTypes[1]
+}
+
+func (x ReportUsageResponse_Result) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ReportUsageResponse_Result.Descriptor instead.
+func (ReportUsageResponse_Result) EnumDescriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{23, 0}
+}
+
 // In place of operations, a batch can hold one of the other calls of the service.
 type OperationBatch_Kind int32
 
@@ -186,11 +246,11 @@ func (x OperationBatch_Kind) String() string {
 }
 
 func (OperationBatch_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_atomic_v1_atomic_proto_enumTypes[1].Descriptor()
+	return file_atomic_v1_atomic_proto_enumTypes[2].Descriptor()
 }
 
 func (OperationBatch_Kind) Type() protoreflect.EnumType {
-	return &file_atomic_v1_atomic_proto_enumTypes[1]
+	return &file_atomic_v1_atomic_proto_enumTypes[2]
 }
 
 func (x OperationBatch_Kind) Number() protoreflect.EnumNumber {
@@ -199,7 +259,7 @@ func (x OperationBatch_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OperationBatch_Kind.Descriptor instead.
 func (OperationBatch_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60, 0}
 }
 
 type OutcomeDetail_Outcome int32
@@ -238,11 +298,11 @@ func (x OutcomeDetail_Outcome) String() string {
 }
 
 func (OutcomeDetail_Outcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_atomic_v1_atomic_proto_enumTypes[2].Descriptor()
+	return file_atomic_v1_atomic_proto_enumTypes[3].Descriptor()
 }
 
 func (OutcomeDetail_Outcome) Type() protoreflect.EnumType {
-	return &file_atomic_v1_atomic_proto_enumTypes[2]
+	return &file_atomic_v1_atomic_proto_enumTypes[3]
 }
 
 func (x OutcomeDetail_Outcome) Number() protoreflect.EnumNumber {
@@ -251,7 +311,7 @@ func (x OutcomeDetail_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeDetail_Outcome.Descriptor instead.
 func (OutcomeDetail_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63, 0}
 }
 
 // Makes a write exactly-once: a retry with the same sequence number returns the stored result.
@@ -1422,7 +1482,7 @@ type ReserveRequest struct {
 	ReservationId string `protobuf:"bytes,1,opt,name=reservation_id,json=reservationId,proto3" json:"reservation_id,omitempty"`
 	// Required. The time after which the reservation expires.
 	Ttl *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// Keeps the amounts in the counters at expiry, instead of returning them.
+	// Keeps the amounts in the counters at expiry. Otherwise only the usage that was reported stays.
 	KeepOnExpiry bool `protobuf:"varint,3,opt,name=keep_on_expiry,json=keepOnExpiry,proto3" json:"keep_on_expiry,omitempty"`
 	// The amounts to hold, on 1 to 16 keys.
 	Holds []*Hold `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`
@@ -1866,6 +1926,96 @@ func (x *ExtendResponse) GetApplied() bool {
 	return false
 }
 
+type ReportUsageRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The reservations. Together with their totals, they are at most 1,024.
+	Usages        []*ReportUsageRequest_Usage `protobuf:"bytes,1,rep,name=usages,proto3" json:"usages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportUsageRequest) Reset() {
+	*x = ReportUsageRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportUsageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportUsageRequest) ProtoMessage() {}
+
+func (x *ReportUsageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportUsageRequest.ProtoReflect.Descriptor instead.
+func (*ReportUsageRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ReportUsageRequest) GetUsages() []*ReportUsageRequest_Usage {
+	if x != nil {
+		return x.Usages
+	}
+	return nil
+}
+
+type ReportUsageResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One result for each usage, in order. They do not depend on each other.
+	Results       []ReportUsageResponse_Result `protobuf:"varint,1,rep,packed,name=results,proto3,enum=atomic.v1.ReportUsageResponse_Result" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportUsageResponse) Reset() {
+	*x = ReportUsageResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportUsageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportUsageResponse) ProtoMessage() {}
+
+func (x *ReportUsageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportUsageResponse.ProtoReflect.Descriptor instead.
+func (*ReportUsageResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ReportUsageResponse) GetResults() []ReportUsageResponse_Result {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
 type LockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the lock, in 1 to 512 bytes. While the lock is held, the key with this name rejects
@@ -1891,7 +2041,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[22]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +2053,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[22]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +2066,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{22}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LockRequest) GetName() string {
@@ -1974,7 +2124,7 @@ type LockResponse struct {
 
 func (x *LockResponse) Reset() {
 	*x = LockResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[23]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1986,7 +2136,7 @@ func (x *LockResponse) String() string {
 func (*LockResponse) ProtoMessage() {}
 
 func (x *LockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[23]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1999,7 +2149,7 @@ func (x *LockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockResponse.ProtoReflect.Descriptor instead.
 func (*LockResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{23}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LockResponse) GetAcquired() bool {
@@ -2026,7 +2176,7 @@ type UnlockRequest struct {
 
 func (x *UnlockRequest) Reset() {
 	*x = UnlockRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[24]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2038,7 +2188,7 @@ func (x *UnlockRequest) String() string {
 func (*UnlockRequest) ProtoMessage() {}
 
 func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[24]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2051,7 +2201,7 @@ func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockRequest.ProtoReflect.Descriptor instead.
 func (*UnlockRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{24}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UnlockRequest) GetToken() string {
@@ -2071,7 +2221,7 @@ type UnlockResponse struct {
 
 func (x *UnlockResponse) Reset() {
 	*x = UnlockResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[25]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2083,7 +2233,7 @@ func (x *UnlockResponse) String() string {
 func (*UnlockResponse) ProtoMessage() {}
 
 func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[25]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2096,7 +2246,7 @@ func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockResponse.ProtoReflect.Descriptor instead.
 func (*UnlockResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{25}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UnlockResponse) GetApplied() bool {
@@ -2123,7 +2273,7 @@ type ListReservationsRequest struct {
 
 func (x *ListReservationsRequest) Reset() {
 	*x = ListReservationsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[26]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2285,7 @@ func (x *ListReservationsRequest) String() string {
 func (*ListReservationsRequest) ProtoMessage() {}
 
 func (x *ListReservationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[26]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2298,7 @@ func (x *ListReservationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReservationsRequest.ProtoReflect.Descriptor instead.
 func (*ListReservationsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{26}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListReservationsRequest) GetPrefix() string {
@@ -2191,7 +2341,7 @@ type ListReservationsResponse struct {
 
 func (x *ListReservationsResponse) Reset() {
 	*x = ListReservationsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[27]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2203,7 +2353,7 @@ func (x *ListReservationsResponse) String() string {
 func (*ListReservationsResponse) ProtoMessage() {}
 
 func (x *ListReservationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[27]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2216,7 +2366,7 @@ func (x *ListReservationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReservationsResponse.ProtoReflect.Descriptor instead.
 func (*ListReservationsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{27}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListReservationsResponse) GetReservations() []*Reservation {
@@ -2251,7 +2401,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[28]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2413,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[28]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2426,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{28}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Reservation) GetReservationId() string {
@@ -2327,7 +2477,7 @@ type TransactionRequest struct {
 
 func (x *TransactionRequest) Reset() {
 	*x = TransactionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[29]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2489,7 @@ func (x *TransactionRequest) String() string {
 func (*TransactionRequest) ProtoMessage() {}
 
 func (x *TransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[29]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2502,7 @@ func (x *TransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionRequest.ProtoReflect.Descriptor instead.
 func (*TransactionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{29}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TransactionRequest) GetOperations() []*Operation {
@@ -2391,7 +2541,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[30]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +2553,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[30]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +2566,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{30}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Operation) GetRequest() isOperation_Request {
@@ -2608,7 +2758,7 @@ type OnceRequest struct {
 
 func (x *OnceRequest) Reset() {
 	*x = OnceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[31]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2620,7 +2770,7 @@ func (x *OnceRequest) String() string {
 func (*OnceRequest) ProtoMessage() {}
 
 func (x *OnceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[31]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2633,7 +2783,7 @@ func (x *OnceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnceRequest.ProtoReflect.Descriptor instead.
 func (*OnceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{31}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *OnceRequest) GetEventId() string {
@@ -2660,7 +2810,7 @@ type OnceResponse struct {
 
 func (x *OnceResponse) Reset() {
 	*x = OnceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[32]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2672,7 +2822,7 @@ func (x *OnceResponse) String() string {
 func (*OnceResponse) ProtoMessage() {}
 
 func (x *OnceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[32]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2685,7 +2835,7 @@ func (x *OnceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnceResponse.ProtoReflect.Descriptor instead.
 func (*OnceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{32}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OnceResponse) GetDuplicate() bool {
@@ -2710,7 +2860,7 @@ type DrawRequest struct {
 
 func (x *DrawRequest) Reset() {
 	*x = DrawRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[33]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2722,7 +2872,7 @@ func (x *DrawRequest) String() string {
 func (*DrawRequest) ProtoMessage() {}
 
 func (x *DrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[33]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2735,7 +2885,7 @@ func (x *DrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawRequest.ProtoReflect.Descriptor instead.
 func (*DrawRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{33}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DrawRequest) GetAmount() int64 {
@@ -2772,7 +2922,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2784,7 +2934,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[34]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2797,7 +2947,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{34}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Source) GetId() int64 {
@@ -2849,7 +2999,7 @@ type DrawResponse struct {
 
 func (x *DrawResponse) Reset() {
 	*x = DrawResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2861,7 +3011,7 @@ func (x *DrawResponse) String() string {
 func (*DrawResponse) ProtoMessage() {}
 
 func (x *DrawResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[35]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2874,7 +3024,7 @@ func (x *DrawResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawResponse.ProtoReflect.Descriptor instead.
 func (*DrawResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{35}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DrawResponse) GetApplied() bool {
@@ -2915,7 +3065,7 @@ type TransactionResponse struct {
 
 func (x *TransactionResponse) Reset() {
 	*x = TransactionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2927,7 +3077,7 @@ func (x *TransactionResponse) String() string {
 func (*TransactionResponse) ProtoMessage() {}
 
 func (x *TransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[36]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2940,7 +3090,7 @@ func (x *TransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionResponse.ProtoReflect.Descriptor instead.
 func (*TransactionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{36}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TransactionResponse) GetApplied() bool {
@@ -2985,7 +3135,7 @@ type OperationResult struct {
 
 func (x *OperationResult) Reset() {
 	*x = OperationResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2997,7 +3147,7 @@ func (x *OperationResult) String() string {
 func (*OperationResult) ProtoMessage() {}
 
 func (x *OperationResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[37]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3010,7 +3160,7 @@ func (x *OperationResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationResult.ProtoReflect.Descriptor instead.
 func (*OperationResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{37}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *OperationResult) GetResponse() isOperationResult_Response {
@@ -3200,7 +3350,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3212,7 +3362,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[38]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3225,7 +3375,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{38}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BatchRequest) GetOperations() []*Operation {
@@ -3257,7 +3407,7 @@ type SessionCallsRequest struct {
 
 func (x *SessionCallsRequest) Reset() {
 	*x = SessionCallsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3269,7 +3419,7 @@ func (x *SessionCallsRequest) String() string {
 func (*SessionCallsRequest) ProtoMessage() {}
 
 func (x *SessionCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[39]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3282,7 +3432,7 @@ func (x *SessionCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallsRequest.ProtoReflect.Descriptor instead.
 func (*SessionCallsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{39}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SessionCallsRequest) GetCalls() []*SessionCall {
@@ -3316,7 +3466,7 @@ type SessionCallsResponse struct {
 
 func (x *SessionCallsResponse) Reset() {
 	*x = SessionCallsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3328,7 +3478,7 @@ func (x *SessionCallsResponse) String() string {
 func (*SessionCallsResponse) ProtoMessage() {}
 
 func (x *SessionCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[40]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3341,7 +3491,7 @@ func (x *SessionCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallsResponse.ProtoReflect.Descriptor instead.
 func (*SessionCallsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{40}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SessionCallsResponse) GetResults() []*SessionCallResult {
@@ -3365,7 +3515,7 @@ type SessionFollowUpsRequest struct {
 
 func (x *SessionFollowUpsRequest) Reset() {
 	*x = SessionFollowUpsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3377,7 +3527,7 @@ func (x *SessionFollowUpsRequest) String() string {
 func (*SessionFollowUpsRequest) ProtoMessage() {}
 
 func (x *SessionFollowUpsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[41]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3390,7 +3540,7 @@ func (x *SessionFollowUpsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionFollowUpsRequest.ProtoReflect.Descriptor instead.
 func (*SessionFollowUpsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{41}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SessionFollowUpsRequest) GetCalls() []*SessionCall {
@@ -3424,7 +3574,7 @@ type SessionFollowUpsResponse struct {
 
 func (x *SessionFollowUpsResponse) Reset() {
 	*x = SessionFollowUpsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3436,7 +3586,7 @@ func (x *SessionFollowUpsResponse) String() string {
 func (*SessionFollowUpsResponse) ProtoMessage() {}
 
 func (x *SessionFollowUpsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[42]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3449,7 +3599,7 @@ func (x *SessionFollowUpsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionFollowUpsResponse.ProtoReflect.Descriptor instead.
 func (*SessionFollowUpsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{42}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SessionFollowUpsResponse) GetResults() []*SessionCallResult {
@@ -3476,6 +3626,7 @@ type SessionCall struct {
 	//	*SessionCall_Extend
 	//	*SessionCall_Lock
 	//	*SessionCall_Unlock
+	//	*SessionCall_ReportUsage
 	Request       isSessionCall_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3483,7 +3634,7 @@ type SessionCall struct {
 
 func (x *SessionCall) Reset() {
 	*x = SessionCall{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3495,7 +3646,7 @@ func (x *SessionCall) String() string {
 func (*SessionCall) ProtoMessage() {}
 
 func (x *SessionCall) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3508,7 +3659,7 @@ func (x *SessionCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCall.ProtoReflect.Descriptor instead.
 func (*SessionCall) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SessionCall) GetSequence() uint64 {
@@ -3588,6 +3739,15 @@ func (x *SessionCall) GetUnlock() *UnlockRequest {
 	return nil
 }
 
+func (x *SessionCall) GetReportUsage() *ReportUsageRequest {
+	if x != nil {
+		if x, ok := x.Request.(*SessionCall_ReportUsage); ok {
+			return x.ReportUsage
+		}
+	}
+	return nil
+}
+
 type isSessionCall_Request interface {
 	isSessionCall_Request()
 }
@@ -3629,6 +3789,11 @@ type SessionCall_Unlock struct {
 	Unlock *UnlockRequest `protobuf:"bytes,8,opt,name=unlock,proto3,oneof"`
 }
 
+type SessionCall_ReportUsage struct {
+	// One number for each usage, and one more for each total.
+	ReportUsage *ReportUsageRequest `protobuf:"bytes,9,opt,name=report_usage,json=reportUsage,proto3,oneof"`
+}
+
 func (*SessionCall_Batch) isSessionCall_Request() {}
 
 func (*SessionCall_Transaction) isSessionCall_Request() {}
@@ -3643,6 +3808,8 @@ func (*SessionCall_Lock) isSessionCall_Request() {}
 
 func (*SessionCall_Unlock) isSessionCall_Request() {}
 
+func (*SessionCall_ReportUsage) isSessionCall_Request() {}
+
 type SessionCallResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Response:
@@ -3656,6 +3823,7 @@ type SessionCallResult struct {
 	//	*SessionCallResult_Unlock
 	//	*SessionCallResult_Rejection
 	//	*SessionCallResult_Failure
+	//	*SessionCallResult_ReportUsage
 	Response      isSessionCallResult_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3663,7 +3831,7 @@ type SessionCallResult struct {
 
 func (x *SessionCallResult) Reset() {
 	*x = SessionCallResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3675,7 +3843,7 @@ func (x *SessionCallResult) String() string {
 func (*SessionCallResult) ProtoMessage() {}
 
 func (x *SessionCallResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3688,7 +3856,7 @@ func (x *SessionCallResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallResult.ProtoReflect.Descriptor instead.
 func (*SessionCallResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SessionCallResult) GetResponse() isSessionCallResult_Response {
@@ -3779,6 +3947,15 @@ func (x *SessionCallResult) GetFailure() *OutcomeDetail {
 	return nil
 }
 
+func (x *SessionCallResult) GetReportUsage() *ReportUsageResponse {
+	if x != nil {
+		if x, ok := x.Response.(*SessionCallResult_ReportUsage); ok {
+			return x.ReportUsage
+		}
+	}
+	return nil
+}
+
 type isSessionCallResult_Response interface {
 	isSessionCallResult_Response()
 }
@@ -3830,6 +4007,11 @@ type SessionCallResult_Failure struct {
 	Failure *OutcomeDetail `protobuf:"bytes,9,opt,name=failure,proto3,oneof"`
 }
 
+type SessionCallResult_ReportUsage struct {
+	// The result of a `report_usage` call.
+	ReportUsage *ReportUsageResponse `protobuf:"bytes,10,opt,name=report_usage,json=reportUsage,proto3,oneof"`
+}
+
 func (*SessionCallResult_Batch) isSessionCallResult_Response() {}
 
 func (*SessionCallResult_Transaction) isSessionCallResult_Response() {}
@@ -3848,6 +4030,8 @@ func (*SessionCallResult_Rejection) isSessionCallResult_Response() {}
 
 func (*SessionCallResult_Failure) isSessionCallResult_Response() {}
 
+func (*SessionCallResult_ReportUsage) isSessionCallResult_Response() {}
+
 type BatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One result or failure for each operation, in order.
@@ -3858,7 +4042,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3870,7 +4054,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3883,7 +4067,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *BatchResponse) GetResults() []*OperationResult {
@@ -3910,7 +4094,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4106,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4119,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -3981,7 +4165,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3993,7 +4177,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4006,7 +4190,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListResponse) GetCounters() []*Counter {
@@ -4060,7 +4244,7 @@ type MemoryUsage struct {
 
 func (x *MemoryUsage) Reset() {
 	*x = MemoryUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4072,7 +4256,7 @@ func (x *MemoryUsage) String() string {
 func (*MemoryUsage) ProtoMessage() {}
 
 func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4085,7 +4269,7 @@ func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUsage.ProtoReflect.Descriptor instead.
 func (*MemoryUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MemoryUsage) GetKeys() uint64 {
@@ -4175,16 +4359,18 @@ type Counter struct {
 	Database *uint32 `protobuf:"varint,6,opt,name=database,proto3,oneof" json:"database,omitempty"`
 	// The bytes that the key counts towards the memory budget. Set only with `with_usage`.
 	Bytes *uint32 `protobuf:"varint,7,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
-	// Whether reservations may hold a part of `value`, which Describe then reports. Set for every
-	// counter, except by a member before version 0.8.0.
-	HasHolds      *bool `protobuf:"varint,8,opt,name=has_holds,json=hasHolds,proto3,oneof" json:"has_holds,omitempty"`
+	// Whether reservations hold a part of `value`. Set for every counter.
+	HasHolds *bool `protobuf:"varint,8,opt,name=has_holds,json=hasHolds,proto3,oneof" json:"has_holds,omitempty"`
+	// The value without the amounts that open reservations hold. Set for every counter and sequence,
+	// except by a member before version 0.9.0.
+	Spent         *int64 `protobuf:"varint,9,opt,name=spent,proto3,oneof" json:"spent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Counter) Reset() {
 	*x = Counter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4196,7 +4382,7 @@ func (x *Counter) String() string {
 func (*Counter) ProtoMessage() {}
 
 func (x *Counter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4209,7 +4395,7 @@ func (x *Counter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counter.ProtoReflect.Descriptor instead.
 func (*Counter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Counter) GetName() string {
@@ -4268,6 +4454,13 @@ func (x *Counter) GetHasHolds() bool {
 	return false
 }
 
+func (x *Counter) GetSpent() int64 {
+	if x != nil && x.Spent != nil {
+		return *x.Spent
+	}
+	return 0
+}
+
 type DescribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key as a number. Set either `id` or `name`.
@@ -4282,7 +4475,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4294,7 +4487,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4307,7 +4500,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DescribeRequest) GetId() int64 {
@@ -4351,8 +4544,7 @@ type DescribeResponse struct {
 	Rate *DescribeResponse_Rate `protobuf:"bytes,7,opt,name=rate,proto3" json:"rate,omitempty"`
 	// The sequence rule that covers the key, even if the key has not issued a number yet.
 	Sequence *DescribeResponse_Sequence `protobuf:"bytes,8,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// The part of a counter's value that reservations hold. The server searches thousands of
-	// reservations in several steps, and may omit this if the counter is written in between.
+	// The part of a counter's value that reservations hold. Unset if it exceeds an int64.
 	Held *int64 `protobuf:"varint,9,opt,name=held,proto3,oneof" json:"held,omitempty"`
 	// The number of reservations or lock holders on the key.
 	HolderCount uint32 `protobuf:"varint,10,opt,name=holder_count,json=holderCount,proto3" json:"holder_count,omitempty"`
@@ -4370,7 +4562,7 @@ type DescribeResponse struct {
 
 func (x *DescribeResponse) Reset() {
 	*x = DescribeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4382,7 +4574,7 @@ func (x *DescribeResponse) String() string {
 func (*DescribeResponse) ProtoMessage() {}
 
 func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4395,7 +4587,7 @@ func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DescribeResponse) GetKind() string {
@@ -4504,7 +4696,7 @@ type RegisterSessionRequest struct {
 
 func (x *RegisterSessionRequest) Reset() {
 	*x = RegisterSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4516,7 +4708,7 @@ func (x *RegisterSessionRequest) String() string {
 func (*RegisterSessionRequest) ProtoMessage() {}
 
 func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4529,7 +4721,7 @@ func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionRequest.ProtoReflect.Descriptor instead.
 func (*RegisterSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
 }
 
 type RegisterSessionResponse struct {
@@ -4542,7 +4734,7 @@ type RegisterSessionResponse struct {
 
 func (x *RegisterSessionResponse) Reset() {
 	*x = RegisterSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4554,7 +4746,7 @@ func (x *RegisterSessionResponse) String() string {
 func (*RegisterSessionResponse) ProtoMessage() {}
 
 func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4567,7 +4759,7 @@ func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionResponse.ProtoReflect.Descriptor instead.
 func (*RegisterSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RegisterSessionResponse) GetSessionId() uint64 {
@@ -4587,7 +4779,7 @@ type CloseSessionRequest struct {
 
 func (x *CloseSessionRequest) Reset() {
 	*x = CloseSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4599,7 +4791,7 @@ func (x *CloseSessionRequest) String() string {
 func (*CloseSessionRequest) ProtoMessage() {}
 
 func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4612,7 +4804,7 @@ func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionRequest.ProtoReflect.Descriptor instead.
 func (*CloseSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CloseSessionRequest) GetSessionId() uint64 {
@@ -4630,7 +4822,7 @@ type CloseSessionResponse struct {
 
 func (x *CloseSessionResponse) Reset() {
 	*x = CloseSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4642,7 +4834,7 @@ func (x *CloseSessionResponse) String() string {
 func (*CloseSessionResponse) ProtoMessage() {}
 
 func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4655,7 +4847,7 @@ func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionResponse.ProtoReflect.Descriptor instead.
 func (*CloseSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
 }
 
 type SessionRequest struct {
@@ -4674,7 +4866,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4686,7 +4878,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4699,7 +4891,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SessionRequest) GetBatches() []*OperationBatch {
@@ -4745,7 +4937,7 @@ type FollowerEvidence struct {
 
 func (x *FollowerEvidence) Reset() {
 	*x = FollowerEvidence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4757,7 +4949,7 @@ func (x *FollowerEvidence) String() string {
 func (*FollowerEvidence) ProtoMessage() {}
 
 func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4770,7 +4962,7 @@ func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerEvidence.ProtoReflect.Descriptor instead.
 func (*FollowerEvidence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FollowerEvidence) GetTerm() uint64 {
@@ -4846,7 +5038,7 @@ type OperationBatch struct {
 
 func (x *OperationBatch) Reset() {
 	*x = OperationBatch{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4858,7 +5050,7 @@ func (x *OperationBatch) String() string {
 func (*OperationBatch) ProtoMessage() {}
 
 func (x *OperationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4871,7 +5063,7 @@ func (x *OperationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch.ProtoReflect.Descriptor instead.
 func (*OperationBatch) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *OperationBatch) GetNumber() uint32 {
@@ -5015,7 +5207,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5027,7 +5219,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5040,7 +5232,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SessionResponse) GetResults() []*BatchResult {
@@ -5098,7 +5290,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5110,7 +5302,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5123,7 +5315,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *BatchResult) GetNumber() uint32 {
@@ -5228,7 +5420,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5240,7 +5432,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5253,7 +5445,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OutcomeDetail) GetOutcome() OutcomeDetail_Outcome {
@@ -5310,7 +5502,7 @@ type GetStateHashRequest struct {
 
 func (x *GetStateHashRequest) Reset() {
 	*x = GetStateHashRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5322,7 +5514,7 @@ func (x *GetStateHashRequest) String() string {
 func (*GetStateHashRequest) ProtoMessage() {}
 
 func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5335,7 +5527,7 @@ func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashRequest.ProtoReflect.Descriptor instead.
 func (*GetStateHashRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GetStateHashRequest) GetGroup() string {
@@ -5366,7 +5558,7 @@ type GetStateHashResponse struct {
 
 func (x *GetStateHashResponse) Reset() {
 	*x = GetStateHashResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5378,7 +5570,7 @@ func (x *GetStateHashResponse) String() string {
 func (*GetStateHashResponse) ProtoMessage() {}
 
 func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5391,7 +5583,7 @@ func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashResponse.ProtoReflect.Descriptor instead.
 func (*GetStateHashResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetStateHashResponse) GetFound() bool {
@@ -5427,7 +5619,7 @@ type GetDesiredSettingsRequest struct {
 
 func (x *GetDesiredSettingsRequest) Reset() {
 	*x = GetDesiredSettingsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5439,7 +5631,7 @@ func (x *GetDesiredSettingsRequest) String() string {
 func (*GetDesiredSettingsRequest) ProtoMessage() {}
 
 func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5452,7 +5644,7 @@ func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetDesiredSettingsRequest) GetGroup() string {
@@ -5489,7 +5681,7 @@ type GetDesiredSettingsResponse struct {
 
 func (x *GetDesiredSettingsResponse) Reset() {
 	*x = GetDesiredSettingsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5501,7 +5693,7 @@ func (x *GetDesiredSettingsResponse) String() string {
 func (*GetDesiredSettingsResponse) ProtoMessage() {}
 
 func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5514,7 +5706,7 @@ func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetDesiredSettingsResponse) GetMemoryBudgetBytes() uint64 {
@@ -5569,7 +5761,7 @@ type GetContinuityRequest struct {
 
 func (x *GetContinuityRequest) Reset() {
 	*x = GetContinuityRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5581,7 +5773,7 @@ func (x *GetContinuityRequest) String() string {
 func (*GetContinuityRequest) ProtoMessage() {}
 
 func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5594,7 +5786,7 @@ func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityRequest.ProtoReflect.Descriptor instead.
 func (*GetContinuityRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetContinuityRequest) GetGroup() string {
@@ -5623,7 +5815,7 @@ type GetContinuityResponse struct {
 
 func (x *GetContinuityResponse) Reset() {
 	*x = GetContinuityResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5635,7 +5827,7 @@ func (x *GetContinuityResponse) String() string {
 func (*GetContinuityResponse) ProtoMessage() {}
 
 func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5648,7 +5840,7 @@ func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityResponse.ProtoReflect.Descriptor instead.
 func (*GetContinuityResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GetContinuityResponse) GetTerm() uint64 {
@@ -5696,7 +5888,7 @@ type ListKeyspacesRequest struct {
 
 func (x *ListKeyspacesRequest) Reset() {
 	*x = ListKeyspacesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5708,7 +5900,7 @@ func (x *ListKeyspacesRequest) String() string {
 func (*ListKeyspacesRequest) ProtoMessage() {}
 
 func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5721,7 +5913,7 @@ func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListKeyspacesRequest) GetGroup() string {
@@ -5741,7 +5933,7 @@ type ListKeyspacesResponse struct {
 
 func (x *ListKeyspacesResponse) Reset() {
 	*x = ListKeyspacesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5753,7 +5945,7 @@ func (x *ListKeyspacesResponse) String() string {
 func (*ListKeyspacesResponse) ProtoMessage() {}
 
 func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5766,7 +5958,7 @@ func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListKeyspacesResponse) GetKeyspaces() []*KeyspaceUsage {
@@ -5796,7 +5988,7 @@ type KeyspaceUsage struct {
 
 func (x *KeyspaceUsage) Reset() {
 	*x = KeyspaceUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5808,7 +6000,7 @@ func (x *KeyspaceUsage) String() string {
 func (*KeyspaceUsage) ProtoMessage() {}
 
 func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5821,7 +6013,7 @@ func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceUsage.ProtoReflect.Descriptor instead.
 func (*KeyspaceUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *KeyspaceUsage) GetName() string {
@@ -5871,7 +6063,7 @@ type DeleteKeyspaceRequest struct {
 
 func (x *DeleteKeyspaceRequest) Reset() {
 	*x = DeleteKeyspaceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5883,7 +6075,7 @@ func (x *DeleteKeyspaceRequest) String() string {
 func (*DeleteKeyspaceRequest) ProtoMessage() {}
 
 func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5896,7 +6088,7 @@ func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DeleteKeyspaceRequest) GetGroup() string {
@@ -5923,7 +6115,7 @@ type DeleteKeyspaceResponse struct {
 
 func (x *DeleteKeyspaceResponse) Reset() {
 	*x = DeleteKeyspaceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5935,7 +6127,7 @@ func (x *DeleteKeyspaceResponse) String() string {
 func (*DeleteKeyspaceResponse) ProtoMessage() {}
 
 func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5948,7 +6140,7 @@ func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DeleteKeyspaceResponse) GetExisted() bool {
@@ -5973,7 +6165,7 @@ type SequenceRule struct {
 
 func (x *SequenceRule) Reset() {
 	*x = SequenceRule{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5985,7 +6177,7 @@ func (x *SequenceRule) String() string {
 func (*SequenceRule) ProtoMessage() {}
 
 func (x *SequenceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5998,7 +6190,7 @@ func (x *SequenceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceRule.ProtoReflect.Descriptor instead.
 func (*SequenceRule) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SequenceRule) GetKeyspace() string {
@@ -6056,7 +6248,7 @@ type SequenceStatus struct {
 
 func (x *SequenceStatus) Reset() {
 	*x = SequenceStatus{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6260,7 @@ func (x *SequenceStatus) String() string {
 func (*SequenceStatus) ProtoMessage() {}
 
 func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6273,7 @@ func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceStatus.ProtoReflect.Descriptor instead.
 func (*SequenceStatus) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SequenceStatus) GetKeyspace() string {
@@ -6171,7 +6363,7 @@ type ListSequencesRequest struct {
 
 func (x *ListSequencesRequest) Reset() {
 	*x = ListSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6183,7 +6375,7 @@ func (x *ListSequencesRequest) String() string {
 func (*ListSequencesRequest) ProtoMessage() {}
 
 func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6196,7 +6388,7 @@ func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesRequest.ProtoReflect.Descriptor instead.
 func (*ListSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListSequencesRequest) GetGroup() string {
@@ -6216,7 +6408,7 @@ type ListSequencesResponse struct {
 
 func (x *ListSequencesResponse) Reset() {
 	*x = ListSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6228,7 +6420,7 @@ func (x *ListSequencesResponse) String() string {
 func (*ListSequencesResponse) ProtoMessage() {}
 
 func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6241,7 +6433,7 @@ func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesResponse.ProtoReflect.Descriptor instead.
 func (*ListSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ListSequencesResponse) GetSequences() []*SequenceStatus {
@@ -6273,7 +6465,7 @@ type GrantRangeRequest struct {
 
 func (x *GrantRangeRequest) Reset() {
 	*x = GrantRangeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6285,7 +6477,7 @@ func (x *GrantRangeRequest) String() string {
 func (*GrantRangeRequest) ProtoMessage() {}
 
 func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6298,7 +6490,7 @@ func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeRequest.ProtoReflect.Descriptor instead.
 func (*GrantRangeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *GrantRangeRequest) GetGroup() string {
@@ -6360,7 +6552,7 @@ type GrantRangeResponse struct {
 
 func (x *GrantRangeResponse) Reset() {
 	*x = GrantRangeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6372,7 +6564,7 @@ func (x *GrantRangeResponse) String() string {
 func (*GrantRangeResponse) ProtoMessage() {}
 
 func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6385,7 +6577,7 @@ func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeResponse.ProtoReflect.Descriptor instead.
 func (*GrantRangeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *GrantRangeResponse) GetApplied() bool {
@@ -6405,7 +6597,7 @@ type CloseSequencesRequest struct {
 
 func (x *CloseSequencesRequest) Reset() {
 	*x = CloseSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6417,7 +6609,7 @@ func (x *CloseSequencesRequest) String() string {
 func (*CloseSequencesRequest) ProtoMessage() {}
 
 func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6430,7 +6622,7 @@ func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesRequest.ProtoReflect.Descriptor instead.
 func (*CloseSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *CloseSequencesRequest) GetGroup() string {
@@ -6448,7 +6640,7 @@ type CloseSequencesResponse struct {
 
 func (x *CloseSequencesResponse) Reset() {
 	*x = CloseSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6460,7 +6652,7 @@ func (x *CloseSequencesResponse) String() string {
 func (*CloseSequencesResponse) ProtoMessage() {}
 
 func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6473,7 +6665,7 @@ func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesResponse.ProtoReflect.Descriptor instead.
 func (*CloseSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
 }
 
 type DeleteSequenceRequest struct {
@@ -6492,7 +6684,7 @@ type DeleteSequenceRequest struct {
 
 func (x *DeleteSequenceRequest) Reset() {
 	*x = DeleteSequenceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6504,7 +6696,7 @@ func (x *DeleteSequenceRequest) String() string {
 func (*DeleteSequenceRequest) ProtoMessage() {}
 
 func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6517,7 +6709,7 @@ func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DeleteSequenceRequest) GetGroup() string {
@@ -6558,7 +6750,7 @@ type DeleteSequenceResponse struct {
 
 func (x *DeleteSequenceResponse) Reset() {
 	*x = DeleteSequenceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6570,7 +6762,7 @@ func (x *DeleteSequenceResponse) String() string {
 func (*DeleteSequenceResponse) ProtoMessage() {}
 
 func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6583,7 +6775,7 @@ func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DeleteSequenceResponse) GetExisted() bool {
@@ -6609,7 +6801,7 @@ type SetSequencesRequest struct {
 
 func (x *SetSequencesRequest) Reset() {
 	*x = SetSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6621,7 +6813,7 @@ func (x *SetSequencesRequest) String() string {
 func (*SetSequencesRequest) ProtoMessage() {}
 
 func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6634,7 +6826,7 @@ func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesRequest.ProtoReflect.Descriptor instead.
 func (*SetSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SetSequencesRequest) GetGroup() string {
@@ -6677,7 +6869,7 @@ type SequenceValue struct {
 
 func (x *SequenceValue) Reset() {
 	*x = SequenceValue{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6689,7 +6881,7 @@ func (x *SequenceValue) String() string {
 func (*SequenceValue) ProtoMessage() {}
 
 func (x *SequenceValue) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6702,7 +6894,7 @@ func (x *SequenceValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceValue.ProtoReflect.Descriptor instead.
 func (*SequenceValue) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SequenceValue) GetKey() string {
@@ -6729,7 +6921,7 @@ type SetSequencesResponse struct {
 
 func (x *SetSequencesResponse) Reset() {
 	*x = SetSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6741,7 +6933,7 @@ func (x *SetSequencesResponse) String() string {
 func (*SetSequencesResponse) ProtoMessage() {}
 
 func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6754,7 +6946,7 @@ func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesResponse.ProtoReflect.Descriptor instead.
 func (*SetSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetSequencesResponse) GetResults() []*SetSequenceResult {
@@ -6777,7 +6969,7 @@ type SetSequenceResult struct {
 
 func (x *SetSequenceResult) Reset() {
 	*x = SetSequenceResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6789,7 +6981,7 @@ func (x *SetSequenceResult) String() string {
 func (*SetSequenceResult) ProtoMessage() {}
 
 func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6802,7 +6994,7 @@ func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequenceResult.ProtoReflect.Descriptor instead.
 func (*SetSequenceResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{86}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SetSequenceResult) GetOutcome() string {
@@ -6835,7 +7027,7 @@ type PrepareReopeningRequest struct {
 
 func (x *PrepareReopeningRequest) Reset() {
 	*x = PrepareReopeningRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6847,7 +7039,7 @@ func (x *PrepareReopeningRequest) String() string {
 func (*PrepareReopeningRequest) ProtoMessage() {}
 
 func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6860,7 +7052,7 @@ func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{87}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PrepareReopeningRequest) GetGroup() string {
@@ -6906,7 +7098,7 @@ type CounterRaise struct {
 
 func (x *CounterRaise) Reset() {
 	*x = CounterRaise{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6918,7 +7110,7 @@ func (x *CounterRaise) String() string {
 func (*CounterRaise) ProtoMessage() {}
 
 func (x *CounterRaise) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6931,7 +7123,7 @@ func (x *CounterRaise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterRaise.ProtoReflect.Descriptor instead.
 func (*CounterRaise) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{88}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CounterRaise) GetKeyspace() string {
@@ -6963,7 +7155,7 @@ type PrepareReopeningResponse struct {
 
 func (x *PrepareReopeningResponse) Reset() {
 	*x = PrepareReopeningResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6975,7 +7167,7 @@ func (x *PrepareReopeningResponse) String() string {
 func (*PrepareReopeningResponse) ProtoMessage() {}
 
 func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6988,7 +7180,7 @@ func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{89}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{91}
 }
 
 type StageBackupRequest struct {
@@ -7007,7 +7199,7 @@ type StageBackupRequest struct {
 
 func (x *StageBackupRequest) Reset() {
 	*x = StageBackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7019,7 +7211,7 @@ func (x *StageBackupRequest) String() string {
 func (*StageBackupRequest) ProtoMessage() {}
 
 func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7032,7 +7224,7 @@ func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupRequest.ProtoReflect.Descriptor instead.
 func (*StageBackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{90}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *StageBackupRequest) GetGroup() string {
@@ -7071,7 +7263,7 @@ type StageBackupResponse struct {
 
 func (x *StageBackupResponse) Reset() {
 	*x = StageBackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7083,7 +7275,7 @@ func (x *StageBackupResponse) String() string {
 func (*StageBackupResponse) ProtoMessage() {}
 
 func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7096,7 +7288,7 @@ func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupResponse.ProtoReflect.Descriptor instead.
 func (*StageBackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{91}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{93}
 }
 
 type BackupRequest struct {
@@ -7111,7 +7303,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7123,7 +7315,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7136,7 +7328,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{92}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *BackupRequest) GetGroup() string {
@@ -7188,7 +7380,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7200,7 +7392,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7213,7 +7405,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{93}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *BackupResponse) GetFile() string {
@@ -7314,7 +7506,7 @@ type BackupElection struct {
 
 func (x *BackupElection) Reset() {
 	*x = BackupElection{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7326,7 +7518,7 @@ func (x *BackupElection) String() string {
 func (*BackupElection) ProtoMessage() {}
 
 func (x *BackupElection) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7339,7 +7531,7 @@ func (x *BackupElection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupElection.ProtoReflect.Descriptor instead.
 func (*BackupElection) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{94}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *BackupElection) GetTerm() int64 {
@@ -7363,20 +7555,77 @@ func (x *BackupElection) GetId() uint32 {
 	return 0
 }
 
+type ReportUsageRequest_Usage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID that was passed to Reserve.
+	ReservationId string `protobuf:"bytes,1,opt,name=reservation_id,json=reservationId,proto3" json:"reservation_id,omitempty"`
+	// All that was used so far: one total for all keys, or one for each hold. A total below the
+	// recorded one changes nothing. One above the estimate raises the hold, whatever its `max`.
+	Totals        []int64 `protobuf:"varint,2,rep,packed,name=totals,proto3" json:"totals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportUsageRequest_Usage) Reset() {
+	*x = ReportUsageRequest_Usage{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportUsageRequest_Usage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportUsageRequest_Usage) ProtoMessage() {}
+
+func (x *ReportUsageRequest_Usage) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportUsageRequest_Usage.ProtoReflect.Descriptor instead.
+func (*ReportUsageRequest_Usage) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{22, 0}
+}
+
+func (x *ReportUsageRequest_Usage) GetReservationId() string {
+	if x != nil {
+		return x.ReservationId
+	}
+	return ""
+}
+
+func (x *ReportUsageRequest_Usage) GetTotals() []int64 {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
 type Reservation_HeldAmount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the key, or its id in decimal form. The counter may have expired or been replaced
 	// since the amount was reserved.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The amount that is held on the key.
-	Amount        *int64 `protobuf:"varint,2,opt,name=amount,proto3,oneof" json:"amount,omitempty"`
+	// The amount that is held on the key: the estimate, or the recorded usage if that is larger.
+	Amount *int64 `protobuf:"varint,2,opt,name=amount,proto3,oneof" json:"amount,omitempty"`
+	// The usage that the holder has reported, unless that is 0. An expiry charges it.
+	Recorded      *int64 `protobuf:"varint,3,opt,name=recorded,proto3,oneof" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reservation_HeldAmount) Reset() {
 	*x = Reservation_HeldAmount{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7388,7 +7637,7 @@ func (x *Reservation_HeldAmount) String() string {
 func (*Reservation_HeldAmount) ProtoMessage() {}
 
 func (x *Reservation_HeldAmount) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7401,7 +7650,7 @@ func (x *Reservation_HeldAmount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation_HeldAmount.ProtoReflect.Descriptor instead.
 func (*Reservation_HeldAmount) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{28, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{30, 0}
 }
 
 func (x *Reservation_HeldAmount) GetName() string {
@@ -7418,6 +7667,13 @@ func (x *Reservation_HeldAmount) GetAmount() int64 {
 	return 0
 }
 
+func (x *Reservation_HeldAmount) GetRecorded() int64 {
+	if x != nil && x.Recorded != nil {
+		return *x.Recorded
+	}
+	return 0
+}
+
 type DescribeResponse_Field struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the hash field.
@@ -7430,7 +7686,7 @@ type DescribeResponse_Field struct {
 
 func (x *DescribeResponse_Field) Reset() {
 	*x = DescribeResponse_Field{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7442,7 +7698,7 @@ func (x *DescribeResponse_Field) String() string {
 func (*DescribeResponse_Field) ProtoMessage() {}
 
 func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7455,7 +7711,7 @@ func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Field.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Field) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *DescribeResponse_Field) GetName() []byte {
@@ -7488,7 +7744,7 @@ type DescribeResponse_Rate struct {
 
 func (x *DescribeResponse_Rate) Reset() {
 	*x = DescribeResponse_Rate{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7500,7 +7756,7 @@ func (x *DescribeResponse_Rate) String() string {
 func (*DescribeResponse_Rate) ProtoMessage() {}
 
 func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7513,7 +7769,7 @@ func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Rate.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Rate) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 1}
 }
 
 func (x *DescribeResponse_Rate) GetUsedTokens() int64 {
@@ -7554,7 +7810,7 @@ type DescribeResponse_Sequence struct {
 
 func (x *DescribeResponse_Sequence) Reset() {
 	*x = DescribeResponse_Sequence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7566,7 +7822,7 @@ func (x *DescribeResponse_Sequence) String() string {
 func (*DescribeResponse_Sequence) ProtoMessage() {}
 
 func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7579,7 +7835,7 @@ func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Sequence.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Sequence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 2}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 2}
 }
 
 func (x *DescribeResponse_Sequence) GetPrefix() string {
@@ -7626,7 +7882,7 @@ type DescribeResponse_Holder struct {
 
 func (x *DescribeResponse_Holder) Reset() {
 	*x = DescribeResponse_Holder{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7638,7 +7894,7 @@ func (x *DescribeResponse_Holder) String() string {
 func (*DescribeResponse_Holder) ProtoMessage() {}
 
 func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7651,7 +7907,7 @@ func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Holder.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Holder) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 3}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 3}
 }
 
 func (x *DescribeResponse_Holder) GetId() string {
@@ -7695,7 +7951,7 @@ type DescribeResponse_Waiter struct {
 
 func (x *DescribeResponse_Waiter) Reset() {
 	*x = DescribeResponse_Waiter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7707,7 +7963,7 @@ func (x *DescribeResponse_Waiter) String() string {
 func (*DescribeResponse_Waiter) ProtoMessage() {}
 
 func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7720,7 +7976,7 @@ func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Waiter.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Waiter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51, 4}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 4}
 }
 
 func (x *DescribeResponse_Waiter) GetToken() string {
@@ -7759,7 +8015,7 @@ type OperationBatch_Lock struct {
 
 func (x *OperationBatch_Lock) Reset() {
 	*x = OperationBatch_Lock{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[101]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7771,7 +8027,7 @@ func (x *OperationBatch_Lock) String() string {
 func (*OperationBatch_Lock) ProtoMessage() {}
 
 func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[101]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7784,7 +8040,7 @@ func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Lock.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Lock) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60, 0}
 }
 
 func (x *OperationBatch_Lock) GetName() string {
@@ -7844,7 +8100,7 @@ type OperationBatch_Arrival struct {
 
 func (x *OperationBatch_Arrival) Reset() {
 	*x = OperationBatch_Arrival{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7856,7 +8112,7 @@ func (x *OperationBatch_Arrival) String() string {
 func (*OperationBatch_Arrival) ProtoMessage() {}
 
 func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7869,7 +8125,7 @@ func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Arrival.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Arrival) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60, 1}
 }
 
 func (x *OperationBatch_Arrival) GetFirst() uint32 {
@@ -8083,7 +8339,20 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x0eExtendResponse\x12\x1d\n" +
 	"\aapplied\x18\x01 \x01(\bH\x00R\aapplied\x88\x01\x01B\n" +
 	"\n" +
-	"\b_applied\"\xd6\x01\n" +
+	"\b_applied\"\x99\x01\n" +
+	"\x12ReportUsageRequest\x12;\n" +
+	"\x06usages\x18\x01 \x03(\v2#.atomic.v1.ReportUsageRequest.UsageR\x06usages\x1aF\n" +
+	"\x05Usage\x12%\n" +
+	"\x0ereservation_id\x18\x01 \x01(\tR\rreservationId\x12\x16\n" +
+	"\x06totals\x18\x02 \x03(\x03R\x06totals\"\xcf\x01\n" +
+	"\x13ReportUsageResponse\x12?\n" +
+	"\aresults\x18\x01 \x03(\x0e2%.atomic.v1.ReportUsageResponse.ResultR\aresults\"w\n" +
+	"\x06Result\x12\x16\n" +
+	"\x12RESULT_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fRESULT_RECORDED\x10\x01\x12\x0f\n" +
+	"\vRESULT_GONE\x10\x02\x12\x17\n" +
+	"\x13RESULT_NOT_RECORDED\x10\x03\x12\x16\n" +
+	"\x12RESULT_WRONG_COUNT\x10\x04\"\xd6\x01\n" +
 	"\vLockRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12+\n" +
@@ -8112,18 +8381,20 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tR\x04name\"~\n" +
 	"\x18ListReservationsResponse\x12:\n" +
 	"\freservations\x18\x01 \x03(\v2\x16.atomic.v1.ReservationR\freservations\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xaf\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xdd\x02\n" +
 	"\vReservation\x12%\n" +
 	"\x0ereservation_id\x18\x01 \x01(\tR\rreservationId\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12$\n" +
 	"\x0ekeep_on_expiry\x18\x03 \x01(\bR\fkeepOnExpiry\x127\n" +
 	"\x05holds\x18\x04 \x03(\v2!.atomic.v1.Reservation.HeldAmountR\x05holds\x12\x19\n" +
-	"\x05fence\x18\x05 \x01(\x03H\x00R\x05fence\x88\x01\x01\x1aH\n" +
+	"\x05fence\x18\x05 \x01(\x03H\x00R\x05fence\x88\x01\x01\x1av\n" +
 	"\n" +
 	"HeldAmount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
-	"\x06amount\x18\x02 \x01(\x03H\x00R\x06amount\x88\x01\x01B\t\n" +
-	"\a_amountB\b\n" +
+	"\x06amount\x18\x02 \x01(\x03H\x00R\x06amount\x88\x01\x01\x12\x1f\n" +
+	"\brecorded\x18\x03 \x01(\x03H\x01R\brecorded\x88\x01\x01B\t\n" +
+	"\a_amountB\v\n" +
+	"\t_recordedB\b\n" +
 	"\x06_fence\"i\n" +
 	"\x12TransactionRequest\x124\n" +
 	"\n" +
@@ -8210,7 +8481,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"session_id\x18\x02 \x01(\x04B\x020\x02R\tsessionId\x12)\n" +
 	"\x0elowest_pending\x18\x03 \x01(\x04B\x020\x02R\rlowestPending\"R\n" +
 	"\x18SessionFollowUpsResponse\x126\n" +
-	"\aresults\x18\x01 \x03(\v2\x1c.atomic.v1.SessionCallResultR\aresults\"\xad\x03\n" +
+	"\aresults\x18\x01 \x03(\v2\x1c.atomic.v1.SessionCallResultR\aresults\"\xf1\x03\n" +
 	"\vSessionCall\x12\x1e\n" +
 	"\bsequence\x18\x01 \x01(\x04B\x020\x02R\bsequence\x12/\n" +
 	"\x05batch\x18\x02 \x01(\v2\x17.atomic.v1.BatchRequestH\x00R\x05batch\x12A\n" +
@@ -8219,8 +8490,9 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x06settle\x18\x05 \x01(\v2\x18.atomic.v1.SettleRequestH\x00R\x06settle\x122\n" +
 	"\x06extend\x18\x06 \x01(\v2\x18.atomic.v1.ExtendRequestH\x00R\x06extend\x12,\n" +
 	"\x04lock\x18\a \x01(\v2\x16.atomic.v1.LockRequestH\x00R\x04lock\x122\n" +
-	"\x06unlock\x18\b \x01(\v2\x18.atomic.v1.UnlockRequestH\x00R\x06unlockB\t\n" +
-	"\arequest\"\x8b\x04\n" +
+	"\x06unlock\x18\b \x01(\v2\x18.atomic.v1.UnlockRequestH\x00R\x06unlock\x12B\n" +
+	"\freport_usage\x18\t \x01(\v2\x1d.atomic.v1.ReportUsageRequestH\x00R\vreportUsageB\t\n" +
+	"\arequest\"\xd0\x04\n" +
 	"\x11SessionCallResult\x120\n" +
 	"\x05batch\x18\x01 \x01(\v2\x18.atomic.v1.BatchResponseH\x00R\x05batch\x12B\n" +
 	"\vtransaction\x18\x02 \x01(\v2\x1e.atomic.v1.TransactionResponseH\x00R\vtransaction\x126\n" +
@@ -8230,7 +8502,9 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x04lock\x18\x06 \x01(\v2\x17.atomic.v1.LockResponseH\x00R\x04lock\x123\n" +
 	"\x06unlock\x18\a \x01(\v2\x19.atomic.v1.UnlockResponseH\x00R\x06unlock\x128\n" +
 	"\trejection\x18\b \x01(\v2\x18.atomic.v1.OutcomeDetailH\x00R\trejection\x124\n" +
-	"\afailure\x18\t \x01(\v2\x18.atomic.v1.OutcomeDetailH\x00R\afailureB\n" +
+	"\afailure\x18\t \x01(\v2\x18.atomic.v1.OutcomeDetailH\x00R\afailure\x12C\n" +
+	"\freport_usage\x18\n" +
+	" \x01(\v2\x1e.atomic.v1.ReportUsageResponseH\x00R\vreportUsageB\n" +
 	"\n" +
 	"\bresponse\"E\n" +
 	"\rBatchResponse\x124\n" +
@@ -8263,7 +8537,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"free_bytes\x18\n" +
 	" \x01(\x01H\x01R\tfreeBytes\x88\x01\x01B\x0e\n" +
 	"\f_limit_bytesB\r\n" +
-	"\v_free_bytes\"\xbe\x02\n" +
+	"\v_free_bytes\"\xe3\x02\n" +
 	"\aCounter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\x03H\x00R\x05value\x88\x01\x01\x12+\n" +
@@ -8272,7 +8546,8 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x04kind\x18\x05 \x01(\tH\x02R\x04kind\x88\x01\x01\x12\x1f\n" +
 	"\bdatabase\x18\x06 \x01(\rH\x03R\bdatabase\x88\x01\x01\x12\x19\n" +
 	"\x05bytes\x18\a \x01(\rH\x04R\x05bytes\x88\x01\x01\x12 \n" +
-	"\thas_holds\x18\b \x01(\bH\x05R\bhasHolds\x88\x01\x01B\b\n" +
+	"\thas_holds\x18\b \x01(\bH\x05R\bhasHolds\x88\x01\x01\x12\x19\n" +
+	"\x05spent\x18\t \x01(\x03H\x06R\x05spent\x88\x01\x01B\b\n" +
 	"\x06_valueB\n" +
 	"\n" +
 	"\b_is_hashB\a\n" +
@@ -8280,7 +8555,8 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\t_databaseB\b\n" +
 	"\x06_bytesB\f\n" +
 	"\n" +
-	"_has_holds\"]\n" +
+	"_has_holdsB\b\n" +
+	"\x06_spent\"]\n" +
 	"\x0fDescribeRequest\x12\x13\n" +
 	"\x02id\x18\x01 \x01(\x03H\x00R\x02id\x88\x01\x01\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -8594,7 +8870,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x17CONSISTENCY_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18CONSISTENCY_LINEARIZABLE\x10\x01\x12\x15\n" +
 	"\x11CONSISTENCY_LEASE\x10\x02\x12\x16\n" +
-	"\x12CONSISTENCY_MEMBER\x10\x032\x99\f\n" +
+	"\x12CONSISTENCY_MEMBER\x10\x032\xe7\f\n" +
 	"\rAtomicService\x124\n" +
 	"\x03Add\x12\x15.atomic.v1.AddRequest\x1a\x16.atomic.v1.AddResponse\x124\n" +
 	"\x03Get\x12\x15.atomic.v1.GetRequest\x1a\x16.atomic.v1.GetResponse\x12C\n" +
@@ -8605,7 +8881,8 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\bThrottle\x12\x1a.atomic.v1.ThrottleRequest\x1a\x1b.atomic.v1.ThrottleResponse\x12@\n" +
 	"\aReserve\x12\x19.atomic.v1.ReserveRequest\x1a\x1a.atomic.v1.ReserveResponse\x12=\n" +
 	"\x06Settle\x12\x18.atomic.v1.SettleRequest\x1a\x19.atomic.v1.SettleResponse\x12=\n" +
-	"\x06Extend\x12\x18.atomic.v1.ExtendRequest\x1a\x19.atomic.v1.ExtendResponse\x127\n" +
+	"\x06Extend\x12\x18.atomic.v1.ExtendRequest\x1a\x19.atomic.v1.ExtendResponse\x12L\n" +
+	"\vReportUsage\x12\x1d.atomic.v1.ReportUsageRequest\x1a\x1e.atomic.v1.ReportUsageResponse\x127\n" +
 	"\x04Lock\x12\x16.atomic.v1.LockRequest\x1a\x17.atomic.v1.LockResponse\x12=\n" +
 	"\x06Unlock\x12\x18.atomic.v1.UnlockRequest\x1a\x19.atomic.v1.UnlockResponse\x12[\n" +
 	"\x10ListReservations\x12\".atomic.v1.ListReservationsRequest\x1a#.atomic.v1.ListReservationsResponse\x12L\n" +
@@ -8647,295 +8924,305 @@ func file_atomic_v1_atomic_proto_rawDescGZIP() []byte {
 	return file_atomic_v1_atomic_proto_rawDescData
 }
 
-var file_atomic_v1_atomic_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
+var file_atomic_v1_atomic_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
 var file_atomic_v1_atomic_proto_goTypes = []any{
 	(Consistency)(0),                   // 0: atomic.v1.Consistency
-	(OperationBatch_Kind)(0),           // 1: atomic.v1.OperationBatch.Kind
-	(OutcomeDetail_Outcome)(0),         // 2: atomic.v1.OutcomeDetail.Outcome
-	(*WriteId)(nil),                    // 3: atomic.v1.WriteId
-	(*AddRequest)(nil),                 // 4: atomic.v1.AddRequest
-	(*AddResponse)(nil),                // 5: atomic.v1.AddResponse
-	(*GetRequest)(nil),                 // 6: atomic.v1.GetRequest
-	(*GetResponse)(nil),                // 7: atomic.v1.GetResponse
-	(*ExchangeRequest)(nil),            // 8: atomic.v1.ExchangeRequest
-	(*ExchangeResponse)(nil),           // 9: atomic.v1.ExchangeResponse
-	(*CompareExchangeRequest)(nil),     // 10: atomic.v1.CompareExchangeRequest
-	(*CompareExchangeResponse)(nil),    // 11: atomic.v1.CompareExchangeResponse
-	(*DeleteRequest)(nil),              // 12: atomic.v1.DeleteRequest
-	(*DeleteResponse)(nil),             // 13: atomic.v1.DeleteResponse
-	(*ExpireRequest)(nil),              // 14: atomic.v1.ExpireRequest
-	(*ExpireResponse)(nil),             // 15: atomic.v1.ExpireResponse
-	(*ThrottleRequest)(nil),            // 16: atomic.v1.ThrottleRequest
-	(*ThrottleResponse)(nil),           // 17: atomic.v1.ThrottleResponse
-	(*ReserveRequest)(nil),             // 18: atomic.v1.ReserveRequest
-	(*Hold)(nil),                       // 19: atomic.v1.Hold
-	(*ReserveResponse)(nil),            // 20: atomic.v1.ReserveResponse
-	(*SettleRequest)(nil),              // 21: atomic.v1.SettleRequest
-	(*SettleResponse)(nil),             // 22: atomic.v1.SettleResponse
-	(*ExtendRequest)(nil),              // 23: atomic.v1.ExtendRequest
-	(*ExtendResponse)(nil),             // 24: atomic.v1.ExtendResponse
-	(*LockRequest)(nil),                // 25: atomic.v1.LockRequest
-	(*LockResponse)(nil),               // 26: atomic.v1.LockResponse
-	(*UnlockRequest)(nil),              // 27: atomic.v1.UnlockRequest
-	(*UnlockResponse)(nil),             // 28: atomic.v1.UnlockResponse
-	(*ListReservationsRequest)(nil),    // 29: atomic.v1.ListReservationsRequest
-	(*ListReservationsResponse)(nil),   // 30: atomic.v1.ListReservationsResponse
-	(*Reservation)(nil),                // 31: atomic.v1.Reservation
-	(*TransactionRequest)(nil),         // 32: atomic.v1.TransactionRequest
-	(*Operation)(nil),                  // 33: atomic.v1.Operation
-	(*OnceRequest)(nil),                // 34: atomic.v1.OnceRequest
-	(*OnceResponse)(nil),               // 35: atomic.v1.OnceResponse
-	(*DrawRequest)(nil),                // 36: atomic.v1.DrawRequest
-	(*Source)(nil),                     // 37: atomic.v1.Source
-	(*DrawResponse)(nil),               // 38: atomic.v1.DrawResponse
-	(*TransactionResponse)(nil),        // 39: atomic.v1.TransactionResponse
-	(*OperationResult)(nil),            // 40: atomic.v1.OperationResult
-	(*BatchRequest)(nil),               // 41: atomic.v1.BatchRequest
-	(*SessionCallsRequest)(nil),        // 42: atomic.v1.SessionCallsRequest
-	(*SessionCallsResponse)(nil),       // 43: atomic.v1.SessionCallsResponse
-	(*SessionFollowUpsRequest)(nil),    // 44: atomic.v1.SessionFollowUpsRequest
-	(*SessionFollowUpsResponse)(nil),   // 45: atomic.v1.SessionFollowUpsResponse
-	(*SessionCall)(nil),                // 46: atomic.v1.SessionCall
-	(*SessionCallResult)(nil),          // 47: atomic.v1.SessionCallResult
-	(*BatchResponse)(nil),              // 48: atomic.v1.BatchResponse
-	(*ListRequest)(nil),                // 49: atomic.v1.ListRequest
-	(*ListResponse)(nil),               // 50: atomic.v1.ListResponse
-	(*MemoryUsage)(nil),                // 51: atomic.v1.MemoryUsage
-	(*Counter)(nil),                    // 52: atomic.v1.Counter
-	(*DescribeRequest)(nil),            // 53: atomic.v1.DescribeRequest
-	(*DescribeResponse)(nil),           // 54: atomic.v1.DescribeResponse
-	(*RegisterSessionRequest)(nil),     // 55: atomic.v1.RegisterSessionRequest
-	(*RegisterSessionResponse)(nil),    // 56: atomic.v1.RegisterSessionResponse
-	(*CloseSessionRequest)(nil),        // 57: atomic.v1.CloseSessionRequest
-	(*CloseSessionResponse)(nil),       // 58: atomic.v1.CloseSessionResponse
-	(*SessionRequest)(nil),             // 59: atomic.v1.SessionRequest
-	(*FollowerEvidence)(nil),           // 60: atomic.v1.FollowerEvidence
-	(*OperationBatch)(nil),             // 61: atomic.v1.OperationBatch
-	(*SessionResponse)(nil),            // 62: atomic.v1.SessionResponse
-	(*BatchResult)(nil),                // 63: atomic.v1.BatchResult
-	(*OutcomeDetail)(nil),              // 64: atomic.v1.OutcomeDetail
-	(*GetStateHashRequest)(nil),        // 65: atomic.v1.GetStateHashRequest
-	(*GetStateHashResponse)(nil),       // 66: atomic.v1.GetStateHashResponse
-	(*GetDesiredSettingsRequest)(nil),  // 67: atomic.v1.GetDesiredSettingsRequest
-	(*GetDesiredSettingsResponse)(nil), // 68: atomic.v1.GetDesiredSettingsResponse
-	(*GetContinuityRequest)(nil),       // 69: atomic.v1.GetContinuityRequest
-	(*GetContinuityResponse)(nil),      // 70: atomic.v1.GetContinuityResponse
-	(*ListKeyspacesRequest)(nil),       // 71: atomic.v1.ListKeyspacesRequest
-	(*ListKeyspacesResponse)(nil),      // 72: atomic.v1.ListKeyspacesResponse
-	(*KeyspaceUsage)(nil),              // 73: atomic.v1.KeyspaceUsage
-	(*DeleteKeyspaceRequest)(nil),      // 74: atomic.v1.DeleteKeyspaceRequest
-	(*DeleteKeyspaceResponse)(nil),     // 75: atomic.v1.DeleteKeyspaceResponse
-	(*SequenceRule)(nil),               // 76: atomic.v1.SequenceRule
-	(*SequenceStatus)(nil),             // 77: atomic.v1.SequenceStatus
-	(*ListSequencesRequest)(nil),       // 78: atomic.v1.ListSequencesRequest
-	(*ListSequencesResponse)(nil),      // 79: atomic.v1.ListSequencesResponse
-	(*GrantRangeRequest)(nil),          // 80: atomic.v1.GrantRangeRequest
-	(*GrantRangeResponse)(nil),         // 81: atomic.v1.GrantRangeResponse
-	(*CloseSequencesRequest)(nil),      // 82: atomic.v1.CloseSequencesRequest
-	(*CloseSequencesResponse)(nil),     // 83: atomic.v1.CloseSequencesResponse
-	(*DeleteSequenceRequest)(nil),      // 84: atomic.v1.DeleteSequenceRequest
-	(*DeleteSequenceResponse)(nil),     // 85: atomic.v1.DeleteSequenceResponse
-	(*SetSequencesRequest)(nil),        // 86: atomic.v1.SetSequencesRequest
-	(*SequenceValue)(nil),              // 87: atomic.v1.SequenceValue
-	(*SetSequencesResponse)(nil),       // 88: atomic.v1.SetSequencesResponse
-	(*SetSequenceResult)(nil),          // 89: atomic.v1.SetSequenceResult
-	(*PrepareReopeningRequest)(nil),    // 90: atomic.v1.PrepareReopeningRequest
-	(*CounterRaise)(nil),               // 91: atomic.v1.CounterRaise
-	(*PrepareReopeningResponse)(nil),   // 92: atomic.v1.PrepareReopeningResponse
-	(*StageBackupRequest)(nil),         // 93: atomic.v1.StageBackupRequest
-	(*StageBackupResponse)(nil),        // 94: atomic.v1.StageBackupResponse
-	(*BackupRequest)(nil),              // 95: atomic.v1.BackupRequest
-	(*BackupResponse)(nil),             // 96: atomic.v1.BackupResponse
-	(*BackupElection)(nil),             // 97: atomic.v1.BackupElection
-	(*Reservation_HeldAmount)(nil),     // 98: atomic.v1.Reservation.HeldAmount
-	(*DescribeResponse_Field)(nil),     // 99: atomic.v1.DescribeResponse.Field
-	(*DescribeResponse_Rate)(nil),      // 100: atomic.v1.DescribeResponse.Rate
-	(*DescribeResponse_Sequence)(nil),  // 101: atomic.v1.DescribeResponse.Sequence
-	(*DescribeResponse_Holder)(nil),    // 102: atomic.v1.DescribeResponse.Holder
-	(*DescribeResponse_Waiter)(nil),    // 103: atomic.v1.DescribeResponse.Waiter
-	(*OperationBatch_Lock)(nil),        // 104: atomic.v1.OperationBatch.Lock
-	(*OperationBatch_Arrival)(nil),     // 105: atomic.v1.OperationBatch.Arrival
-	(*durationpb.Duration)(nil),        // 106: google.protobuf.Duration
+	(ReportUsageResponse_Result)(0),    // 1: atomic.v1.ReportUsageResponse.Result
+	(OperationBatch_Kind)(0),           // 2: atomic.v1.OperationBatch.Kind
+	(OutcomeDetail_Outcome)(0),         // 3: atomic.v1.OutcomeDetail.Outcome
+	(*WriteId)(nil),                    // 4: atomic.v1.WriteId
+	(*AddRequest)(nil),                 // 5: atomic.v1.AddRequest
+	(*AddResponse)(nil),                // 6: atomic.v1.AddResponse
+	(*GetRequest)(nil),                 // 7: atomic.v1.GetRequest
+	(*GetResponse)(nil),                // 8: atomic.v1.GetResponse
+	(*ExchangeRequest)(nil),            // 9: atomic.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),           // 10: atomic.v1.ExchangeResponse
+	(*CompareExchangeRequest)(nil),     // 11: atomic.v1.CompareExchangeRequest
+	(*CompareExchangeResponse)(nil),    // 12: atomic.v1.CompareExchangeResponse
+	(*DeleteRequest)(nil),              // 13: atomic.v1.DeleteRequest
+	(*DeleteResponse)(nil),             // 14: atomic.v1.DeleteResponse
+	(*ExpireRequest)(nil),              // 15: atomic.v1.ExpireRequest
+	(*ExpireResponse)(nil),             // 16: atomic.v1.ExpireResponse
+	(*ThrottleRequest)(nil),            // 17: atomic.v1.ThrottleRequest
+	(*ThrottleResponse)(nil),           // 18: atomic.v1.ThrottleResponse
+	(*ReserveRequest)(nil),             // 19: atomic.v1.ReserveRequest
+	(*Hold)(nil),                       // 20: atomic.v1.Hold
+	(*ReserveResponse)(nil),            // 21: atomic.v1.ReserveResponse
+	(*SettleRequest)(nil),              // 22: atomic.v1.SettleRequest
+	(*SettleResponse)(nil),             // 23: atomic.v1.SettleResponse
+	(*ExtendRequest)(nil),              // 24: atomic.v1.ExtendRequest
+	(*ExtendResponse)(nil),             // 25: atomic.v1.ExtendResponse
+	(*ReportUsageRequest)(nil),         // 26: atomic.v1.ReportUsageRequest
+	(*ReportUsageResponse)(nil),        // 27: atomic.v1.ReportUsageResponse
+	(*LockRequest)(nil),                // 28: atomic.v1.LockRequest
+	(*LockResponse)(nil),               // 29: atomic.v1.LockResponse
+	(*UnlockRequest)(nil),              // 30: atomic.v1.UnlockRequest
+	(*UnlockResponse)(nil),             // 31: atomic.v1.UnlockResponse
+	(*ListReservationsRequest)(nil),    // 32: atomic.v1.ListReservationsRequest
+	(*ListReservationsResponse)(nil),   // 33: atomic.v1.ListReservationsResponse
+	(*Reservation)(nil),                // 34: atomic.v1.Reservation
+	(*TransactionRequest)(nil),         // 35: atomic.v1.TransactionRequest
+	(*Operation)(nil),                  // 36: atomic.v1.Operation
+	(*OnceRequest)(nil),                // 37: atomic.v1.OnceRequest
+	(*OnceResponse)(nil),               // 38: atomic.v1.OnceResponse
+	(*DrawRequest)(nil),                // 39: atomic.v1.DrawRequest
+	(*Source)(nil),                     // 40: atomic.v1.Source
+	(*DrawResponse)(nil),               // 41: atomic.v1.DrawResponse
+	(*TransactionResponse)(nil),        // 42: atomic.v1.TransactionResponse
+	(*OperationResult)(nil),            // 43: atomic.v1.OperationResult
+	(*BatchRequest)(nil),               // 44: atomic.v1.BatchRequest
+	(*SessionCallsRequest)(nil),        // 45: atomic.v1.SessionCallsRequest
+	(*SessionCallsResponse)(nil),       // 46: atomic.v1.SessionCallsResponse
+	(*SessionFollowUpsRequest)(nil),    // 47: atomic.v1.SessionFollowUpsRequest
+	(*SessionFollowUpsResponse)(nil),   // 48: atomic.v1.SessionFollowUpsResponse
+	(*SessionCall)(nil),                // 49: atomic.v1.SessionCall
+	(*SessionCallResult)(nil),          // 50: atomic.v1.SessionCallResult
+	(*BatchResponse)(nil),              // 51: atomic.v1.BatchResponse
+	(*ListRequest)(nil),                // 52: atomic.v1.ListRequest
+	(*ListResponse)(nil),               // 53: atomic.v1.ListResponse
+	(*MemoryUsage)(nil),                // 54: atomic.v1.MemoryUsage
+	(*Counter)(nil),                    // 55: atomic.v1.Counter
+	(*DescribeRequest)(nil),            // 56: atomic.v1.DescribeRequest
+	(*DescribeResponse)(nil),           // 57: atomic.v1.DescribeResponse
+	(*RegisterSessionRequest)(nil),     // 58: atomic.v1.RegisterSessionRequest
+	(*RegisterSessionResponse)(nil),    // 59: atomic.v1.RegisterSessionResponse
+	(*CloseSessionRequest)(nil),        // 60: atomic.v1.CloseSessionRequest
+	(*CloseSessionResponse)(nil),       // 61: atomic.v1.CloseSessionResponse
+	(*SessionRequest)(nil),             // 62: atomic.v1.SessionRequest
+	(*FollowerEvidence)(nil),           // 63: atomic.v1.FollowerEvidence
+	(*OperationBatch)(nil),             // 64: atomic.v1.OperationBatch
+	(*SessionResponse)(nil),            // 65: atomic.v1.SessionResponse
+	(*BatchResult)(nil),                // 66: atomic.v1.BatchResult
+	(*OutcomeDetail)(nil),              // 67: atomic.v1.OutcomeDetail
+	(*GetStateHashRequest)(nil),        // 68: atomic.v1.GetStateHashRequest
+	(*GetStateHashResponse)(nil),       // 69: atomic.v1.GetStateHashResponse
+	(*GetDesiredSettingsRequest)(nil),  // 70: atomic.v1.GetDesiredSettingsRequest
+	(*GetDesiredSettingsResponse)(nil), // 71: atomic.v1.GetDesiredSettingsResponse
+	(*GetContinuityRequest)(nil),       // 72: atomic.v1.GetContinuityRequest
+	(*GetContinuityResponse)(nil),      // 73: atomic.v1.GetContinuityResponse
+	(*ListKeyspacesRequest)(nil),       // 74: atomic.v1.ListKeyspacesRequest
+	(*ListKeyspacesResponse)(nil),      // 75: atomic.v1.ListKeyspacesResponse
+	(*KeyspaceUsage)(nil),              // 76: atomic.v1.KeyspaceUsage
+	(*DeleteKeyspaceRequest)(nil),      // 77: atomic.v1.DeleteKeyspaceRequest
+	(*DeleteKeyspaceResponse)(nil),     // 78: atomic.v1.DeleteKeyspaceResponse
+	(*SequenceRule)(nil),               // 79: atomic.v1.SequenceRule
+	(*SequenceStatus)(nil),             // 80: atomic.v1.SequenceStatus
+	(*ListSequencesRequest)(nil),       // 81: atomic.v1.ListSequencesRequest
+	(*ListSequencesResponse)(nil),      // 82: atomic.v1.ListSequencesResponse
+	(*GrantRangeRequest)(nil),          // 83: atomic.v1.GrantRangeRequest
+	(*GrantRangeResponse)(nil),         // 84: atomic.v1.GrantRangeResponse
+	(*CloseSequencesRequest)(nil),      // 85: atomic.v1.CloseSequencesRequest
+	(*CloseSequencesResponse)(nil),     // 86: atomic.v1.CloseSequencesResponse
+	(*DeleteSequenceRequest)(nil),      // 87: atomic.v1.DeleteSequenceRequest
+	(*DeleteSequenceResponse)(nil),     // 88: atomic.v1.DeleteSequenceResponse
+	(*SetSequencesRequest)(nil),        // 89: atomic.v1.SetSequencesRequest
+	(*SequenceValue)(nil),              // 90: atomic.v1.SequenceValue
+	(*SetSequencesResponse)(nil),       // 91: atomic.v1.SetSequencesResponse
+	(*SetSequenceResult)(nil),          // 92: atomic.v1.SetSequenceResult
+	(*PrepareReopeningRequest)(nil),    // 93: atomic.v1.PrepareReopeningRequest
+	(*CounterRaise)(nil),               // 94: atomic.v1.CounterRaise
+	(*PrepareReopeningResponse)(nil),   // 95: atomic.v1.PrepareReopeningResponse
+	(*StageBackupRequest)(nil),         // 96: atomic.v1.StageBackupRequest
+	(*StageBackupResponse)(nil),        // 97: atomic.v1.StageBackupResponse
+	(*BackupRequest)(nil),              // 98: atomic.v1.BackupRequest
+	(*BackupResponse)(nil),             // 99: atomic.v1.BackupResponse
+	(*BackupElection)(nil),             // 100: atomic.v1.BackupElection
+	(*ReportUsageRequest_Usage)(nil),   // 101: atomic.v1.ReportUsageRequest.Usage
+	(*Reservation_HeldAmount)(nil),     // 102: atomic.v1.Reservation.HeldAmount
+	(*DescribeResponse_Field)(nil),     // 103: atomic.v1.DescribeResponse.Field
+	(*DescribeResponse_Rate)(nil),      // 104: atomic.v1.DescribeResponse.Rate
+	(*DescribeResponse_Sequence)(nil),  // 105: atomic.v1.DescribeResponse.Sequence
+	(*DescribeResponse_Holder)(nil),    // 106: atomic.v1.DescribeResponse.Holder
+	(*DescribeResponse_Waiter)(nil),    // 107: atomic.v1.DescribeResponse.Waiter
+	(*OperationBatch_Lock)(nil),        // 108: atomic.v1.OperationBatch.Lock
+	(*OperationBatch_Arrival)(nil),     // 109: atomic.v1.OperationBatch.Arrival
+	(*durationpb.Duration)(nil),        // 110: google.protobuf.Duration
 }
 var file_atomic_v1_atomic_proto_depIdxs = []int32{
-	106, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
-	106, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
+	110, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
+	110, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
 	0,   // 2: atomic.v1.GetRequest.consistency:type_name -> atomic.v1.Consistency
-	106, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
-	3,   // 4: atomic.v1.ExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	106, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
-	3,   // 6: atomic.v1.CompareExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	106, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
-	106, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
-	106, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
-	106, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
-	106, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
-	106, // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
-	19,  // 13: atomic.v1.ReserveRequest.holds:type_name -> atomic.v1.Hold
-	106, // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
-	106, // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
-	106, // 16: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
-	106, // 17: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
-	31,  // 18: atomic.v1.ListReservationsResponse.reservations:type_name -> atomic.v1.Reservation
-	106, // 19: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
-	98,  // 20: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
-	33,  // 21: atomic.v1.TransactionRequest.operations:type_name -> atomic.v1.Operation
-	4,   // 22: atomic.v1.Operation.add:type_name -> atomic.v1.AddRequest
-	6,   // 23: atomic.v1.Operation.get:type_name -> atomic.v1.GetRequest
-	8,   // 24: atomic.v1.Operation.exchange:type_name -> atomic.v1.ExchangeRequest
-	10,  // 25: atomic.v1.Operation.compare_exchange:type_name -> atomic.v1.CompareExchangeRequest
-	12,  // 26: atomic.v1.Operation.delete:type_name -> atomic.v1.DeleteRequest
-	14,  // 27: atomic.v1.Operation.expire:type_name -> atomic.v1.ExpireRequest
-	16,  // 28: atomic.v1.Operation.throttle:type_name -> atomic.v1.ThrottleRequest
-	34,  // 29: atomic.v1.Operation.once:type_name -> atomic.v1.OnceRequest
-	36,  // 30: atomic.v1.Operation.draw:type_name -> atomic.v1.DrawRequest
-	4,   // 31: atomic.v1.Operation.saturating_add:type_name -> atomic.v1.AddRequest
-	106, // 32: atomic.v1.OnceRequest.ttl:type_name -> google.protobuf.Duration
-	37,  // 33: atomic.v1.DrawRequest.sources:type_name -> atomic.v1.Source
-	106, // 34: atomic.v1.Source.ttl:type_name -> google.protobuf.Duration
-	40,  // 35: atomic.v1.TransactionResponse.results:type_name -> atomic.v1.OperationResult
-	5,   // 36: atomic.v1.OperationResult.add:type_name -> atomic.v1.AddResponse
-	7,   // 37: atomic.v1.OperationResult.get:type_name -> atomic.v1.GetResponse
-	9,   // 38: atomic.v1.OperationResult.exchange:type_name -> atomic.v1.ExchangeResponse
-	11,  // 39: atomic.v1.OperationResult.compare_exchange:type_name -> atomic.v1.CompareExchangeResponse
-	13,  // 40: atomic.v1.OperationResult.delete:type_name -> atomic.v1.DeleteResponse
-	15,  // 41: atomic.v1.OperationResult.expire:type_name -> atomic.v1.ExpireResponse
-	17,  // 42: atomic.v1.OperationResult.throttle:type_name -> atomic.v1.ThrottleResponse
-	64,  // 43: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
-	35,  // 44: atomic.v1.OperationResult.once:type_name -> atomic.v1.OnceResponse
-	38,  // 45: atomic.v1.OperationResult.draw:type_name -> atomic.v1.DrawResponse
-	33,  // 46: atomic.v1.BatchRequest.operations:type_name -> atomic.v1.Operation
-	46,  // 47: atomic.v1.SessionCallsRequest.calls:type_name -> atomic.v1.SessionCall
-	47,  // 48: atomic.v1.SessionCallsResponse.results:type_name -> atomic.v1.SessionCallResult
-	46,  // 49: atomic.v1.SessionFollowUpsRequest.calls:type_name -> atomic.v1.SessionCall
-	47,  // 50: atomic.v1.SessionFollowUpsResponse.results:type_name -> atomic.v1.SessionCallResult
-	41,  // 51: atomic.v1.SessionCall.batch:type_name -> atomic.v1.BatchRequest
-	32,  // 52: atomic.v1.SessionCall.transaction:type_name -> atomic.v1.TransactionRequest
-	18,  // 53: atomic.v1.SessionCall.reserve:type_name -> atomic.v1.ReserveRequest
-	21,  // 54: atomic.v1.SessionCall.settle:type_name -> atomic.v1.SettleRequest
-	23,  // 55: atomic.v1.SessionCall.extend:type_name -> atomic.v1.ExtendRequest
-	25,  // 56: atomic.v1.SessionCall.lock:type_name -> atomic.v1.LockRequest
-	27,  // 57: atomic.v1.SessionCall.unlock:type_name -> atomic.v1.UnlockRequest
-	48,  // 58: atomic.v1.SessionCallResult.batch:type_name -> atomic.v1.BatchResponse
-	39,  // 59: atomic.v1.SessionCallResult.transaction:type_name -> atomic.v1.TransactionResponse
-	20,  // 60: atomic.v1.SessionCallResult.reserve:type_name -> atomic.v1.ReserveResponse
-	22,  // 61: atomic.v1.SessionCallResult.settle:type_name -> atomic.v1.SettleResponse
-	24,  // 62: atomic.v1.SessionCallResult.extend:type_name -> atomic.v1.ExtendResponse
-	26,  // 63: atomic.v1.SessionCallResult.lock:type_name -> atomic.v1.LockResponse
-	28,  // 64: atomic.v1.SessionCallResult.unlock:type_name -> atomic.v1.UnlockResponse
-	64,  // 65: atomic.v1.SessionCallResult.rejection:type_name -> atomic.v1.OutcomeDetail
-	64,  // 66: atomic.v1.SessionCallResult.failure:type_name -> atomic.v1.OutcomeDetail
-	40,  // 67: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
-	52,  // 68: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
-	51,  // 69: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
-	106, // 70: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
-	99,  // 71: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
-	106, // 72: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
-	100, // 73: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
-	101, // 74: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
-	102, // 75: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
-	103, // 76: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
-	61,  // 77: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
-	60,  // 78: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
-	0,   // 79: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
-	3,   // 80: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
-	1,   // 81: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
-	49,  // 82: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
-	29,  // 83: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
-	104, // 84: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
-	105, // 85: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
-	53,  // 86: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
-	63,  // 87: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
-	64,  // 88: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
-	50,  // 89: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
-	30,  // 90: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
-	54,  // 91: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
-	2,   // 92: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
-	76,  // 93: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
-	73,  // 94: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
-	77,  // 95: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
-	87,  // 96: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
-	89,  // 97: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
-	91,  // 98: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
-	97,  // 99: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
-	106, // 100: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
-	106, // 101: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
-	4,   // 102: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
-	6,   // 103: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
-	8,   // 104: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
-	10,  // 105: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
-	12,  // 106: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
-	14,  // 107: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
-	16,  // 108: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
-	18,  // 109: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
-	21,  // 110: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
-	23,  // 111: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
-	25,  // 112: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
-	27,  // 113: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
-	29,  // 114: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
-	32,  // 115: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
-	41,  // 116: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
-	42,  // 117: atomic.v1.AtomicService.SessionCalls:input_type -> atomic.v1.SessionCallsRequest
-	44,  // 118: atomic.v1.AtomicService.SessionFollowUps:input_type -> atomic.v1.SessionFollowUpsRequest
-	49,  // 119: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
-	53,  // 120: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
-	59,  // 121: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
-	55,  // 122: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
-	57,  // 123: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
-	65,  // 124: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
-	67,  // 125: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
-	69,  // 126: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
-	95,  // 127: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
-	71,  // 128: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
-	74,  // 129: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
-	78,  // 130: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
-	80,  // 131: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
-	82,  // 132: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
-	84,  // 133: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
-	86,  // 134: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
-	90,  // 135: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
-	93,  // 136: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
-	5,   // 137: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
-	7,   // 138: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
-	9,   // 139: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
-	11,  // 140: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
-	13,  // 141: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
-	15,  // 142: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
-	17,  // 143: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
-	20,  // 144: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
-	22,  // 145: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
-	24,  // 146: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
-	26,  // 147: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
-	28,  // 148: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
-	30,  // 149: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
-	39,  // 150: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
-	48,  // 151: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
-	43,  // 152: atomic.v1.AtomicService.SessionCalls:output_type -> atomic.v1.SessionCallsResponse
-	45,  // 153: atomic.v1.AtomicService.SessionFollowUps:output_type -> atomic.v1.SessionFollowUpsResponse
-	50,  // 154: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
-	54,  // 155: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
-	62,  // 156: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
-	56,  // 157: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
-	58,  // 158: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
-	66,  // 159: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
-	68,  // 160: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
-	70,  // 161: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
-	96,  // 162: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
-	72,  // 163: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
-	75,  // 164: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
-	79,  // 165: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
-	81,  // 166: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
-	83,  // 167: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
-	85,  // 168: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
-	88,  // 169: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
-	92,  // 170: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
-	94,  // 171: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
-	137, // [137:172] is the sub-list for method output_type
-	102, // [102:137] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	110, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
+	4,   // 4: atomic.v1.ExchangeRequest.write_id:type_name -> atomic.v1.WriteId
+	110, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
+	4,   // 6: atomic.v1.CompareExchangeRequest.write_id:type_name -> atomic.v1.WriteId
+	110, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
+	110, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
+	110, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
+	110, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
+	110, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
+	110, // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
+	20,  // 13: atomic.v1.ReserveRequest.holds:type_name -> atomic.v1.Hold
+	110, // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
+	110, // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
+	101, // 16: atomic.v1.ReportUsageRequest.usages:type_name -> atomic.v1.ReportUsageRequest.Usage
+	1,   // 17: atomic.v1.ReportUsageResponse.results:type_name -> atomic.v1.ReportUsageResponse.Result
+	110, // 18: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
+	110, // 19: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
+	34,  // 20: atomic.v1.ListReservationsResponse.reservations:type_name -> atomic.v1.Reservation
+	110, // 21: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
+	102, // 22: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
+	36,  // 23: atomic.v1.TransactionRequest.operations:type_name -> atomic.v1.Operation
+	5,   // 24: atomic.v1.Operation.add:type_name -> atomic.v1.AddRequest
+	7,   // 25: atomic.v1.Operation.get:type_name -> atomic.v1.GetRequest
+	9,   // 26: atomic.v1.Operation.exchange:type_name -> atomic.v1.ExchangeRequest
+	11,  // 27: atomic.v1.Operation.compare_exchange:type_name -> atomic.v1.CompareExchangeRequest
+	13,  // 28: atomic.v1.Operation.delete:type_name -> atomic.v1.DeleteRequest
+	15,  // 29: atomic.v1.Operation.expire:type_name -> atomic.v1.ExpireRequest
+	17,  // 30: atomic.v1.Operation.throttle:type_name -> atomic.v1.ThrottleRequest
+	37,  // 31: atomic.v1.Operation.once:type_name -> atomic.v1.OnceRequest
+	39,  // 32: atomic.v1.Operation.draw:type_name -> atomic.v1.DrawRequest
+	5,   // 33: atomic.v1.Operation.saturating_add:type_name -> atomic.v1.AddRequest
+	110, // 34: atomic.v1.OnceRequest.ttl:type_name -> google.protobuf.Duration
+	40,  // 35: atomic.v1.DrawRequest.sources:type_name -> atomic.v1.Source
+	110, // 36: atomic.v1.Source.ttl:type_name -> google.protobuf.Duration
+	43,  // 37: atomic.v1.TransactionResponse.results:type_name -> atomic.v1.OperationResult
+	6,   // 38: atomic.v1.OperationResult.add:type_name -> atomic.v1.AddResponse
+	8,   // 39: atomic.v1.OperationResult.get:type_name -> atomic.v1.GetResponse
+	10,  // 40: atomic.v1.OperationResult.exchange:type_name -> atomic.v1.ExchangeResponse
+	12,  // 41: atomic.v1.OperationResult.compare_exchange:type_name -> atomic.v1.CompareExchangeResponse
+	14,  // 42: atomic.v1.OperationResult.delete:type_name -> atomic.v1.DeleteResponse
+	16,  // 43: atomic.v1.OperationResult.expire:type_name -> atomic.v1.ExpireResponse
+	18,  // 44: atomic.v1.OperationResult.throttle:type_name -> atomic.v1.ThrottleResponse
+	67,  // 45: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
+	38,  // 46: atomic.v1.OperationResult.once:type_name -> atomic.v1.OnceResponse
+	41,  // 47: atomic.v1.OperationResult.draw:type_name -> atomic.v1.DrawResponse
+	36,  // 48: atomic.v1.BatchRequest.operations:type_name -> atomic.v1.Operation
+	49,  // 49: atomic.v1.SessionCallsRequest.calls:type_name -> atomic.v1.SessionCall
+	50,  // 50: atomic.v1.SessionCallsResponse.results:type_name -> atomic.v1.SessionCallResult
+	49,  // 51: atomic.v1.SessionFollowUpsRequest.calls:type_name -> atomic.v1.SessionCall
+	50,  // 52: atomic.v1.SessionFollowUpsResponse.results:type_name -> atomic.v1.SessionCallResult
+	44,  // 53: atomic.v1.SessionCall.batch:type_name -> atomic.v1.BatchRequest
+	35,  // 54: atomic.v1.SessionCall.transaction:type_name -> atomic.v1.TransactionRequest
+	19,  // 55: atomic.v1.SessionCall.reserve:type_name -> atomic.v1.ReserveRequest
+	22,  // 56: atomic.v1.SessionCall.settle:type_name -> atomic.v1.SettleRequest
+	24,  // 57: atomic.v1.SessionCall.extend:type_name -> atomic.v1.ExtendRequest
+	28,  // 58: atomic.v1.SessionCall.lock:type_name -> atomic.v1.LockRequest
+	30,  // 59: atomic.v1.SessionCall.unlock:type_name -> atomic.v1.UnlockRequest
+	26,  // 60: atomic.v1.SessionCall.report_usage:type_name -> atomic.v1.ReportUsageRequest
+	51,  // 61: atomic.v1.SessionCallResult.batch:type_name -> atomic.v1.BatchResponse
+	42,  // 62: atomic.v1.SessionCallResult.transaction:type_name -> atomic.v1.TransactionResponse
+	21,  // 63: atomic.v1.SessionCallResult.reserve:type_name -> atomic.v1.ReserveResponse
+	23,  // 64: atomic.v1.SessionCallResult.settle:type_name -> atomic.v1.SettleResponse
+	25,  // 65: atomic.v1.SessionCallResult.extend:type_name -> atomic.v1.ExtendResponse
+	29,  // 66: atomic.v1.SessionCallResult.lock:type_name -> atomic.v1.LockResponse
+	31,  // 67: atomic.v1.SessionCallResult.unlock:type_name -> atomic.v1.UnlockResponse
+	67,  // 68: atomic.v1.SessionCallResult.rejection:type_name -> atomic.v1.OutcomeDetail
+	67,  // 69: atomic.v1.SessionCallResult.failure:type_name -> atomic.v1.OutcomeDetail
+	27,  // 70: atomic.v1.SessionCallResult.report_usage:type_name -> atomic.v1.ReportUsageResponse
+	43,  // 71: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
+	55,  // 72: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
+	54,  // 73: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
+	110, // 74: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
+	103, // 75: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
+	110, // 76: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
+	104, // 77: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
+	105, // 78: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
+	106, // 79: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
+	107, // 80: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
+	64,  // 81: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
+	63,  // 82: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
+	0,   // 83: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
+	4,   // 84: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
+	2,   // 85: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
+	52,  // 86: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
+	32,  // 87: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
+	108, // 88: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
+	109, // 89: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
+	56,  // 90: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
+	66,  // 91: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
+	67,  // 92: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
+	53,  // 93: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
+	33,  // 94: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
+	57,  // 95: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
+	3,   // 96: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
+	79,  // 97: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
+	76,  // 98: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
+	80,  // 99: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
+	90,  // 100: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
+	92,  // 101: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
+	94,  // 102: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
+	100, // 103: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
+	110, // 104: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
+	110, // 105: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
+	5,   // 106: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
+	7,   // 107: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
+	9,   // 108: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
+	11,  // 109: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
+	13,  // 110: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
+	15,  // 111: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
+	17,  // 112: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
+	19,  // 113: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
+	22,  // 114: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
+	24,  // 115: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
+	26,  // 116: atomic.v1.AtomicService.ReportUsage:input_type -> atomic.v1.ReportUsageRequest
+	28,  // 117: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
+	30,  // 118: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
+	32,  // 119: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
+	35,  // 120: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
+	44,  // 121: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
+	45,  // 122: atomic.v1.AtomicService.SessionCalls:input_type -> atomic.v1.SessionCallsRequest
+	47,  // 123: atomic.v1.AtomicService.SessionFollowUps:input_type -> atomic.v1.SessionFollowUpsRequest
+	52,  // 124: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
+	56,  // 125: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
+	62,  // 126: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
+	58,  // 127: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
+	60,  // 128: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
+	68,  // 129: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
+	70,  // 130: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
+	72,  // 131: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
+	98,  // 132: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
+	74,  // 133: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
+	77,  // 134: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
+	81,  // 135: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
+	83,  // 136: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
+	85,  // 137: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
+	87,  // 138: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
+	89,  // 139: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
+	93,  // 140: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
+	96,  // 141: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
+	6,   // 142: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
+	8,   // 143: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
+	10,  // 144: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
+	12,  // 145: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
+	14,  // 146: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
+	16,  // 147: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
+	18,  // 148: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
+	21,  // 149: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
+	23,  // 150: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
+	25,  // 151: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
+	27,  // 152: atomic.v1.AtomicService.ReportUsage:output_type -> atomic.v1.ReportUsageResponse
+	29,  // 153: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
+	31,  // 154: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
+	33,  // 155: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
+	42,  // 156: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
+	51,  // 157: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
+	46,  // 158: atomic.v1.AtomicService.SessionCalls:output_type -> atomic.v1.SessionCallsResponse
+	48,  // 159: atomic.v1.AtomicService.SessionFollowUps:output_type -> atomic.v1.SessionFollowUpsResponse
+	53,  // 160: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
+	57,  // 161: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
+	65,  // 162: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
+	59,  // 163: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
+	61,  // 164: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
+	69,  // 165: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
+	71,  // 166: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
+	73,  // 167: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
+	99,  // 168: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
+	75,  // 169: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
+	78,  // 170: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
+	82,  // 171: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
+	84,  // 172: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
+	86,  // 173: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
+	88,  // 174: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
+	91,  // 175: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
+	95,  // 176: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
+	97,  // 177: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
+	142, // [142:178] is the sub-list for method output_type
+	106, // [106:142] is the sub-list for method input_type
+	106, // [106:106] is the sub-list for extension type_name
+	106, // [106:106] is the sub-list for extension extendee
+	0,   // [0:106] is the sub-list for field type_name
 }
 
 func init() { file_atomic_v1_atomic_proto_init() }
@@ -8961,11 +9248,11 @@ func file_atomic_v1_atomic_proto_init() {
 	file_atomic_v1_atomic_proto_msgTypes[17].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[19].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[21].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[22].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[23].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[24].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[25].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[28].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[30].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[27].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[30].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[32].OneofWrappers = []any{
 		(*Operation_Add)(nil),
 		(*Operation_Get)(nil),
 		(*Operation_Exchange)(nil),
@@ -8977,12 +9264,12 @@ func file_atomic_v1_atomic_proto_init() {
 		(*Operation_Draw)(nil),
 		(*Operation_SaturatingAdd)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[32].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[33].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[34].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[35].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[36].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[37].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[37].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[38].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[39].OneofWrappers = []any{
 		(*OperationResult_Add)(nil),
 		(*OperationResult_Get)(nil),
 		(*OperationResult_Exchange)(nil),
@@ -8994,7 +9281,7 @@ func file_atomic_v1_atomic_proto_init() {
 		(*OperationResult_Once)(nil),
 		(*OperationResult_Draw)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[43].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[45].OneofWrappers = []any{
 		(*SessionCall_Batch)(nil),
 		(*SessionCall_Transaction)(nil),
 		(*SessionCall_Reserve)(nil),
@@ -9002,8 +9289,9 @@ func file_atomic_v1_atomic_proto_init() {
 		(*SessionCall_Extend)(nil),
 		(*SessionCall_Lock)(nil),
 		(*SessionCall_Unlock)(nil),
+		(*SessionCall_ReportUsage)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[44].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[46].OneofWrappers = []any{
 		(*SessionCallResult_Batch)(nil),
 		(*SessionCallResult_Transaction)(nil),
 		(*SessionCallResult_Reserve)(nil),
@@ -9013,30 +9301,31 @@ func file_atomic_v1_atomic_proto_init() {
 		(*SessionCallResult_Unlock)(nil),
 		(*SessionCallResult_Rejection)(nil),
 		(*SessionCallResult_Failure)(nil),
+		(*SessionCallResult_ReportUsage)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[46].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[48].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[49].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[50].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[51].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[56].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[52].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[53].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[58].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[59].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[60].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[61].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[64].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[65].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[95].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[62].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[63].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[66].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[67].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[98].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[99].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[101].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[102].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[104].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_atomic_v1_atomic_proto_rawDesc), len(file_atomic_v1_atomic_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   103,
+			NumEnums:      4,
+			NumMessages:   106,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -65,6 +65,7 @@ const (
 	AtomicService_Reserve_FullMethodName          = "/atomic.v1.AtomicService/Reserve"
 	AtomicService_Settle_FullMethodName           = "/atomic.v1.AtomicService/Settle"
 	AtomicService_Extend_FullMethodName           = "/atomic.v1.AtomicService/Extend"
+	AtomicService_ReportUsage_FullMethodName      = "/atomic.v1.AtomicService/ReportUsage"
 	AtomicService_Lock_FullMethodName             = "/atomic.v1.AtomicService/Lock"
 	AtomicService_Unlock_FullMethodName           = "/atomic.v1.AtomicService/Unlock"
 	AtomicService_ListReservations_FullMethodName = "/atomic.v1.AtomicService/ListReservations"
@@ -110,6 +111,10 @@ type AtomicServiceClient interface {
 	Settle(ctx context.Context, in *SettleRequest, opts ...grpc.CallOption) (*SettleResponse, error)
 	// Sets a new TTL for a reservation.
 	Extend(ctx context.Context, in *ExtendRequest, opts ...grpc.CallOption) (*ExtendResponse, error)
+	// Records what open reservations have used so far, so that their expiry charges it if the holder
+	// dies. It renews nothing, is safe to repeat, and succeeds even if the memory budget is used up.
+	// Fails with FAILED_PRECONDITION until the group has data format 9.
+	ReportUsage(ctx context.Context, in *ReportUsageRequest, opts ...grpc.CallOption) (*ReportUsageResponse, error)
 	// Acquires a lock, and waits for it in order of arrival. A grant is a reservation whose ID is the
 	// token: Extend renews it, and ListReservations lists the holders. The call is safe to repeat: while
 	// the token holds the lock, it returns the same fencing number and restarts the TTL.
@@ -129,8 +134,8 @@ type AtomicServiceClient interface {
 	// result for each. The Go and Python packages use it. If the attempts of all calls fail alike,
 	// the method fails in that way instead.
 	SessionCalls(ctx context.Context, in *SessionCallsRequest, opts ...grpc.CallOption) (*SessionCallsResponse, error)
-	// Like SessionCalls, for `settle`, `extend` and `unlock` only. An overloaded member still serves it.
-	// Give these calls a session of their own, so that new work cannot fill their window.
+	// Like SessionCalls, for `settle`, `extend`, `report_usage` and `unlock` only. An overloaded member
+	// still serves it. Give these calls a session of their own, so that new work cannot fill their window.
 	SessionFollowUps(ctx context.Context, in *SessionFollowUpsRequest, opts ...grpc.CallOption) (*SessionFollowUpsResponse, error)
 	// Returns one page of counters, in no particular order. A key that exists during the whole scan
 	// is returned at least once.
@@ -250,6 +255,16 @@ func (c *atomicServiceClient) Extend(ctx context.Context, in *ExtendRequest, opt
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ExtendResponse)
 	err := c.cc.Invoke(ctx, AtomicService_Extend_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *atomicServiceClient) ReportUsage(ctx context.Context, in *ReportUsageRequest, opts ...grpc.CallOption) (*ReportUsageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportUsageResponse)
+	err := c.cc.Invoke(ctx, AtomicService_ReportUsage_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -410,6 +425,10 @@ type AtomicServiceServer interface {
 	Settle(context.Context, *SettleRequest) (*SettleResponse, error)
 	// Sets a new TTL for a reservation.
 	Extend(context.Context, *ExtendRequest) (*ExtendResponse, error)
+	// Records what open reservations have used so far, so that their expiry charges it if the holder
+	// dies. It renews nothing, is safe to repeat, and succeeds even if the memory budget is used up.
+	// Fails with FAILED_PRECONDITION until the group has data format 9.
+	ReportUsage(context.Context, *ReportUsageRequest) (*ReportUsageResponse, error)
 	// Acquires a lock, and waits for it in order of arrival. A grant is a reservation whose ID is the
 	// token: Extend renews it, and ListReservations lists the holders. The call is safe to repeat: while
 	// the token holds the lock, it returns the same fencing number and restarts the TTL.
@@ -429,8 +448,8 @@ type AtomicServiceServer interface {
 	// result for each. The Go and Python packages use it. If the attempts of all calls fail alike,
 	// the method fails in that way instead.
 	SessionCalls(context.Context, *SessionCallsRequest) (*SessionCallsResponse, error)
-	// Like SessionCalls, for `settle`, `extend` and `unlock` only. An overloaded member still serves it.
-	// Give these calls a session of their own, so that new work cannot fill their window.
+	// Like SessionCalls, for `settle`, `extend`, `report_usage` and `unlock` only. An overloaded member
+	// still serves it. Give these calls a session of their own, so that new work cannot fill their window.
 	SessionFollowUps(context.Context, *SessionFollowUpsRequest) (*SessionFollowUpsResponse, error)
 	// Returns one page of counters, in no particular order. A key that exists during the whole scan
 	// is returned at least once.
@@ -485,6 +504,9 @@ func (UnimplementedAtomicServiceServer) Settle(context.Context, *SettleRequest) 
 }
 func (UnimplementedAtomicServiceServer) Extend(context.Context, *ExtendRequest) (*ExtendResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Extend not implemented")
+}
+func (UnimplementedAtomicServiceServer) ReportUsage(context.Context, *ReportUsageRequest) (*ReportUsageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportUsage not implemented")
 }
 func (UnimplementedAtomicServiceServer) Lock(context.Context, *LockRequest) (*LockResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Lock not implemented")
@@ -719,6 +741,24 @@ func _AtomicService_Extend_Handler(srv interface{}, ctx context.Context, dec fun
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AtomicServiceServer).Extend(ctx, req.(*ExtendRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AtomicService_ReportUsage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportUsageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AtomicServiceServer).ReportUsage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AtomicService_ReportUsage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AtomicServiceServer).ReportUsage(ctx, req.(*ReportUsageRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -974,6 +1014,10 @@ var AtomicService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Extend",
 			Handler:    _AtomicService_Extend_Handler,
+		},
+		{
+			MethodName: "ReportUsage",
+			Handler:    _AtomicService_ReportUsage_Handler,
 		},
 		{
 			MethodName: "Lock",

@@ -3,6 +3,7 @@ import gc
 import itertools
 import logging
 import random
+import threading
 import time
 from datetime import timedelta
 from functools import partial
@@ -136,13 +137,20 @@ class Spending(MeteringTest):
             hold.spend(3)
         self.assertEqual(self.observer.get(self.key), 3)
 
-    def test_is_logged_if_another_holder_of_the_id_has_settled_the_same_amounts(self) -> None:
-        with self.assertLogs("atomicraft") as logs:
-            for hold in [self.reserve(each, id=self.key) for each in (self.client, self.observer)]:
-                hold.spend(9)
-                hold.release()
-        self.assertEqual(self.observer.get(self.key), 9)
-        self.assertRegex(logs.output[0], ": 9.*in doubt")
+    def test_fails_with_a_chosen_id(self) -> None:
+        with self.reserve(id=self.key) as hold:
+            self.assertRaisesRegex(AtomicError, "without `id`", hold.spend, 9)
+
+    def test_is_logged_if_the_client_is_starved_while_it_closes(self) -> None:
+        client = self.impatient_client()
+        (hold := self.reserve(client, timeout=MINUTE)).spend(7)
+        with (
+            patch("atomicraft._core._CLOSE_SECONDS", 0.01),
+            client._async._handle.core().scheduler._mutex,
+            self.assertLogs("atomicraft") as logs,
+        ):
+            client.close()
+        self.assertRegex(logs.output[0], f"{hold.id}.*: 7 with 0 recorded.*in doubt.*no time")
 
     def test_charges_the_estimate_after_an_invalid_settlement(self) -> None:
         with self.reserve() as hold:
@@ -160,6 +168,47 @@ class Expiry(MeteringTest):
                 self.until_ended()
             result = self.observer.lookup(self.key)
             self.assertEqual((result.value, result.ttl is not None), (counted, True))
+
+    def test_charges_the_reported_usage_and_refunds_nothing(self) -> None:
+        holds = [Hold(self.key, 100, max=100), Hold(other := new_key(), 100, max=100)]
+        hold = self.client.reserve(holds, ttl=MINUTE)
+        hold.spend([300, 300])
+        until(lambda: self.observer.get(self.key) == 300)
+        hold.extend(timedelta(milliseconds=1))
+        self.until_ended()
+        with self.assertLogs("atomicraft") as logs:
+            self.assertFalse(hold.settle([500, 200]))
+        self.assertEqual((self.observer.get(self.key), self.observer.get(other)), (500, 300))
+        self.assertRegex(logs.output[0], r"200 with 300 recorded.*exceeded.*\[0, 100\] more")
+
+    def test_charges_a_report_once_if_its_reply_is_lost(self) -> None:
+        def expire(fault: Any, request: Any) -> None:
+            self.until_ended()
+            fault(request)
+
+        for fault in (bool, self.relay.evict):
+            self.key = new_key()
+            self.relay.lose_reply("report_usage", partial(expire, fault))
+            with self.subTest(fault=fault), self.assertLogs() as logs:
+                with self.reserve(ttl=timedelta(seconds=2.5)) as hold:
+                    hold.spend(300)
+                    self.until_ended()
+                    time.sleep(1)
+                    hold.spend(5)
+                logging.getLogger().info("done")
+            self.assertEqual(self.observer.get(self.key), 305)
+            self.assertEqual(any("in doubt" in each for each in logs.output), fault is not bool)
+
+    def test_charges_the_other_keys_if_one_fails(self) -> None:
+        holds = [Hold(self.key, 1, max=1), Hold(other := new_key(), 1, max=1)]
+        hold = self.client.reserve(holds, ttl=MOMENT)
+        self.until_ended()
+        self.observer.add(self.key, 2**63 - 1)
+        hold.spend([1, 2])
+        with self.assertLogs("atomicraft") as logs:
+            hold.release()
+        self.assertEqual(self.observer.get(other), 2)
+        self.assertIn(f"({self.key!r}: 1 with 0 recorded) is rejected", logs.output[0])
 
     def test_charges_nothing_without_spend(self) -> None:
         hold = self.reserve(ttl=MOMENT)
@@ -188,7 +237,7 @@ class Expiry(MeteringTest):
 
     def test_is_not_reported_as_free_while_the_late_charge_runs(self) -> None:
         def overloaded(kinds: set[str], _request: Any, forward: Forward) -> Any:
-            if "transaction" in kinds:
+            if "write" in kinds:
                 raise Failed("EBUSY", status=8)
             return forward()
 
@@ -198,13 +247,13 @@ class Expiry(MeteringTest):
         self.relay.intercept = overloaded
         with self.assertLogs("atomicraft") as logs:
             hold.release()
-            until(lambda: logs.output and self.relay.requests("transaction"))
+            until(lambda: logs.output and self.relay.requests("write"))
             self.assertRaisesRegex(AtomicError, "background", hold.settle, 7)
         self.relay.intercept = pass_on
         until(lambda: self.observer.get(self.key) == 7)
 
     def test_is_not_reported_as_free_if_the_charge_is_in_doubt(self) -> None:
-        for kind in ("settle", "transaction"):
+        for kind in ("settle", "write"):
             hold = self.reserve(ttl=MOMENT)
             hold.spend(7)
             self.until_ended()
@@ -225,7 +274,7 @@ class Expiry(MeteringTest):
             self.relay.recovery += ".1"
 
         faults: list[Any] = [bool, self.relay.evict, recover]
-        steps = [("settle", MINUTE), ("settle", MOMENT), ("transaction", MOMENT)]
+        steps = [("settle", MINUTE), ("settle", MOMENT), ("write", MOMENT)]
         cases = list(itertools.product(faults, steps))
         random.Random(1).shuffle(cases)
         for fault, (kind, ttl) in cases:
@@ -266,7 +315,8 @@ class Outages(MeteringTest):
         self.until_ended()
 
     def test_drop_a_settlement_when_the_client_closes(self) -> None:
-        hold = self.reserve()
+        self.client = self.impatient_client()
+        hold = self.reserve(timeout=MINUTE)
         hold.spend(7)
         self.relay.intercept = refuse
         with self.assertLogs("atomicraft") as logs:
@@ -285,20 +335,18 @@ class Outages(MeteringTest):
         time.sleep(0.5)
         self.assertEqual(self.observer.get(self.key), 100)
 
-    def test_delay_the_next_reservation_of_a_chosen_id_that_has_spent(self) -> None:
+    def test_delay_the_next_reservation_of_a_chosen_id(self) -> None:
         def overloaded(kinds: set[str], _request: Any, forward: Forward) -> Any:
             if "settle" in kinds:
                 raise Failed("EBUSY", status=8)
             return forward()
 
-        client = self.impatient_client()
-        hold = self.reserve(client, id=self.key, timeout=MINUTE)
-        hold.spend(7)
+        client = self.client
+        hold = self.reserve(id=self.key)
         self.relay.intercept = overloaded
-        with self.assertLogs("atomicraft") as logs:
-            hold.release()
-            self.assertRaises(AtomicError, self.reserve, client, id=self.key)
-            until(lambda: logs.output)
+        threading.Thread(target=hold.settle, args=[7]).start()
+        until(lambda: self.relay.requests("settle"))
+        self.assertRaises(AtomicError, self.reserve, id=self.key, timeout=MOMENT)
         self.assertEqual(len(self.relay.requests("reserve")), 1)
         self.relay.intercept = pass_on
         self.assertEqual(self.reserve(client, id=self.key, timeout=MINUTE).values, (107,))
@@ -356,26 +404,24 @@ class Events(MeteringTest):
 
 
 class Reports(MeteringTest):
-    def test_give_what_was_spent_and_describe_only_the_keys_with_holds(self) -> None:
+    def test_give_what_was_spent_without_further_calls(self) -> None:
         self.client.add(self.key, 10)
         self.client.add(f"{self.key}/idle", 3)
         with self.reserve() as hold:
             spent = {each.name: each.spent for each in self.client.list(self.key, with_spent=True)}
             listed = [(each.id, each.holds) for each in self.client.reservations(key=self.key)]
         self.assertEqual(spent, {self.key: 10, f"{self.key}/idle": 3})
-        self.assertEqual([each.name for each in self.relay.requests("Describe")], [self.key])
+        self.assertEqual(self.relay.requests("Describe"), [])
         self.assertEqual(listed, [(hold.id, ((self.key, 100),))])
 
     def test_fail_rather_than_guess(self) -> None:
-        def omit(method: str, field: str, kinds: set[str], _: Any, forward: Forward) -> Any:
+        def omit(kinds: set[str], _: Any, forward: Forward) -> Any:
             response = forward()
-            if method in kinds:
-                for each in getattr(response, "counters", [response]):
-                    each.ClearField(field)
+            for each in response.counters if "List" in kinds else ():
+                each.ClearField("spent")
             return response
 
         with self.reserve():
-            for method, field, text in ("List", "has_holds", "0.8.0"), ("Describe", "held", "held"):
-                self.relay.intercept = partial(omit, method, field)
-                with self.assertRaisesRegex(AtomicError, text):
-                    list(self.client.list(self.key, with_spent=True))
+            self.relay.intercept = omit
+            with self.assertRaisesRegex(AtomicError, "0.9.0"):
+                list(self.client.list(self.key, with_spent=True))

@@ -1,5 +1,5 @@
-// The rows of the calls on reservations; see ../reservations.ts. The key of `reserve`, `lock`, `settle` and
-// `extend` is the reservation's ID. A row with `parts` and the rows that follow it are one operation.
+// The rows of the calls on reservations; see ../reservations.ts. The key of `reserve`, `lock`, `settle`,
+// `extend` and `report` is the reservation's ID. A row with `parts` and the rows that follow it are one operation.
 import { FORMAT_OF } from '../format.ts';
 import { defineMemberOperation, defineRow } from './define.ts';
 
@@ -101,4 +101,20 @@ export const extend = defineRow({
   freesMemory: false,
   isLimited: false,
   fields: { ttlMs: { kind: 'duration', required: true } },
+});
+
+/**
+ * Raises the recorded usage of a reservation to the holder's running totals, which are its parts. The
+ * status is MISMATCH as for `settle`, and NOT_RECORDED if the reservation has no room for usage.
+ */
+export const report = defineRow({
+  type: 'report',
+  code: 18,
+  access: 'write',
+  since: FORMAT_OF.recordedUsage,
+  subject: 'storedReservation',
+  freesMemory: false,
+  isLimited: false,
+  fields: { parts: { kind: 'int64', required: true, min: 1n } },
+  parts: { type: 'settlement', countMax: HOLDS_MAX },
 });

@@ -9,7 +9,7 @@ import { get } from './get.ts';
 import type { Layout } from './layout.ts';
 import { memoryUsage } from './memory-usage.ts';
 import { once } from './once.ts';
-import { extend, hold, lock, reserve, settle, settlement } from './reservation-rows.ts';
+import { extend, hold, lock, report, reserve, settle, settlement } from './reservation-rows.ts';
 import { setHash } from './set-hash.ts';
 import { setRate } from './set-rate.ts';
 import { throttle } from './throttle.ts';
@@ -45,6 +45,7 @@ export const OPERATIONS = {
   settle,
   settlement,
   extend,
+  report,
   setRate,
   memoryUsage,
   lock,

@@ -203,10 +203,10 @@ export class ReadBatcher {
     const { state } = this.#deps.stateMachine;
     const waiters = this.#deps.locks.waitersOf(keyspace, database, String(key));
     const nowMs = Math.max(confirmedMs, state.timeMs);
-    const { counters } = state.keyspaces.view(keyspace);
+    const { counters, heldSums } = state.keyspaces.view(keyspace);
     // A keyspace has its rules before it exists.
     const sequences = state.keyspaces.sequencesOf(keyspace);
-    const stored = yield* describeKey({ counters, sequences }, { key, database, nowMs });
+    const stored = yield* describeKey({ counters, heldSums, sequences }, { key, database, nowMs });
     return { counters: [], nextPosition: undefined, description: { ...stored, ...waiters } };
   }
 

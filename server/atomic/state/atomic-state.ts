@@ -93,8 +93,8 @@ export class AtomicState {
 
   /** Frees the records of all tables. Only the totals, the scalars and the hash stay valid. */
   discardRecords(): void {
-    for (const { tables } of this.keyspaces.all) {
-      for (const table of Object.values(tables)) table.discardRecords();
+    for (const { tables, heldSums } of this.keyspaces.all) {
+      for (const table of [...Object.values(tables), heldSums.table]) table.discardRecords();
     }
   }
 

@@ -4,6 +4,7 @@
 // key-operations.ts. Linked rows are undone together.
 import { supports } from '../../../common/counters/format.ts';
 import type { Key } from '../../../common/counters/operation.ts';
+import type { RowType } from '../../../common/counters/operations/table.ts';
 import type { Ticks } from '../../../common/counters/rate.ts';
 import {
   CANCELLED,
@@ -291,15 +292,6 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return holds > 0 ? generation : undefined;
   }
 
-  /**
-   * Returns a number that changes when a key with holds is written. The end of a hold is a write,
-   * which frees the stored version, so these versions need no limit of their own.
-   */
-  versionOfHeld(key: Key, database: number): number {
-    this.#find(key, database);
-    return this.versions.versionAt(this.table.position, Infinity);
-  }
-
   /** Returns what the holders of a lock have claimed together, or 0 if the key is no lock. */
   lockedAmountOf(key: Key, database: number): number {
     const { isLock, value } = this.#find(key, database);
@@ -341,13 +333,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
   /** Executes a row with its parts, writes their results, and returns the status. */
   #run(row: RowReader, results: Results, at: number): number {
     const { type } = row.layout;
-    if (
-      type === 'reserve' ||
-      type === 'lock' ||
-      type === 'settle' ||
-      type === 'extend' ||
-      type === 'draw'
-    ) {
+    if (type === 'draw' || isOnReservation(type)) {
       const { changes } = this;
       const status =
         type === 'draw' ? this.#draw(row, results, at) : this.#reservations[type](row, results, at);
@@ -403,6 +389,18 @@ export class Counters<Table extends RecordTable = KeyTable> {
       this.#current.report(results, at + index, CANCELLED);
     }
   }
+}
+
+function isOnReservation(
+  type: RowType,
+): type is 'reserve' | 'lock' | 'settle' | 'extend' | 'report' {
+  return (
+    type === 'reserve' ||
+    type === 'lock' ||
+    type === 'settle' ||
+    type === 'extend' ||
+    type === 'report'
+  );
 }
 
 /** Returns the status if the kind of the current key does not accept a row. */

@@ -33,7 +33,7 @@ const EMPTY = { fields: [], bytes: 0, holderCount: 0, holders: [], otherDatabase
 
 /** Describes a key as of the first step. The state may change during the pauses. */
 export function* describeKey(
-  { counters, sequences }: Pick<Keyspace, 'counters' | 'sequences'>,
+  { counters, heldSums, sequences }: Pick<Keyspace, 'counters' | 'heldSums' | 'sequences'>,
   query: Query,
 ): Pausable<StoredDescription> {
   const { key, database, nowMs } = query;
@@ -46,13 +46,15 @@ export function* describeKey(
     return { ...EMPTY, kind: 'none', sequence: rule && rangeOf(rule, 0n), otherDatabases };
   }
   const kind = publicKindOf(stored.kind, stored.isLock, rule?.excludes(stored.value) === false);
-  const { held, holders } = yield* findHolders(counters, query, stored.holds);
+  const generation = counters.generationOf(key, database);
+  const held = generation === undefined ? 0n : heldSums.of(generation);
+  const holders = yield* findHolders(counters, query, Math.min(stored.holds, DESCRIBED_MAX));
   const { value, text, bytes, expiresAt } = stored;
   const ttlMs = remainingMs(expiresAt, nowMs);
   const common = { ...EMPTY, kind, bytes, ttlMs, holderCount: stored.holds, holders };
   switch (kind) {
     case 'counter':
-      return { ...common, value, held };
+      return { ...common, value, held: held <= INT64_MAX ? held : undefined };
     case 'sequence':
       return { ...common, value, sequence: rule && rangeOf(rule, value) };
     case 'rate':
@@ -102,39 +104,29 @@ function* findHolders(
   counters: Counters,
   { key, database, nowMs }: Query,
   count: number,
-): Pausable<Pick<Description, 'held' | 'holders'>> {
+): Pausable<Holder[]> {
   const generation = counters.generationOf(key, database);
   const table = counters.reservationTable;
-  let isExact = true;
   const holders: Holder[] = [];
-  let held = 0n;
-  let found = 0;
   let searchedWords = 0;
-  for (let from = 0; from < POSITIONS && found < count;) {
+  for (let from = 0; from < POSITIONS && holders.length < count;) {
     if (searchedWords >= WORDS_BETWEEN_PAUSES) {
-      const hash = table.digest.hash.value();
-      const version = counters.versionOfHeld(key, database);
       yield;
       searchedWords = 0;
       // Another key may have the generation by now.
-      if (counters.generationOf(key, database) !== generation) return { holders };
-      // A change to this key's holds changes both the key and the table of reservations.
-      isExact &&=
-        counters.versionOfHeld(key, database) === version || table.digest.hash.value() === hash;
+      if (counters.generationOf(key, database) !== generation) break;
     }
     const [chunk] = table.chunks(from);
     if (chunk === undefined) break;
     const { words } = chunk;
-    for (const [at, amount] of holdsIn(chunk, from, generation)) {
-      held += amount;
-      if (++found > DESCRIBED_MAX) continue;
+    for (const [at, amount] of holdsIn(chunk, from, generation).take(count - holders.length)) {
       const ttlMs = Math.max(1, expiryOf(words, at) - nowMs);
       holders.push({ id: keyText(words, at), amount, ttlMs, fence: fenceOf(words, at) });
     }
     searchedWords += chunk.liveWords + chunk.slotCount;
     from = endOf(chunk, from);
   }
-  return { holders, held: isExact && held <= INT64_MAX ? held : undefined };
+  return holders;
 }
 
 /** Generates the holds on one counter, from a hash position on, with the offsets of their records. */

@@ -14,6 +14,7 @@ import { KeyTable, type PositionRange } from './table/key-table.ts';
 import { listCounters, listReservations } from './list.ts';
 import { Allotment, type Quota } from './quota.ts';
 import { Requests } from './retries/requests.ts';
+import { HeldSums } from './reservations/held-sums.ts';
 import { dueReservations } from './reservations/reservations.ts';
 import { Sessions } from './retries/sessions.ts';
 import type { Sequence } from './sequences/sequence.ts';
@@ -58,6 +59,7 @@ export class Keyspace {
   readonly name: string;
   readonly allotment = new Allotment();
   counters: Counters;
+  heldSums: HeldSums;
   requests: Requests;
   sessions = new Sessions();
   sequences: readonly Sequence[] = [];
@@ -81,7 +83,7 @@ export class Keyspace {
     this.name = name;
     this.#group = group;
     this.#quotaOf = quotaOf;
-    this.counters = this.#countersOf(table);
+    [this.counters, this.heldSums] = this.#countersOf(table);
     this.requests = new Requests(group.seed, this);
   }
 
@@ -144,7 +146,10 @@ export class Keyspace {
       settlements: settlements.size,
       requestIds: requests.size,
       requestBytes,
-      allocatedBytes: Object.values(this.tables).reduce((sum, one) => sum + one.allocatedBytes, 0),
+      allocatedBytes: [...Object.values(this.tables), this.heldSums.table].reduce(
+        (sum, one) => sum + one.allocatedBytes,
+        0,
+      ),
       sessions: sessions.digest.clients.sessions,
       sessionBytes: sessions.bytesOf(false) + sessions.bytesOf(true),
       usedBytes: keyBytes + requestBytes + sessions.bytesOf(false),
@@ -184,7 +189,7 @@ export class Keyspace {
     const { counters } = this;
     const { reservations, database = 0 } = query;
     if (reservations === undefined) {
-      const page = listCounters(counters.table, query, this.#group, this.sequences);
+      const page = listCounters(counters.table, query, this.#group, this);
       return query.withUsage === true ? { ...page, usage: this.#memoryUsage() } : page;
     }
     const { key } = reservations;
@@ -217,7 +222,7 @@ export class Keyspace {
    * a retry would otherwise be executed again. A retry in a session is rejected with the session.
    */
   clear(): void {
-    this.counters = this.#countersOf(undefined);
+    [this.counters, this.heldSums] = this.#countersOf(undefined);
     this.sessions = new Sessions();
     this.hasReleasesPending = false;
   }
@@ -226,7 +231,7 @@ export class Keyspace {
   reseed(table: KeyTable): void {
     const size = this.requests.table.size + this.counters.reservationTable.size;
     if (size > 0) fail(`a new seed would drop ${size} request IDs and reservations`);
-    this.counters = this.#countersOf(table);
+    [this.counters, this.heldSums] = this.#countersOf(table);
     this.requests = new Requests(this.#group.seed, this);
   }
 
@@ -250,12 +255,11 @@ export class Keyspace {
     };
   }
 
-  #countersOf(table: KeyTable | undefined): Counters {
+  #countersOf(table: KeyTable | undefined): [Counters, HeldSums] {
     const hashing = new KeyedHashing(this.#group.seed);
     const counters = table ?? new KeyTable(hashing);
-    return new Counters(
-      { counters, reservations: new KeyTable(hashing), settlements: new KeyTable(hashing) },
-      this,
-    );
+    const reservations = new KeyTable(hashing);
+    const tables = { counters, reservations, settlements: new KeyTable(hashing) };
+    return [new Counters(tables, this), new HeldSums(reservations)];
   }
 }

@@ -1,6 +1,7 @@
 // Builds one page of `List` or `SCAN`. Keys are listed in the order of their hashes, so the
 // position of the next page is a hash and needs no state on the server.
 import { Buffer } from 'node:buffer';
+import { saturatedSum } from '../../../common/counters/operations/add.ts';
 import type { ReservationInfo } from '../../../common/counters/reservations.ts';
 import type { CounterPage, ListQuery, NameFilter } from '../../../common/counters/service.ts';
 import { InfixTest } from './table/infix-test.ts';
@@ -19,11 +20,12 @@ import {
   valueAt,
   WORD_BYTES,
 } from './table/record.ts';
+import type { HeldSums } from './reservations/held-sums.ts';
 import { describeReservation, GENERATION_AT, holdsOf } from './reservations/reservation-record.ts';
 import type { Sequence } from './sequences/sequence.ts';
 import type { Settings } from './settings.ts';
 import { PrefixTest } from './values/key-scan.ts';
-import { HAS_NUMBER, isHash, isLock, kindOf, publicKindOf } from './values/kind.ts';
+import { generationAt, HAS_NUMBER, isHash, isLock, kindOf, publicKindOf } from './values/kind.ts';
 
 /**
  * A page ends after this much work, which takes a few milliseconds, even if it has found nothing.
@@ -50,7 +52,7 @@ export function listCounters(
   table: KeyTable,
   query: ListQuery,
   view: View,
-  sequences: readonly Sequence[],
+  { sequences, heldSums }: { readonly sequences: readonly Sequence[]; readonly heldSums: HeldSums },
 ): CounterPage {
   const counters: CounterPage['counters'][number][] = [];
   const nextPosition = visitPage(table, query, view, (name, words, at) => {
@@ -60,12 +62,16 @@ export function listCounters(
     const value = HAS_NUMBER[stored] ? int64At(words, valueAt(words, at)) : 0n;
     const hasRule = sequences.some((rule) => rule.matches(words, at) && !rule.excludes(value));
     const kind = publicKindOf(stored, isLock(words, at), hasRule);
+    const held = stored === 'held' ? heldSums.of(generationAt(words, at)) : 0n;
     counters.push({
       name,
       value,
       ttlMs,
       kind,
       ...(kind === 'counter' && { hasHolds: stored === 'held' }),
+      ...((kind === 'counter' || kind === 'sequence') && {
+        spent: saturatedSum(value, { delta: -held }),
+      }),
       ...(!HAS_NUMBER[stored] && { isText: true }),
       ...(stored === 'hash' && { isHash: true }),
       ...(query.withUsage === true && {

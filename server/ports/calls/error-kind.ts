@@ -6,7 +6,7 @@ export const ERROR_KINDS = [
   'sequence_stopped', // A sequence has no numbers left in its range.
   'permission', // The user is read-only.
   'unauthenticated', // The credentials are wrong or missing.
-  'unsupported', // Only Redis has the command or the option.
+  'unsupported', // Only Redis has the command or the option, or it needs a later data format.
   'invalid', // A wrong argument, a key of another kind or an error of a script.
 ] as const;
 

@@ -5,6 +5,7 @@ import {
   isApplied,
   MEMORY_FULL,
   NOT_APPLIED,
+  NOT_RECORDED,
   RANGE_EXHAUSTED,
 } from '../../../common/counters/results.ts';
 import type { ErrorKind } from './error-kind.ts';
@@ -16,7 +17,7 @@ import type { ErrorKind } from './error-kind.ts';
 export type CallOutcome = 'ok' | 'denied' | ErrorKind;
 
 export function outcomeOfStatus(status: number | undefined, type: RowType): CallOutcome {
-  if (isApplied(status)) return 'ok';
+  if (isApplied(status) || status === NOT_RECORDED) return 'ok';
   if (status === NOT_APPLIED) return layoutOf(type).isLimited ? 'denied' : 'ok';
   if (status === MEMORY_FULL) return 'memory_full';
   return status === RANGE_EXHAUSTED ? 'sequence_stopped' : 'invalid';
@@ -26,6 +27,7 @@ export function outcomeOfFailure({ code, reason, cause }: Failure): ErrorKind {
   if (reason === 'EBUSY' || reason === 'TOO_MANY_WAITERS') return 'overload';
   if (reason === 'RANGE_EXHAUSTED') return 'sequence_stopped';
   if (cause === 'requestTableFull' || cause === 'memoryFull') return 'memory_full';
+  if (reason === 'UPGRADE_PENDING') return 'unsupported';
   if (code === 'denied') return 'permission';
   return code === 'invalid' || code === 'outOfRange' ? 'invalid' : 'unavailable';
 }

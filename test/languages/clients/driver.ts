@@ -21,7 +21,14 @@ type AddOptions = {
   readonly onceTtlMs?: number;
 };
 
-export type Terms = { key: string; amount: number; max: number; ttlMs: number; renew?: boolean };
+export type Terms = {
+  key: string;
+  amount: number;
+  max: number;
+  ttlMs: number;
+  renew?: boolean;
+  chosenId?: string;
+};
 
 /** Work in a reservation's block, which spends each chunk and then pauses. */
 export type Stream = Terms & { chunks: number[]; pauseMs: number; hangsUp?: boolean };
@@ -163,6 +170,12 @@ export class Driver implements AsyncDisposable {
     await this.#ended;
     clearTimeout(guard);
     assert.equal(this.#child.exitCode, 0, `${this.name} did not exit with 0: ${this.stderr}`);
+  }
+
+  /** Ends the driver as a deployment does. It has no signal handler. */
+  async terminate(): Promise<void> {
+    this.#child.kill('SIGTERM');
+    await this.#ended;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -61,7 +61,7 @@ describe('a stream', () => {
     await each(drivers, async (driver) => {
       const reserved = await driver.reserve({ ...terms(driver, SHORT_TTL_MS), max: ESTIMATE });
       await reserved.spend(60);
-      const hasExpired = async () => (await observer.get(driver.name)) === 0n;
+      const hasExpired = async () => (await observer.describe(driver.name)).holderCount === 0;
       await until(hasExpired, 'the reservation expires', OTHER_PROCESSES);
       await observer.add(driver.name, ESTIMATE);
       expect(await reserved.spend(40)).toEqual({});
@@ -78,6 +78,68 @@ describe('a stream', () => {
       expect(await observer.get(driver.name)).toBe(BigInt(ESTIMATE));
       expect(await reserved.settle(100)).toEqual({});
       await expectCounted(driver, 100);
+    });
+  });
+
+  it('whose process is terminated is charged all but its last two seconds', async () => {
+    const { drivers, observer } = await start();
+    await each(drivers, async (driver) => {
+      const reserved = await driver.reserve(terms(driver));
+      const spentAt: number[] = [];
+      for (const end = performance.now() + 3_500; performance.now() < end;) {
+        await pause(100);
+        await reserved.spend(100);
+        spentAt.push(performance.now());
+      }
+      const owed = 100 * spentAt.filter((at) => at < performance.now() - 2_000).length;
+      await driver.terminate();
+      for await (const { id } of observer.reservations({ key: driver.name }))
+        await observer.extend(id, 1);
+      const hasExpired = async () => (await observer.describe(driver.name)).holderCount === 0;
+      await until(hasExpired, 'the reservation expires', OTHER_PROCESSES);
+      const counted = await observer.get(driver.name);
+      expect(counted).toBeGreaterThanOrEqual(Math.max(100, owed));
+      expect(counted).toBeLessThanOrEqual(100 * spentAt.length);
+    });
+  });
+
+  it('whose client is closed just after the leader has frozen is charged', async () => {
+    const { group, drivers } = await start(3);
+    const leader = await group.leader();
+    const reservations = await each(drivers, (driver) => driver.reserve(terms(driver)));
+    leader.child.kill('SIGSTOP');
+    await each(drivers, async (driver) => {
+      await reservations[drivers.indexOf(driver)]?.spend(700);
+      await driver.close();
+      expect(driver.stderr).toBe('');
+    });
+    leader.child.kill('SIGCONT');
+    const observer = stage.observer(group.conf);
+    for (const { name } of drivers)
+      expect(await observer.describe(name)).toMatchObject({ value: 700n, held: 0n });
+  });
+
+  it('is charged if its client is closed with thousands of others open', async () => {
+    const { drivers, observer } = await start();
+    for (const driver of drivers) {
+      const streams = driver.name === 'asyncio' ? 10_000 : budget({ short: 1_200, long: 10_000 });
+      const held = { ...terms(driver), amount: 2 };
+      for (let left = streams; left > 0; left -= 200) {
+        const some = await Promise.all(Array.from({ length: 200 }, () => driver.reserve(held)));
+        await Promise.all(some.map(({ spend }) => spend(1)));
+      }
+      await driver.close();
+      const counted = { value: BigInt(streams), held: 0n };
+      expect([await observer.describe(driver.name), driver.stderr]).toMatchObject([counted, '']);
+    }
+  });
+
+  it('with a chosen ID cannot spend, because two workers can hold it', async () => {
+    const { drivers } = await start();
+    await each(drivers, async (driver) => {
+      const reserved = await driver.reserve({ ...terms(driver), chosenId: `job-${driver.name}` });
+      const error = { code: 'invalidArgument', message: expect.stringContaining('two callers') };
+      expect(await reserved.spend(700)).toMatchObject({ error });
     });
   });
 

@@ -83,6 +83,33 @@ it('passes its own tests, with the server of its fixture', async () => {
   expect(await python('pytest', '--quiet')).toMatch(/^[1-9]\d* passed in /m);
 });
 
+it('loses at most the last two seconds of the streams that a deployment cuts off', async () => {
+  await using running = new AsyncDisposableStack();
+  const group = running.adopt(new ClusterProcess({ size: 1 }), (one) => one.stop());
+  await group.start();
+  const ATOMIC_URL = `atomicraft://${group.conf}`;
+  // Gunicorn kills the workers that still stream after this time.
+  const GUNICORN_CMD_ARGS = '--graceful-timeout=3';
+  const env = { ...NO_CACHES, ATOMIC_URL, GUNICORN_CMD_ARGS, RESERVATION_TTL_MS: '3000' };
+  const gateway = running.use(new Gunicorn(await gatewayInterpreter(), env));
+  const client = running.use(connect(ATOMIC_URL));
+  const callers = Array<Caller>(3).fill({ user: 'long', streamsMs: [60_000] });
+  const traffic = new Traffic(await gateway.serving(), callers);
+  const received = () => traffic.received['long'] ?? 0;
+  await group.until('the streams run', () => received() > 20);
+
+  const cutOff = traffic[Symbol.asyncDispose]().catch(() => undefined);
+  const stopped = gateway[Symbol.asyncDispose]();
+  await pause(1_000);
+  const owed = received();
+  await Promise.all([stopped, cutOff]);
+  await group.until('no hold is left', async () => (await reservationIds(client)).length === 0);
+  const { long: counted } = await countedTokens(client);
+  expect(counted).toBeGreaterThanOrEqual(owed);
+  // Each stream may have spent a token that has not arrived.
+  expect(counted).toBeLessThanOrEqual(received() + callers.length);
+});
+
 it('counts the tokens that it serves, through hang-ups, killed leaders and an outage', async () => {
   const interpreter = await gatewayInterpreter();
   await using running = new AsyncDisposableStack();
@@ -118,7 +145,7 @@ it('counts the tokens that it serves, through hang-ups, killed leaders and an ou
   expect(traffic.received).toEqual({ ...tokens, impatient: expect.any(Number) });
   expect(traffic.received['impatient']).toBeLessThanOrEqual(tokens['impatient'] ?? 0);
   for (const { user } of CALLERS) expect(await client.get(`running:${user}`)).toBe(0n);
-  expect(gateway.log).not.toMatch(/dropped|rejected|in doubt|Traceback|SIGKILL|SIGABRT/);
+  expect(gateway.log).not.toMatch(/dropped|rejected|in doubt|exceeded|Traceback|SIGKILL|SIGABRT/);
   // The run has had all the events that it is about.
   expect(gateway.log).toContain('postponed');
   expect(workers.size).toBe(WORKERS);

@@ -1,6 +1,6 @@
 import type { ReservationInfo } from '../../../common/counters/reservations.ts';
 import { describe } from '../clients/write-identity.ts';
-import type { Reservation } from '../model/keys-model.ts';
+import { heldAmounts, type Reservation } from '../model/keys-model.ts';
 import type { Place } from '../model/place.ts';
 import { check } from './violation.ts';
 
@@ -30,12 +30,16 @@ export class LiveReservations {
   stateReached(index: number, { timeMs, reservations }: Listed): void {
     const live = this.#versions.findLast(({ from }) => from <= index)?.live ?? [];
     const expected = textOf(
-      [...live].map(([id, { expiresAt, call, fence }]) => ({
+      [...live].map(([id, { expiresAt, call, fence, usage }]) => ({
         id,
         ...(fence !== undefined && { fence }),
         ttlMs: expiresAt - timeMs,
         keepOnExpiry: call.keepOnExpiry,
-        holds: call.holds.map(({ key, amount }) => ({ name: `${key}`, amount })),
+        holds: heldAmounts({ expiresAt, call, usage }).map((amount, at) => ({
+          name: `${call.holds[at]?.key}`,
+          amount,
+          ...(usage?.[at] !== undefined && usage[at] > 0n && { recorded: usage[at] }),
+        })),
       })),
     );
     const found = textOf(reservations);

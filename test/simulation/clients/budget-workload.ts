@@ -91,6 +91,8 @@ export class BudgetWorkload {
     if (choice < 0.3) return [this.#isShared() ? this.#correction() : this.#throttle()];
     if (choice < 0.36 && this.#lastSettle !== undefined) return this.#lastSettle;
     if (choice < 0.6 || earlier === undefined) return this.#reserve();
+    // The black-box checker does not know reports.
+    if (this.#isShared()) return this.#report(earlier);
     if (choice < 0.72) return [{ type: 'extend', key: earlier.id, ttlMs: this.#pick(TTLS_MS) }];
     if (this.#isShared() && choice < 0.85) return earlier.rows;
     return (this.#lastSettle = this.#settle(earlier));
@@ -129,6 +131,18 @@ export class BudgetWorkload {
       { type: 'settle', key: id, parts: BigInt(parts) },
       ...Array.from({ length: parts }, (): RowOperation => {
         return { type: 'settlement', key: 0n, amount: this.#pick<bigint>(amounts) };
+      }),
+    ];
+  }
+
+  /** Some totals are below earlier ones, and some above the estimate. */
+  #report({ id, keys }: Reserved): RowOperation[] {
+    const parts = this.#pick([1, 2, keys.length]);
+    const totals = keys.includes(SLOTS) ? ([0n] as const) : ([0n, 1n, 2n, 4n, 7n] as const);
+    return [
+      { type: 'report', key: id, parts: BigInt(parts) },
+      ...Array.from({ length: parts }, (): RowOperation => {
+        return { type: 'settlement', key: 0n, amount: this.#pick<bigint>(totals) };
       }),
     ];
   }

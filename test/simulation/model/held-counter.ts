@@ -60,6 +60,16 @@ export function withHold(
   };
 }
 
+/** Gives a hold another amount, unless the counter is a successor of the one that the reservation held. */
+export function withRaisedHold(before: HeldCounter, raised: Hold): HeldCounter {
+  const isRaised = ({ id, position, amount }: Hold): boolean =>
+    id === raised.id && position === raised.position && amount < raised.amount;
+  if (!before.holds.some(isRaised)) return before;
+  const holds = before.holds.map((hold) => (isRaised(hold) ? raised : hold));
+  const value = clamp(before.settled + sumOf(holds), INT64_MIN, INT64_MAX);
+  return written({ value, expiresAt: before.expiresAt }, { ...before, holds });
+}
+
 /** Replaces a hold with the actual amount. Returns undefined if that removes the counter. */
 export function withoutHold(
   before: HeldCounter,

@@ -22,15 +22,23 @@ import {
   NOT_APPLIED,
   NOT_FOR_HASH,
   NOT_FOR_RATE,
+  NOT_RECORDED,
   OVERFLOW,
   USED_BY_LOCKS,
   type Result,
 } from '../../../common/counters/results.ts';
 import { LINKED } from '../../../common/counters/rows.ts';
+import { largest } from '../../../common/counters/sequences.ts';
 import { describe, type Write } from '../clients/write-identity.ts';
 import { atFasterRate, debtOf, taken, type Bucket } from './bucket.ts';
 import { beforeEvents, changeOfSource, EVENTS_FORMAT, fromBeyondBound } from './event-rules.ts';
-import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';
+import {
+  withHold,
+  withoutHold,
+  withRaisedHold,
+  written,
+  type HeldCounter,
+} from './held-counter.ts';
 import {
   kindOf,
   statusOfGet,
@@ -64,6 +72,8 @@ export type Reservation = {
   readonly expiresAt: number;
   /** Only the grant of a lock has one. */
   readonly fence?: bigint | undefined;
+  /** The reported usage of each key. A lock and a reservation of format 8 have none. */
+  readonly usage?: readonly bigint[] | undefined;
   /** The arguments of `reserve`. */
   readonly call: {
     readonly ttlMs: number;
@@ -73,6 +83,13 @@ export type Reservation = {
     })[];
   };
 };
+
+const USAGE_FORMAT = 9;
+
+/** Returns the amount that a reservation holds in each key. */
+export function heldAmounts({ call, usage }: Reservation): bigint[] {
+  return call.holds.map(({ amount }, at) => largest(amount, usage?.[at] ?? 0n));
+}
 
 /** The status of a `reserve`, and the position of the key that caused it. */
 type Outcome = { readonly status: number; readonly position?: number };
@@ -170,12 +187,10 @@ export class KeysModel {
   /** Advances the time, and ends the expired reservations. They are too few to need several entries. */
   stamp(stampMs: number): void {
     this.#timeMs = Math.max(this.#timeMs, stampMs);
-    for (const [id, { expiresAt, call }] of this.#reservations) {
+    for (const [id, reservation] of this.#reservations) {
+      const { expiresAt, call, usage = [] } = reservation;
       if (expiresAt > this.#timeMs) continue;
-      this.#end(
-        id,
-        call.holds.map(({ amount }) => (call.keepOnExpiry ? amount : 0n)),
-      );
+      this.#end(id, call.keepOnExpiry ? heldAmounts(reservation) : usage);
     }
   }
 
@@ -224,8 +239,8 @@ export class KeysModel {
   usedBytes(): number {
     let bytes = this.#reservations.size === 0 ? 0 : GENERATION_BYTES;
     for (const [place, stored] of this.#stored) bytes += bytesOf(place, stored);
-    for (const [id, { call }] of this.#reservations)
-      bytes += reservationBytes(keyAt(id), call.holds);
+    for (const [id, { call, usage }] of this.#reservations)
+      bytes += reservationBytes(keyAt(id), call.holds, usage !== undefined);
     return bytes;
   }
 
@@ -304,6 +319,10 @@ export class KeysModel {
       case 'settle': {
         const settlements = parts.filter((part) => part.type === 'settlement');
         return this.#settle(placeOf(row), settlements);
+      }
+      case 'report': {
+        const totals = parts.filter((part) => part.type === 'settlement');
+        return this.#recordUsage(placeOf(row), totals);
       }
       case 'once':
         return [this.#once(row)];
@@ -515,7 +534,8 @@ export class KeysModel {
       this.#stored.set(place, { ...after, isLock });
     }
     const expiresAt = this.#timeMs + call.ttlMs;
-    this.#reservations = new Map(this.#reservations).set(id, { expiresAt, call, fence });
+    const usage = this.#firstUsage(call, fence);
+    this.#reservations = new Map(this.#reservations).set(id, { expiresAt, call, fence, usage });
     this.#settlements = this.#settlements.without(id);
     return { status: this.usedBytes() <= this.budgetBytes ? DONE : MEMORY_FULL };
   }
@@ -536,6 +556,36 @@ export class KeysModel {
       { ...this.#resultOf(status, undefined), value: BigInt(holds?.length ?? 0) },
       ...rows.map((row) => this.#report(status === DONE ? DONE : CANCELLED, row)),
     ];
+  }
+
+  /** The value of the first result is the number of the reservation's keys. */
+  #recordUsage(id: Place, rows: readonly Row<'settlement'>[]): Result[] {
+    const live = this.#reservations.get(id);
+    const keys = live?.call.holds.length ?? 0;
+    let status = rows.length === 1 || rows.length === keys ? DONE : MISMATCH;
+    if (live?.usage === undefined) status = live === undefined ? NOT_APPLIED : NOT_RECORDED;
+    else if (status === DONE) {
+      const usage = live.usage.map((was, at) => largest(was, (rows[at] ?? rows[0])?.amount ?? 0n));
+      if (!isDeepStrictEqual(usage, live.usage)) this.#raise(id, { ...live, usage });
+    }
+    return [
+      { ...this.#resultOf(status, undefined), value: BigInt(keys) },
+      ...rows.map((row) => this.#report(status === DONE ? DONE : CANCELLED, row)),
+    ];
+  }
+
+  #firstUsage({ holds }: Reservation['call'], fence: bigint | undefined): Reservation['usage'] {
+    return fence === undefined && this.format >= USAGE_FORMAT ? holds.map(() => 0n) : undefined;
+  }
+
+  #raise(id: Place, raised: Reservation): void {
+    this.#reservations = new Map(this.#reservations).set(id, raised);
+    const amounts = heldAmounts(raised);
+    for (const [position, { place }] of raised.call.holds.entries()) {
+      const before = this.#live(place);
+      const hold = { id, position, amount: amounts[position] ?? 0n };
+      if (before !== undefined) this.#stored.set(place, withRaisedHold(before, hold));
+    }
   }
 
   #remember(id: Place, amounts: readonly bigint[]): void {
@@ -593,6 +643,7 @@ export class KeysModel {
       'settle',
       'settlement',
       'extend',
+      'report',
       'draw',
     ].includes(type);
     const state = hasCounter ? this.#live(placeOf(row)) : undefined;

@@ -28,8 +28,12 @@ export function textBytes(key: Key, text: string): number {
   return RECORD_BYTES + BYTES_PER_WORD * (keyWords(key) + Math.max(2, Math.ceil(text.length / 4)));
 }
 
-export function reservationBytes(id: Key, holds: readonly { readonly key: Key }[]): number {
-  const holdWords = holds.reduce((sum, { key }) => sum + 5 + keyWords(key), 0);
+export function reservationBytes(
+  id: Key,
+  holds: readonly { readonly key: Key }[],
+  hasUsage: boolean,
+): number {
+  const holdWords = holds.reduce((sum, { key }) => sum + (hasUsage ? 7 : 5) + keyWords(key), 0);
   return RECORD_BYTES + BYTES_PER_WORD * (keyWords(id) + 3 + holdWords);
 }
 

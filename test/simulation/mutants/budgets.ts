@@ -12,8 +12,18 @@ import { Counters } from '../../../server/atomic/state/counters.ts';
 import { KeyedHashing } from '../../../server/atomic/state/table/hashing.ts';
 import { NO_RECORD } from '../../../server/atomic/state/table/key-chunk.ts';
 import { KeyTable } from '../../../server/atomic/state/table/key-table.ts';
-import { INT64_WORDS, KEY_AT, setHeader } from '../../../server/atomic/state/table/record.ts';
-import { keepsAmounts } from '../../../server/atomic/state/reservations/reservation-record.ts';
+import {
+  INT64_WORDS,
+  KEY_AT,
+  setHeader,
+  setInt64,
+} from '../../../server/atomic/state/table/record.ts';
+import {
+  holdsOf,
+  keepsAmounts,
+  recordsUsage,
+  usageAt,
+} from '../../../server/atomic/state/reservations/reservation-record.ts';
 import { dueReservations } from '../../../server/atomic/state/reservations/reservations.ts';
 import { Settlements } from '../../../server/atomic/state/reservations/settlements.ts';
 import { CounterCursor } from '../../../server/atomic/state/values/cursor.ts';
@@ -122,6 +132,29 @@ export const BUDGETS: readonly Mutant[] = [
       }),
     },
     settings: SEPARATE,
+  },
+  {
+    name: 'acknowledges a report without recording it',
+    bug: {
+      machine: rewritingRows((row, at, rows) => {
+        const head = rows.slice(0, at).findLast(({ type }) => type !== 'settlement');
+        return row.type === 'settlement' && head?.type === 'report' ? { ...row, amount: 0n } : row;
+      }),
+    },
+    settings: OVERLAPPING,
+  },
+  {
+    name: 'returns the recorded usage when a reservation expires',
+    bug: {
+      machine: beforeStamp(({ counters: { reservationTable: table } }, stampMs) => {
+        for (const record of dueReservations(table, stampMs, Infinity).records) {
+          if (!recordsUsage(record)) continue;
+          for (const hold of holdsOf(record)) setInt64(record, usageAt(record, hold), 0n);
+          table.set(record, 0);
+        }
+      }),
+    },
+    settings: OVERLAPPING,
   },
   {
     name: 'does not remember settlements',

@@ -18,7 +18,9 @@ import { GROUP as group } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
 
 /** The version that added each method which the oldest peer release lacks, unless it is an operation. */
-export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {};
+export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
+  [api.AtomicServiceService.reportUsage.path]: '0.9.0',
+};
 
 const COUNTERS = api.AtomicServiceService;
 const MAINTENANCE = api.MaintenanceServiceService;

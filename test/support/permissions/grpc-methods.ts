@@ -84,6 +84,7 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
   ),
   write(COUNTERS.settle, api.SettleRequest.create({ reservationId, amounts: [1n] })),
   write(COUNTERS.extend, api.ExtendRequest.create({ reservationId, ttl: second })),
+  write(COUNTERS.reportUsage, { usages: [{ reservationId, totals: [1n] }] }),
   write(COUNTERS.lock, api.LockRequest.create({ name: 'new', token: 'token', ttl: second })),
   write(COUNTERS.unlock, { token: reservationId }),
   write(COUNTERS.registerSession, {}),

@@ -17,6 +17,11 @@ export async function fill(server: FixtureServer, keyspace: string, part: string
   await client.throttle(`${part}:old-rate`, { ...RATE, cost: 6 });
   await server.redis(keyspace, ['RENAME', `${part}:old-rate`, `${part}:renamed-rate`]);
   await server.redis(keyspace, ...hashWrites(part), ...lockWrites(part));
+  const metered = ['below', 'above'].map((key) => ({ key: `${part}:${key}`, amount: 9n, max: 9n }));
+  await client.reserve(metered, { id: `${part}-metered`, ttlMs });
+  await server.reportUsage(keyspace, `${part}-metered`, [4n, 20n]);
+  const sources = [{ key: `${part}:plan`, max: 5n, ttlMs }, { key: `${part}:overage` }];
+  await client.draw(sources, 8n, { once: `${part}-event`, onceTtlMs: ttlMs });
   const sessionId = await server.registerSession(keyspace);
   await client.exchange(`${part}:session-id`, sessionId);
   await server.addInSession(keyspace, sessionId, `${part}:in-session`);

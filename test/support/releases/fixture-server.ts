@@ -4,6 +4,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MembershipClient } from '../../../client/admin/index.ts';
 import { connect, type AtomicClient } from '../../../client/index.ts';
+import { DIALECT } from '../../../client/api/arguments.ts';
+import { reportOperations } from '../../../common/counters/reservations.ts';
 import { encodeRows } from '../../../common/counters/row-writer.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import {
@@ -145,6 +147,11 @@ export class FixtureServer implements AsyncDisposable {
     return Buffer.from(values).readBigInt64LE();
   }
 
+  /** Records the usage of a reservation at once, which a client does only after a second. */
+  async reportUsage(user: string, id: string, totals: readonly bigint[]): Promise<void> {
+    await this.#send(user, { operations: encodeRows(reportOperations(id, totals, DIALECT)).bytes });
+  }
+
   /** Describes every key and reservation of database 0 in one line. TTLs are rounded to days. */
   async contents(): Promise<string[]> {
     const lines: string[] = [];
@@ -157,7 +164,12 @@ export class FixtureServer implements AsyncDisposable {
       }
       const reservations = this.admin(keyspace).listReservations();
       for await (const { id, holds, keepOnExpiry, ttlMs } of reservations) {
-        const held = holds.map(({ name, amount }) => `${amount} of ${name}`).join(' and ');
+        const held = holds
+          .map(
+            ({ name, amount, recorded }) =>
+              `${amount} of ${name}${recorded === undefined ? '' : ` with ${recorded} used`}`,
+          )
+          .join(' and ');
         const verb = keepOnExpiry ? 'keeps' : 'holds';
         lines.push(`${keyspace}: reservation ${id} ${verb} ${held}, ${expiryOf(ttlMs)}`);
       }

@@ -96,13 +96,68 @@ describe('spend', () => {
     expect(await client.get('continues')).toBe(3n);
   });
 
-  it('warns if another holder of the ID has settled equal amounts', async () => {
-    const reserve = () => client.reserve(one('twins'), { ...LONG, id: 'twins' });
-    const holds = [await reserve(), await reserve()];
-    for (const hold of holds) hold.spend(9);
-    await Promise.all(holds.map((hold) => hold.release()));
-    expect(await client.get('twins')).toBe(9n);
-    expect(warnings).toEqual([containing('("twins": 9) is in doubt')]);
+  it('fails with a chosen ID, which two workers can hold at once', async () => {
+    await using hold = await client.reserve(one('twins'), { ...LONG, id: 'twins' });
+    expect(() => {
+      hold.spend(9);
+    }).toThrow('reserve without `id`');
+  });
+
+  it('is reported once it is a second old, for all reservations in one write', async () => {
+    const [other, proxy] = await behindProxy(PATIENT);
+    const holds = await Promise.all([1, 2, 3].map(() => other.reserve(one('reported'), LONG)));
+    const [brief, ...lasting] = holds;
+    const messages: string[][] = [];
+    proxy.onSent = (_socket, bytes) => {
+      const ids = holds.map(({ id }) => id).filter((id) => bytes.includes(id));
+      if (ids.length > 0) messages.push(ids);
+    };
+    for (const hold of holds) hold.spend(70);
+    await brief?.release();
+    await untilValue('reported', 210n);
+    expect(messages).toEqual([[brief?.id], lasting.map(({ id }) => id)]);
+    expect(await Array.fromAsync(client.reservations({ key: 'reported' }))).toMatchObject(
+      lasting.map(() => ({ holds: [{ amount: 70n, recorded: 70n }] })),
+    );
+    await Promise.all(lasting.map((hold) => hold.settle(1)));
+    expect([await client.get('reported'), warnings]).toEqual([72n, []]);
+  });
+
+  it('adds after the expiry only what was not reported, and refunds nothing', async () => {
+    const settled = [100, 30].map(async (cost) => {
+      const key = `late-${cost}`;
+      const hold = await client.reserve(one(key), LONG);
+      hold.spend(70);
+      await untilValue(key, 70n);
+      await hold.extend(1);
+      await cluster.until('it expires', async () => (await client.describe(key)).held === 0n);
+      return [await hold.settle(cost), await client.get(key)];
+    });
+    expect(await Promise.all(settled)).toEqual([
+      [true, 100n],
+      [false, 70n],
+    ]);
+    expect(warnings).toEqual([
+      containing('("late-30": 30 with 70 recorded) was exceeded: the expiry has charged 40 more'),
+    ]);
+  });
+
+  it('is named in a warning if the process exits with it', async () => {
+    const program = `
+      import { connect } from './client/index.ts';
+      const client = connect({ servers: '${cluster.conf}', timeoutMs: 1e5 });
+      const reserve = (key) => client.reserve([{ key, amount: 1, max: 9 }], { ttlMs: 1e6 });
+      const [open, settling, settled] = await Promise.all(['open', 'settling', 'done'].map(reserve));
+      await settled.settle(3);
+      open.spend(9);
+      void settling.settle(4);
+      process.exit();`;
+    const args = ['--input-type=module', '--eval', program];
+    const { stderr } = await promisify(execFile)(process.execPath, args);
+    expect(stderr.match(/\("\w+".*/g)).toEqual([
+      '("open": 9 with 0 recorded) was dropped, because the process is exiting',
+      '("settling": 4) was dropped, because the process is exiting',
+    ]);
   });
 
   it('is settled when the event loop empties', async () => {
@@ -147,15 +202,6 @@ describe('spend', () => {
     expect(warnings).toEqual([]);
   });
 
-  it("charges an ID's second reservation after its expiry, although the amounts are equal", async () => {
-    for (const ttlMs of [HOUR_MS, 1]) {
-      await using hold = await client.reserve(one('equal'), { id: 'equal', ttlMs });
-      if (ttlMs === 1) await untilValue('equal', 7n);
-      hold.spend(7);
-    }
-    expect(await client.get('equal')).toBe(14n);
-  });
-
   it('charges nothing to a deleted key', async () => {
     const hold = await client.reserve(one('deleted'), LONG);
     hold.spend(9);
@@ -170,16 +216,17 @@ describe('spend', () => {
     await client.settle(hold.id, 3);
     await hold.release();
     expect(await client.get('ended')).toBe(3n);
-    expect(warnings).toEqual([containing(`"${hold.id}" ("ended": 9) is in doubt`)]);
+    expect(warnings).toEqual([containing(`"${hold.id}" ("ended": 9 with 0 recorded) is in doubt`)]);
   });
 
-  it('warns if the group rejects the late charge', async () => {
-    const hold = await client.reserve(one('overflows'), { ttlMs: 1 });
+  it('warns if the group rejects the late charge of a key, and charges the others', async () => {
+    const hold = await client.reserve([...one('overflows'), ...one('fits')], { ttlMs: 1 });
     await untilValue('overflows', 0n);
     await client.set('overflows', 2n ** 63n - 1n);
-    hold.spend(1);
+    hold.spend([1, 2]);
     await hold.release();
-    expect(warnings).toEqual([containing('("overflows": 1) was rejected')]);
+    expect(warnings).toEqual([containing('("overflows": 1 with 0 recorded) was rejected')]);
+    expect(await client.get('fits')).toBe(2n);
   });
 });
 
@@ -228,7 +275,9 @@ describe('in an outage', () => {
         ['--input-type=module', '--eval', program],
         { timeout: OTHER_PROCESSES.hangGuardMs },
       );
-      expect(stderr).toMatch(/\("exits": 9\) was dropped, because the process is ending/);
+      expect(stderr).toMatch(
+        /\("exits": 9 with 0( to 9)? recorded\) was dropped, because the process is ending/,
+      );
     },
   );
 
@@ -246,23 +295,23 @@ describe('in an outage', () => {
     await other.close();
     await holds[0]?.release();
     expect(warnings).toEqual([
-      containing('("first": 9) is postponed'),
-      containing('("second": 9) was dropped'),
-      containing('("first": 9) was dropped, because the client was closed'),
+      containing('("first": 9 with 0 recorded) is postponed'),
+      containing('("second": 9 with 0 recorded) was dropped'),
+      containing('("first": 9 with 0 recorded) was dropped, because the client was closed'),
     ]);
   });
 
-  it("the release of a caller's ID continues only after spend, and its next reserve waits", async () => {
+  it("the release of a caller's ID does not continue, and its next reserve waits for it", async () => {
     const [other, proxy] = await behindProxy(IMPATIENT);
     const reserve = (id: string) => other.reserve(one(id), { ...LONG, id });
     const [cart, job] = [await reserve('cart'), await reserve('job')];
-    job.spend(9);
     proxy.cut();
-    await Promise.all([cart.release(), job.release()]);
+    const settled = job.settle(9, PATIENT);
+    await cart.release();
     expect(warnings).toContainEqual(containing('("cart": 0) was dropped'));
     const again = Promise.all([reserve('cart'), reserve('job')]);
     proxy.restore();
-    await again;
+    await Promise.all([settled, again]);
     await other.close();
     expect(await client.describe('cart')).toMatchObject({ value: 50n, held: 50n });
     expect(await client.describe('job')).toMatchObject({ value: 59n, held: 50n });

@@ -1,6 +1,7 @@
-// Loses the request or the reply of each step of a settlement, and then the session or the lineage.
+// Loses the request or the reply of each step of a reservation's life, and then the session or the lineage.
 import { afterEach, expect, it } from '@jest/globals';
 import assert from 'node:assert/strict';
+import { setTimeout as pause } from 'node:timers/promises';
 import * as fc from 'fast-check';
 import { connect, type AtomicClient } from '../../../client/index.ts';
 import { evictSessions, Stage } from '../../languages/clients/stage.ts';
@@ -11,7 +12,15 @@ import { TcpProxy } from '../../support/network/tcp-proxy.ts';
 import type { ClusterProcess } from '../../support/processes/cluster-process.ts';
 
 const ESTIMATE = 50n;
+/** A report is due after a second, and the reservation must outlast that. */
+const REPORTED_TTL_MS = 4_000;
 const FAULTS = [
+  { hasExpired: false, step: 'reserve', loses: 'reply' },
+  { hasExpired: false, step: 'renewal', loses: 'reply' },
+  { hasExpired: false, step: 'report', loses: 'request' },
+  { hasExpired: false, step: 'report', loses: 'reply' },
+  { hasExpired: true, step: 'report', loses: 'request' },
+  { hasExpired: true, step: 'report', loses: 'reply' },
   { hasExpired: false, step: 'settlement', loses: 'request' },
   { hasExpired: false, step: 'settlement', loses: 'reply' },
   { hasExpired: true, step: 'settlement', loses: 'request' },
@@ -21,7 +30,6 @@ const FAULTS = [
 ] as const;
 const USAGES = fc.record({
   keepOnExpiry: fc.boolean(),
-  isOwnId: fc.boolean(),
   keyCount: fc.integer({ min: 1, max: 3 }),
   chunks: fc.array(fc.bigInt({ min: ESTIMATE + 1n, max: 1_000n }), { minLength: 1, maxLength: 3 }),
 });
@@ -37,51 +45,81 @@ afterEach(async () => {
   stage = new Stage();
 });
 
-/** Reserves and spends with a client of its own, which reaches the server at `portOf` through a proxy. */
+/** Prepares a caller with a client of its own, which reaches the server at `portOf` through a proxy. */
 async function startCaller(given: Case, name: string, portOf: () => number) {
-  const { hasExpired, step, loses, keepOnExpiry, isOwnId, keyCount, chunks } = given;
+  const { hasExpired, step, loses, keepOnExpiry, keyCount, chunks } = given;
   const port = leasePort();
   const proxy = stage.use(await TcpProxy.listen(port, portOf));
   const client = stage.use(
     connect({ servers: `127.0.0.1:${port}`, direct: false, timeoutMs: 500 }),
   );
   const keys = Array.from({ length: keyCount }, (_, at) => `key-${name}-${at}`);
-  const hold = await client.reserve(
-    keys.map((key) => ({ key, amount: ESTIMATE, max: ESTIMATE })),
-    {
-      ttlMs: hasExpired ? 1 : 3_600_000,
-      keepOnExpiry,
-      timeoutMs: 60_000,
-      ...(isOwnId && { id: `id-${name}` }),
-    },
-  );
-  for (const chunk of chunks) hold.spend(keys.map(() => chunk));
-  const used = chunks.reduce((sum, chunk) => sum + chunk);
+  const expiringMs = step === 'report' ? REPORTED_TTL_MS : 1;
+  const reserve = () =>
+    client.reserve(
+      keys.map((key) => ({ key, amount: ESTIMATE, max: ESTIMATE })),
+      { ttlMs: hasExpired ? expiringMs : 3_600_000, keepOnExpiry, timeoutMs: 60_000 },
+    );
+  // The other reservations exist before any member is stopped.
+  let hold = step === 'reserve' || step === 'report' ? undefined : await reserve();
+  let used = 0n;
+  let ended: Promise<unknown> = Promise.resolve();
 
-  /** Resolves when the step is lost, and the caller has left. */
-  async function release(): Promise<void> {
-    const lost = Promise.withResolvers<undefined>();
-    proxy.onSent = (_socket, bytes) => {
-      if (!bytes.includes(step === 'settlement' ? hold.id : `key-${name}-`)) return;
-      proxy.onSent = undefined;
-      // Blocking affects only later chunks.
-      if (loses === 'reply') proxy.block('toClient', 'toTarget');
-      else proxy.cut();
-      lost.resolve(undefined);
-    };
-    await Promise.all([hold.release(), lost.promise]);
+  function spend(amounts: readonly bigint[]): void {
+    for (const amount of amounts) {
+      hold?.spend(keys.map(() => amount));
+      used += hold === undefined ? 0n : amount;
+    }
+  }
+
+  /** Resolves when the proxy has lost the next message with this text, or its reply. */
+  function lose(text: string): Promise<void> {
+    return new Promise((resolve) => {
+      proxy.onSent = (_socket, bytes) => {
+        if (!bytes.includes(text)) return;
+        proxy.onSent = undefined;
+        // Blocking affects only later chunks.
+        if (loses === 'reply') proxy.block('toClient', 'toTarget');
+        else proxy.cut();
+        resolve();
+      };
+    });
+  }
+
+  async function finish(): Promise<void> {
+    spend(chunks);
+    await hold?.release();
+  }
+
+  /** Resolves when the step is lost. The caller has then left, unless it waits for its reservation. */
+  async function run(): Promise<void> {
+    if (step === 'reserve') {
+      const lost = lose(`key-${name}-`);
+      ended = reserve().then((granted) => ((hold = granted), finish()), String);
+      return lost;
+    }
+    hold ??= await reserve();
+    const lost = lose(step === 'charge' ? `key-${name}-` : hold.id);
+    if (step === 'renewal') await hold.extend(3_600_000).catch(String);
+    if (step === 'report') {
+      spend(chunks);
+      await lost;
+      if (hasExpired) await pause(REPORTED_TTL_MS);
+    }
+    await Promise.all([finish(), lost]);
   }
 
   return {
     ...given,
     client,
     proxy,
-    used,
-    release,
-    id: hold.id,
+    run,
+    used: () => used,
+    /** Resolves with the reservation's ID, if the caller has got one. */
+    ended: () => ended.then(() => hold?.id),
     isReported: () =>
       warnings.some(
-        (text) => text.includes(`"${hold.id}" ("${keys[0]}": ${used}`) && text.includes('in doubt'),
+        (text) => text.includes(`("${keys[0]}": ${used} `) && text.includes('in doubt'),
       ),
     /** Returns the value of the keys, which must be equal. */
     counted: async (observer: AtomicClient): Promise<bigint | undefined> => {
@@ -124,7 +162,9 @@ it.each([
       return startCaller({ ...usage, ...fault }, String(at), () => server.port);
     }),
   );
-  const live = callers.filter(({ hasExpired }) => !hasExpired);
+  const live = callers.filter(
+    ({ hasExpired, step }) => !hasExpired && step !== 'reserve' && step !== 'report',
+  );
   const reservations = () => Array.fromAsync(observer.reservations());
   await group.until(
     'the others have expired',
@@ -135,10 +175,10 @@ it.each([
   await catchUp();
   if (event === 'a recovery that loses the step') await group.kill(group.server(0));
 
-  await Promise.all(callers.map(({ release }) => release()));
+  await Promise.all(callers.map(({ run }) => run()));
   for (const { loses, step, hasExpired, counted, used } of callers) {
-    if (loses === 'request' || (hasExpired && step === 'settlement')) continue;
-    await group.until('the step is applied', async () => (await counted(observer)) === used);
+    if (loses === 'request' || step !== (hasExpired ? 'charge' : 'settlement')) continue;
+    await group.until('the step is applied', async () => (await counted(observer)) === used());
   }
   if (event === 'an eviction') await evictSessions(group.conf);
   if (event === 'a recovery') await catchUp();
@@ -150,17 +190,29 @@ it.each([
 
   for (const { proxy } of callers) proxy.restore();
   await Promise.all(
-    callers.map(async ({ client, id, isReported, counted, used, hasExpired, keepOnExpiry }) => {
-      // A reserve waits until the settlement of its ID has ended.
-      await client.reserve([{ key: 'none', amount: 1, max: 0 }], {
-        id,
-        ttlMs: 1,
-        timeoutMs: 60_000,
-      });
-      const mayLose = hasExpired && isReported();
-      const allowed = mayLose ? [used, keepOnExpiry ? ESTIMATE : 0n] : [used];
-      expect(allowed).toContain(await counted(observer));
-    }),
+    callers.map(
+      async ({ client, ended, isReported, counted, used, step, hasExpired, ...given }) => {
+        const id = await ended();
+        if (id === undefined) {
+          // The reserve has failed, so nothing is used, and the client releases what it may hold.
+          await group.until('nothing is held', async () => (await counted(observer)) === 0n);
+          return;
+        }
+        // A reserve waits until the settlement of its ID has ended.
+        await client.reserve([{ key: 'none', amount: 1, max: 0 }], {
+          id,
+          ttlMs: 1,
+          timeoutMs: 60_000,
+        });
+        const isLost = event === 'a recovery that loses the step' && step === 'report';
+        const mayLose = (hasExpired || isLost) && isReported();
+        // The report has the first half of the usage.
+        const rest = step === 'report' ? [used() / 2n] : [];
+        const kept = given.keepOnExpiry ? ESTIMATE : 0n;
+        const lower = [isLost ? 0n : kept, kept, ...rest, ...rest.map((half) => half + kept)];
+        expect(mayLose ? [used(), ...lower] : [used()]).toContain(await counted(observer));
+      },
+    ),
   );
   expect(await reservations()).toEqual([]);
   expect(callers.some(({ isReported }) => isReported())).toBe(event !== 'nothing else');

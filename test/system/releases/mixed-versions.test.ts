@@ -5,10 +5,11 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { AtomicClient } from '../../../client/index.ts';
+import type { AtomicClient, Reservation } from '../../../client/index.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceService as CLI } from '../../../proto/gen/raft/v1/cli.ts';
 import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
+import { recordWarnings } from '../../support/client/warnings.ts';
 import * as admin from '../../support/mixed-versions/administration.ts';
 import { runBucketCases } from '../../support/mixed-versions/bucket-cases.ts';
 import { runClientCases } from '../../support/mixed-versions/client-cases.ts';
@@ -70,6 +71,7 @@ const has: Record<Version, (since: VersionNumber) => boolean> = {
   new: () => true,
 };
 
+const warnings = recordWarnings();
 const builds = await oldAndNewBuilds(release);
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-mixed-'));
 const common = {
@@ -125,12 +127,18 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
   /** The IDs of the reservations that stay open until the upgrade is complete. */
   const open: string[] = [];
   const sequenceCases = new SequenceCases();
+  /** All members start with it, as the operator's pods do. The release ignores it. */
+  const env = { ATOMIC_KEEP_FORMAT: String(release.format) };
+  const event = (once: string) => ({ once, onceTtlMs: DAY_MS });
+  const metered = [{ key: 'metered', amount: 10n, max: 1_000n }];
+  /** It is made in the release's format, and settled in the newest. */
+  let stream: Reservation;
   let group: UpgradingGroup;
   let clients: Record<Version, AtomicClient>;
 
   beforeAll(async () => {
     // An unplanned election would fail some cases, such as WATCH.
-    const options = { size: 3, resp: true, electionTimeoutMs: 3_000 };
+    const options = { size: 3, resp: true, electionTimeoutMs: 3_000, env };
     const afterChange = async (): Promise<void> => {
       await clients.old.add('changes');
     };
@@ -163,6 +171,7 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
 
   it('passes the cases before the upgrade, so they describe the release', async () => {
     await group.untilFormat(release.format);
+    await clients.old.add('events', 1n, event('before the upgrade'));
     await expectServing({ leader: 0 });
   });
 
@@ -200,7 +209,7 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
     await expectServing({ leader: 0 });
   });
 
-  it('keeps its format until the last member is upgraded', async () => {
+  it('keeps the delayed format after the last member is upgraded', async () => {
     await restart(0, 'new');
     await group.transferLeadership(2);
     expect((await group.statusOf(2)).formatVersion).toBe(release.format);
@@ -210,11 +219,26 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
       await reserve('kept', { ttlMs, keepOnExpiry: true });
     }
     await restart(2, 'new');
-    await group.untilFormat(NEWEST_FORMAT);
+    await expectServing({ leader: 2 });
+    await group.untilFormat(release.format);
   });
 
-  it('serves after the upgrade', async () => {
-    await expectServing({ leader: 2 });
+  it('meters in the delayed format, and names the delay for what needs the next', async () => {
+    const client = clients.new;
+    await client.add('events', 1n, event('during the delay'));
+    await client.add('metered', 5n);
+    stream = await client.reserve(metered, { ttlMs: DAY_MS });
+    stream.spend(70n);
+    const listed = await Array.fromAsync(client.list({ prefix: 'metered', withSpent: true }));
+    expect(listed).toMatchObject([{ value: 15n, spent: 5n }]);
+    const message = expect.stringContaining('an administrator has delayed it');
+    const delayed = { code: 'upgradePending', message };
+    await expect(client.draw([{ key: 'drawn' }], 1n)).rejects.toMatchObject(delayed);
+    await group.cluster.until(
+      'the client says that usage is not recorded',
+      () => warnings.length > 0,
+    );
+    expect(warnings).toEqual([message]);
   });
 
   it('serves after all members have gone back to the release', async () => {
@@ -224,8 +248,45 @@ describe(`a group that is upgraded from ${release.version} under load`, () => {
     await expectServing({ leader: 1 });
   });
 
-  it('is upgraded again', async () => {
-    for (const member of MEMBERS) await restart(member, 'new');
+  it('recognizes the events of the delayed format', async () => {
+    expect(await clients.old.add('events', 1n, event('during the delay'))).toMatchObject({
+      duplicate: true,
+    });
+  });
+
+  it('is upgraded again, and moves to the newest format once no member delays it', async () => {
+    await restart(0, 'new');
+    env.ATOMIC_KEEP_FORMAT = '';
+    for (const member of [1, 2]) await restart(member, 'new');
+    await group.transferLeadership(1);
+    await loadContinues();
+    await group.untilFormat(release.format);
+    await restart(0, 'new');
+    await group.untilFormat(NEWEST_FORMAT);
+  });
+
+  it('serves in the newest format, also when a member delays it again', async () => {
+    env.ATOMIC_KEEP_FORMAT = String(release.format);
+    await restart(2, 'new');
+    await expectServing({ leader: 2 });
+    await group.untilFormat(NEWEST_FORMAT);
+  });
+
+  it('counts no earlier event again, and bills a reservation of the earlier format', async () => {
+    for (const id of ['before the upgrade', 'during the delay'])
+      expect(await clients.new.add('events', 1n, event(id))).toMatchObject({ duplicate: true });
+    const later = await clients.old.reserve(metered, { ttlMs: DAY_MS });
+    using caller = callerOf(group, 0);
+    const usages = [stream.id, later.id, 'none'].map((id) => ({ reservationId: id, totals: [4n] }));
+    const { reportUsage } = api.AtomicServiceService;
+    const { RESULT_NOT_RECORDED, RESULT_RECORDED, RESULT_GONE } = api.ReportUsageResponse_Result;
+    expect(await caller.call(reportUsage, { usages }, { user: LOAD_USER })).toEqual({
+      results: [RESULT_NOT_RECORDED, RESULT_RECORDED, RESULT_GONE],
+    });
+    await Promise.all([stream.extend(1), later.extend(1)]);
+    await group.cluster.until('they expire', async () => (await clients.old.get('metered')) === 9n);
+    await stream.release();
+    expect([await clients.old.get('metered'), await clients.old.get('events')]).toEqual([79n, 2n]);
   });
 
   it('keeps the used tokens of a bucket that was made before, also at another rate', async () => {

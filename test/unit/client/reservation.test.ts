@@ -48,7 +48,7 @@ function reserved(terms: Partial<ConstructorParameters<typeof Reservation>[1]> =
     timeout: () => REJECTED,
     sender: { enqueue, cancel: jest.fn() },
   };
-  const settlements = new Settlements({ onChange: () => undefined }, 1);
+  const settlements = new Settlements({ onChange: () => undefined }, route.sender, 1);
   const extend = jest.fn((_id: string, _ttlMs: number) => Promise.resolve(true));
   const onClose = new Set<() => void>();
   const result = { applied: true, failedIndex: undefined, values: [30n, 40n] };

@@ -30,7 +30,6 @@ from ._operations import Key
 from ._process import new_uuid
 from ._reservation import AsyncReservation
 from ._results import optional, time_in
-from ._spent import counters_with_spent
 from ._url import parse_url
 
 DEFAULT_TIMEOUT = timedelta(seconds=10)
@@ -400,14 +399,8 @@ class AsyncClient:
             page_token=page_token and checked_text("page_token", page_token),
             page_size=page_size,
         )
-        deadline = time.monotonic() + (seconds := self._seconds(timeout))
-        reply = await self._query("List", request, seconds)
-        counters = [
-            results.Counter(each.name, each.kind, optional(each, "value"), time_in(each))
-            for each in reply.counters
-        ]
-        if with_spent:
-            counters = await counters_with_spent(self._handle, counters, reply.counters, deadline)
+        reply = await self._query("List", request, self._seconds(timeout))
+        counters = (results.counter_of(each, with_spent) for each in reply.counters)
         return results.CounterPage(tuple(counters), reply.next_page_token or None)
 
     async def list(
@@ -461,9 +454,10 @@ class AsyncClient:
         )
 
     async def close(self) -> None:
-        """Fails the calls in progress, and takes at most two seconds. Held locks are lost.
+        """Fails the calls in progress. Held locks are lost.
 
-        It settles what reservations have spent, and waits briefly for the releases in progress.
+        It settles what reservations have spent, waits for unsettled usage until the client's
+        timeout, and logs what is lost. Without such usage, it takes at most two seconds.
         """
         await self._handle.close()
 

@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
+from functools import partial
 from operator import add, index
 from typing import Any
 
@@ -14,12 +15,11 @@ from ._call import Call
 from ._core import LOGGER, Core
 from ._errors import AtomicError, cause_of, closed_error
 from ._generated import atomic_pb2 as pb
-from ._lease import Lease, extension, follow_up
+from ._lease import Lease, follow_up
 from ._operations import Add, Key
 from ._process import new_reentrant_lock
 from ._scheduler import Pending, until
-
-type Amounts = tuple[int, ...]
+from ._usage import Amounts, Usage
 
 _INT64_MAX = 2**63 - 1
 
@@ -46,7 +46,8 @@ class Bill:
         self.holds = tuple(holds)
         #: Set once the reservation is known to be made.
         self.lease: Lease | None = None
-        self.spent: Amounts | None = None
+        #: None until the first `spend`.
+        self.usage: Usage | None = None
         #: Once the group has answered: the amounts that were charged, or none.
         self.charged: Amounts | None = None
         #: A caller of `settle` is waiting, and will learn the result.
@@ -67,25 +68,32 @@ class Bill:
         #: A settlement has found no reservation. The failure of what follows is then final.
         self._is_gone = False
         self._failure: AtomicError | None = None
+        #: The positions of the keys that a failed late charge has left nothing to add to.
+        self._charged_keys: set[int] = set()
 
     @property
     def may_continue(self) -> bool:
-        """A late settlement could end a chosen ID's next reservation. Only usage is worth that."""
-        return not self._is_chosen or self.spent is not None
+        """A late settlement could end a chosen ID's next reservation."""
+        return not self._is_chosen
 
     def spend(self, amounts: int | Sequence[int]) -> None:
+        if self._is_chosen:
+            cause = "two callers can hold the same ID, and one would lose its usage"
+            raise AtomicError("invalidArgument", f"{cause}; to spend, reserve without `id`")
         each = self._checked(amounts, may_share=False)
         with self._spending:
             # Repeats if a signal handler has spent in between.
             while not self._is_ending:
-                before = self.spent
-                sums = self._checked(list(map(add, before, each, strict=True))) if before else each
-                if self.spent is before:
-                    self.spent = sums
-                    self.core.unsettled[self] = self.release
+                usage = self.usage or self._begin_usage()
+                before = usage.totals
+                sums = self._checked(list(map(add, before, each, strict=True)))
+                usage.mark_unreported()
+                if usage.totals is before:
+                    usage.totals = sums
                     break
         # This comes last, because an end in between may have missed the amounts.
         if self._is_ending:
+            self._end_usage()
             message = f"the reservation {self.id!r} was settled or released; spend before that"
             raise AtomicError("reservationLost", message)
 
@@ -98,7 +106,8 @@ class Bill:
 
     def release(self) -> Pending[bool]:
         self._is_ending = True
-        self._release = self._release or self._start(self._owed or self.spent or self._substitute)
+        spent = self.usage and self.usage.totals
+        self._release = self._release or self._start(self._owed or spent or self._substitute)
         return self._release
 
     def copy_for(self, core: Core) -> Bill:
@@ -108,7 +117,7 @@ class Bill:
     async def renew(self, lease: Lease) -> None:
         await lease.keep()
         # The holder is gone, or a signal handler has raised just as it left its block.
-        if lease.loss is None and self.spent is not None:
+        if lease.loss is None and self.usage is not None:
             self.release()
 
     async def reserve_in_turn(self, reserve: Call) -> None:
@@ -131,6 +140,30 @@ class Bill:
         if outcome.may_be_applied if isinstance(outcome, AtomicError) else outcome.applied:
             self.release()
 
+    def _begin_usage(self) -> Usage:
+        new = Usage(self.id, len(self.holds), self._on_gone)
+        # A signal handler may have spent in between.
+        usage = self.usage = self.usage or new
+        self.core.unsettled[self] = self.release
+        self.core.owed[usage] = lambda: self._subject(usage.totals)
+        self.core.reporter.add(usage)
+        return usage
+
+    def _end_usage(self) -> None:
+        """From now on, the settlement stands for the usage."""
+        if self.usage is not None:
+            self.core.reporter.remove(self.usage)
+            self.core.owed.pop(self.usage, None)
+
+    def _on_gone(self) -> None:
+        # The holder's own settlement can overtake a report.
+        if self.lease is not None and not self._is_ending:
+            self.lease.find_gone()
+
+    def _has_amounts(self, amounts: Amounts) -> bool:
+        """Whether the settlement or the recorded usage charges anything."""
+        return any(amounts) or (self.usage is not None and any(self.usage.assumed))
+
     def _start(self, amounts: Amounts) -> Pending[bool]:
         if self.lease is not None:
             self.lease.end()
@@ -139,10 +172,13 @@ class Bill:
             result.finish(self._failure or self.charged == amounts)
         elif self.core.scheduler.is_stopped or sys.is_finalizing():
             if any(amounts) and self._running is None:
-                LOGGER.warning("%s", self._text(amounts, "is dropped: its client has stopped"))
+                LOGGER.warning("%s is dropped: its client has stopped", self._subject(amounts))
             result.finish(closed_error(self._in_doubt))
         else:
             deadline = math.inf if self.may_continue else time.monotonic() + self.core.timeout
+            if self._keep_on_expiry or self._has_amounts(amounts):
+                self.core.owed[self] = partial(self._subject, amounts)
+            self._end_usage()
             task = self._settle_in_turn(amounts, deadline)
             return self.core.spawn(task, is_cleanup=True, can_wait=self.core.follow_ups.is_busy)
         return result
@@ -171,6 +207,8 @@ class Bill:
             same_id.remove(ended)
             if not same_id:
                 del self.core.settling[self.id]
+            if self._running is None or self._running[1] is ended or self.charged is not None:
+                self.core.owed.pop(self, None)
             ended.finish(None)
 
     async def _settle(self, amounts: Amounts, deadline: float) -> None:
@@ -180,9 +218,13 @@ class Bill:
                 self.charged = amounts
                 return
             self._is_gone = True
-            if self._in_doubt and not had_doubt and any(amounts):
+            # Only the result of the last report tells what the expiry has charged.
+            if self.usage is not None and self.usage.reported is not None:
+                await until(self.usage.reported)
+            has_amounts = self._has_amounts(amounts)
+            if self._in_doubt and not had_doubt and has_amounts:
                 raise AtomicError("sessionExpired", "the settlement's session was lost", True)
-            self.charged = amounts if any(amounts) and await self._make_up_for(amounts) else ()
+            self.charged = amounts if has_amounts and await self._make_up_for(amounts) else ()
         except AtomicError as error:
             self._in_doubt |= error.may_be_applied
             if self._is_gone:
@@ -197,9 +239,8 @@ class Bill:
         """Charges a settlement that has found no reservation, or else logs it and returns False."""
         if doubt := self._doubt():
             await self._warn(amounts, f"is in doubt: {doubt}")
-        elif self.spent is not None:
-            await self._charge_late(amounts)
-            return True
+        elif self.usage is not None:
+            return await self._charge_late(amounts, self.usage)
         elif not self.is_awaited:
             await self._warn(amounts, "is dropped: the reservation had expired or ended")
         return False
@@ -208,7 +249,7 @@ class Bill:
         """Returns why a settlement that has found no reservation may be charged all the same."""
         if self._in_doubt:
             return "an earlier attempt may have charged it"
-        if self.spent is None or self.lease is None:
+        if self.usage is None or self.lease is None:
             return None
         if self._epoch != self.core.transport.origin.epoch:
             return "the group has been recovered since the reservation was made"
@@ -223,8 +264,6 @@ class Bill:
         while True:
             call = follow_up("settle", request, deadline - time.monotonic(), is_cleanup=True)
             try:
-                if await self._is_absent(amounts):
-                    return False
                 return bool(
                     (await self._result(self.core.follow_ups.submit(call), amounts)).applied
                 )
@@ -233,42 +272,72 @@ class Bill:
                     raise
                 self._in_doubt |= error.may_be_applied
 
-    async def _is_absent(self, amounts: Amounts) -> bool:
-        """The group would see a repeat if another holder of the ID had settled equal amounts."""
-        if not self._is_chosen or self.spent is None or self.lease is None or self._in_doubt:
-            return False
-        call = extension(self.id, self.lease.ttl, math.inf)
-        # It charges nothing, so its failure leaves no doubt.
-        call.is_cleanup, call.is_write = True, False
-        return not (await self._result(self.core.follow_ups.submit(call), amounts)).applied
+    async def _charge_late(self, amounts: Amounts, usage: Usage) -> bool:
+        """Adds to each key what the expiry has not charged, and takes a report in doubt as charged.
 
-    async def _charge_late(self, amounts: Amounts) -> None:
-        request = pb.TransactionRequest()
-        for hold, amount in zip(self.holds, amounts, strict=True):
-            delta = amount - hold.amount if self._keep_on_expiry else amount
-            if delta > 0:
-                request.operations.append(Add(hold.key, delta, ttl=hold.ttl)._message())
-        if request.operations:
-            call = Call("transaction", request, math.inf, is_write=True)
-            call.is_cleanup = True
-            await self._result(self.core.writes.submit(call), amounts)
+        It refunds nothing, and returns False if the expiry has charged more.
+        """
+        adds: dict[int, Call] = {}
+        excess = [0] * len(amounts)
+        for at, (hold, amount) in enumerate(zip(self.holds, amounts, strict=True)):
+            rest = amount - max(usage.assumed[at], hold.amount if self._keep_on_expiry else 0)
+            if rest > 0:
+                request = Add(hold.key, rest, ttl=hold.ttl)._message()
+                adds[at] = Call("operation", request, math.inf, is_write=True)
+                adds[at].is_cleanup = True
+            # Otherwise this is a release, whose holder has asked for the estimate to stay.
+            elif amount != usage.totals[at]:
+                excess[at] = -rest
+        await self._add_each(adds, amounts)
+        if usage.assumed != usage.recorded:
+            cause = "a report has lost its result, and the client takes its totals as charged"
+            await self._warn(amounts, f"is in doubt: {cause}")
+        if any(excess):
+            cause = f"the expiry has charged {excess} more, and nothing is refunded"
+            await self._warn(amounts, f"is exceeded: {cause}")
+        return not any(excess)
+
+    async def _add_each(self, adds: dict[int, Call], amounts: Amounts) -> None:
+        """Each key succeeds or fails alone. Raises an error of those that have failed."""
+        for call in adds.values():
+            try:
+                self.core.writes.submit(call)
+            except AtomicError as error:
+                call.finish(error)
+        errors: dict[int, AtomicError] = {}
+        for at, call in adds.items():
+            try:
+                await self._result(call, amounts)
+            except AtomicError as error:
+                errors[at] = error
+        if errors:
+            self._charged_keys = set(range(len(amounts))) - errors.keys()
+            raise max(errors.values(), key=lambda error: error.may_be_applied)
 
     async def _result(self, call: Call, amounts: Amounts) -> Any:
         self._call = call
         if call.deadline == math.inf:
             await until(call, seconds=self.core.timeout)
-            if not call.is_done:
-                self.core.warn(self._text(amounts, "is postponed until the group answers"))
+            if not call.is_done and not self.core.transport.closing.is_done:
+                self.core.warn(f"{self._subject(amounts)} is postponed until the group answers")
         await until(call)
         return call.result()
 
     async def _warn(self, amounts: Amounts, text: str) -> None:
-        await until(self.core.warn(self._text(amounts, text)), seconds=1)
+        self.core.owed.pop(self, None)
+        await until(self.core.warn(f"{self._subject(amounts)} {text}"), seconds=1)
 
-    def _text(self, amounts: Amounts, text: str) -> str:
-        pairs = zip(self.holds, amounts, strict=True)
-        usage = ", ".join(f"{hold.key!r}: {amount}" for hold, amount in pairs)
-        return f"the settlement of {self.id!r} ({usage}) {text}"
+    def _subject(self, amounts: Amounts) -> str:
+        """Names a settlement in a warning, with all that is needed to repeat it by hand."""
+        parts = []
+        for at, (hold, amount) in enumerate(zip(self.holds, amounts, strict=True)):
+            part = f"{hold.key!r}: {amount}"
+            if self.usage is not None:
+                bounds = sorted({self.usage.recorded[at], self.usage.assumed[at]})
+                part += f" with {' to '.join(map(str, bounds))} recorded"
+            if at not in self._charged_keys:
+                parts.append(part)
+        return f"the settlement of {self.id!r} ({', '.join(parts)})"
 
     def _checked(self, amounts: int | Sequence[int], may_share: bool = True) -> Amounts:
         each = amounts_of(amounts)

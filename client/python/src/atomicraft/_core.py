@@ -8,7 +8,7 @@ import warnings
 import weakref
 from collections import deque
 from collections.abc import Callable
-from functools import partial
+from contextlib import suppress
 from typing import Any
 
 from ._call import Call
@@ -20,6 +20,7 @@ from ._process import Process, can_wait, current_process, uses_eventlet
 from ._scheduler import Action, Pending, Pool, Task, until
 from ._transport import Transport
 from ._url import Url
+from ._usage import UsageReporter
 from ._waiting import wait_in_loop, wait_in_thread
 
 LOGGER = logging.getLogger("atomicraft")
@@ -46,7 +47,7 @@ class Core:
         #: Reads have a lane of their own, so that a denied or delayed write cannot fail them.
         self.reads = Lane(transport, "SessionCalls", is_write=False)
         self.writes = Lane(transport, "SessionCalls", is_write=True)
-        #: An overloaded group still accepts settle, extend and unlock.
+        #: An overloaded group still accepts settlements, reports, extensions and unlocks.
         self.follow_ups = Lane(transport, "SessionFollowUps", is_write=True)
         #: The tokens that wait for each lock, in order.
         self.waiters: dict[str, dict[str, None]] = {}
@@ -55,12 +56,16 @@ class Core:
         self.settling: dict[str, set[Pending[None]]] = {}
         #: For each reservation that has usage but no settlement yet, what starts that.
         self.unsettled: dict[object, Action] = {}
+        #: For each reservation that would lose usage without its settlement, what describes that.
+        self.owed: dict[object, Callable[[], str]] = {}
+        self.reporter = UsageReporter(transport, self.follow_ups, self.warn)
         self.closed: Pending[None] = Pending()
         self._lanes = (self.reads, self.writes, self.follow_ups)
         self._tasks: set[object] = set()
         self._cleanups: set[object] = set()
         self._queries: deque[Call] = deque()
         self._queries_in_flight = 0
+        self._unlogged: deque[str] = deque()
         # A handler may be slow, or call the client.
         self._log_thread = Pool(self.scheduler, 1)
 
@@ -81,12 +86,31 @@ class Core:
 
     def warn(self, text: str) -> Pending[None]:
         logged: Pending[None] = Pending()
-        log = partial(LOGGER.warning, "%s", text)
+        self._unlogged.append(text)
         if self.scheduler.is_stopped:
-            logged.finish(log())
+            self._log_warnings()
+            logged.finish(None)
         else:
-            self._log_thread.run_blocking(log, logged.finish)
+            self._log_thread.run_blocking(self._log_warnings, logged.finish)
         return logged
+
+    @property
+    def close_seconds(self) -> float:
+        """How long `close` can take. Usage gets the client's timeout, which outlasts a failover."""
+        return 3 * _CLOSE_SECONDS + (self.timeout if self.owed else 0)
+
+    def log_losses(self) -> None:
+        """Runs in the caller after its wait, because busy threads can starve those of the core."""
+        with suppress(KeyError):
+            while True:
+                cause = "Python has left the client no time to finish it"
+                self._unlogged.append(f"{self.owed.popitem()[1]()} is in doubt: {cause}")
+        self._log_warnings()
+
+    def _log_warnings(self) -> None:
+        with suppress(IndexError):
+            while True:
+                LOGGER.warning("%s", self._unlogged.popleft())
 
     def close(self) -> None:
         self.scheduler.spawn(self._close())
@@ -109,7 +133,9 @@ class Core:
             await self._until_cleaned_up()
 
         if self.process == current_process() and self.scheduler.has_started:
-            wait_in_thread(self.scheduler, self.scheduler.spawn(flush()), 3 * _CLOSE_SECONDS)
+            seconds = self.close_seconds
+            wait_in_thread(self.scheduler, self.scheduler.spawn(flush()), seconds)
+            self.log_losses()
 
     async def _send_queries(self, own: Call) -> None:
         if self._queries_in_flight == _QUERIES_IN_FLIGHT_MAX:
@@ -146,11 +172,14 @@ class Core:
         self.closed.finish(None)
 
     async def _finish_cleanups(self) -> None:
-        """Gives the releases a moment, and then fails them, which they report."""
+        """Gives the releases their time, and then fails them, which they report."""
+        deadline = time.monotonic() + self.timeout
         for settle in list(self.unsettled.values()):
             settle()
         await until(seconds=0)
         await self._until_cleaned_up()
+        while self.owed and time.monotonic() < deadline:
+            await until(seconds=0.01)
         for lane in self._lanes:
             for call in lane.calls():
                 if call.is_cleanup:
@@ -208,8 +237,11 @@ class Handle:
         self._is_closed = True
         core = self._cores.get(current_process())
         if core is not None and not core.scheduler.is_stopped:
+            seconds = core.close_seconds
             core.close()
-            await self.wait(core, core.closed, 3 * _CLOSE_SECONDS)
+            await self.wait(core, core.closed, seconds)
+            if can_wait():
+                core.log_losses()
 
     def _new_core(self) -> Core:
         if uses_eventlet():

@@ -19,7 +19,7 @@ from ._transport import Pace, Transport
 WAITING_MAX = 65_536
 _BATCH_OPERATIONS_MAX = 128
 _MESSAGE_CALLS_MAX = 128
-_MESSAGE_NUMBERS_MAX = 1_024
+MESSAGE_NUMBERS_MAX = 1_024
 #: Of the server's 128 KiB, this leaves enough for the fields around the calls.
 _MESSAGE_BYTES_MAX = 120 * 1_024
 _WINDOW_NUMBERS = 8_192
@@ -158,9 +158,9 @@ class Lane:
                 batch.is_shortened |= batch.sequence != 0 and len(live) < len(batch.calls)
                 batch.calls = live
         batches = self._batches = [batch for batch in self._batches if batch.calls]
-        numbers = _MESSAGE_NUMBERS_MAX - sum(batch.numbers for batch in batches)
+        numbers = MESSAGE_NUMBERS_MAX - sum(batch.numbers for batch in batches)
         size = _MESSAGE_BYTES_MAX - sum(batch.size for batch in batches)
-        if self._next_sequence - self._lowest_pending() > _WINDOW_NUMBERS - _MESSAGE_NUMBERS_MAX:
+        if self._next_sequence - self._lowest_pending() > _WINDOW_NUMBERS - MESSAGE_NUMBERS_MAX:
             return
         # Batches run in any order, so a second shared one could reorder the operations.
         shared = next((batch for batch in batches if batch.calls[0].kind == "operation"), None)
@@ -270,6 +270,8 @@ def _numbers_of(call: Call) -> int:
             return 1 + len(call.request.holds)
         case "settle":
             return 1 + len(call.request.amounts)
+        case "report_usage":
+            return sum(1 + len(usage.totals) for usage in call.request.usages)
         case _:
             return 2
 

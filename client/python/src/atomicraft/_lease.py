@@ -40,7 +40,7 @@ class Lease:
         self.id = id
         #: Set by the holder when it begins to end the lease, which then can no longer be lost.
         self.is_ended = False
-        #: A renewal has found it gone, although its TTL cannot have passed.
+        #: A renewal or a report has found it gone, although its TTL cannot have passed.
         self.is_broken = False
         #: Happens after the end, and after a loss that the core has seen.
         self.over: Pending[None] = Pending()
@@ -69,6 +69,12 @@ class Lease:
 
     def lose(self, cause: str) -> None:
         self._loss = self._loss or cause
+
+    def find_gone(self) -> None:
+        """Records that the group no longer has the lease. It runs in the core."""
+        self.is_broken |= self.trusted_seconds() > 0
+        self.lose(ENDED)
+        self.over.finish(None)
 
     def end(self) -> None:
         self._loss, self.is_ended = self.loss, True
@@ -125,8 +131,7 @@ class Lease:
         if applied:
             self._confirm(call.sent_at)
         elif not self.is_ended:
-            self.is_broken |= self.trusted_seconds() > 0
-            self.lose(ENDED)
+            self.find_gone()
         if is_lost or not applied:
             self.over.finish(None)
         return applied

@@ -53,8 +53,8 @@ class AsyncReservation:
     def lost(self) -> bool:
         """True before the reservation can have expired: after 90 % of the TTL without a renewal.
 
-        Also true if it was denied, if an extension finds it gone, if the client is closed, and in a
-        forked child. It no longer changes once `settle` or `release` was called.
+        Also true if it was denied, if an extension or a report finds it gone, if the client is
+        closed, and in a forked child. It no longer changes once `settle` or `release` was called.
         """
         return self._lease.loss is not None
 
@@ -68,12 +68,16 @@ class AsyncReservation:
         return await wait_lost(self._handle, self._lease, timeout)
 
     def spend(self, amounts: int | Sequence[int]) -> None:
-        """Records usage, with one amount for each hold. It sends nothing, and the amounts add up.
+        """Records usage, with one amount for each hold. It does not wait, and the amounts add up.
 
         `release` charges the sum, even if the reservation has expired by then. No other caller may
         settle the reservation after this.
 
-        Raises AtomicError "reservationLost" if it was denied, ended, or inherited through a fork.
+        The client reports usage to the servers once it is a second old. If the process dies, the
+        reservation's expiry charges what was reported. A report does not renew the reservation.
+
+        Raises AtomicError "reservationLost" if it was denied, ended, or inherited through a fork,
+        and "invalidArgument" if you chose its ID.
         """
         if not self.applied or self._is_inherited():
             cause = INHERITED if self.applied else _DENIED
@@ -86,16 +90,17 @@ class AsyncReservation:
         """Charges the actual amounts, one for all keys or one for each, in place of those spent.
 
         Returns False if the reservation had ended, so that nothing was charged. After `spend`, an
-        expired reservation is still charged.
+        expired reservation is still charged what exceeds the reported usage. Nothing is refunded
+        then, and the result is False if the expiry has charged more.
 
         After a timeout or a cancellation, the settlement continues in the background. If you chose
-        the ID and did not `spend`, it does not, but `release` tries these amounts again.
+        the ID, it does not, but `release` tries these amounts again.
         """
         if not self.applied:
             return False
         bill = self._bill
         if self._is_inherited():
-            if bill.spent is not None:
+            if bill.usage is not None:
                 raise AtomicError("invalidArgument", f"the reservation {self.id!r} {INHERITED}")
             bill = self._bill = bill.copy_for(self._handle.core())
         try:
@@ -142,7 +147,7 @@ class AsyncReservation:
         await self.release()
 
     def __del__(self) -> None:
-        if self._bill.spent is not None and not self._is_inherited():
+        if self._bill.usage is not None and not self._is_inherited():
             self._bill.release()
 
     def _enter(self, block: weakref.ref[Any]) -> None:

@@ -4,6 +4,9 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
 
+from ._errors import AtomicError
+from ._generated import atomic_pb2 as pb
+
 
 @dataclass(frozen=True)
 class _Conditional:
@@ -114,6 +117,15 @@ class Counter:
     ttl: timedelta | None
     #: Only with `with_spent`, and for a counter or a sequence: the value without the held amounts.
     spent: int | None = None
+
+
+def counter_of(listed: pb.Counter, with_spent: bool) -> Counter:
+    """Raises AtomicError "upgradePending" if `spent` is wanted, and the server has omitted it."""
+    spent = optional(listed, "spent") if with_spent else None
+    if with_spent and spent is None and listed.kind in ("counter", "sequence"):
+        message = "with_spent: a server does not report spent amounts; upgrade all servers to 0.9.0"
+        raise AtomicError("upgradePending", message)
+    return Counter(listed.name, listed.kind, optional(listed, "value"), time_in(listed), spent)
 
 
 @dataclass(frozen=True)

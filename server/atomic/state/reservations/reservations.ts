@@ -1,6 +1,7 @@
 // Reservations and locks in the replicated state. A reservation adds amounts to counters until it
 // is settled or expires; each such amount is a hold. A counter with holds has a generation, which
 // each hold copies, so a reservation cannot change a counter that was deleted and created again.
+import { supports } from '../../../../common/counters/format.ts';
 import { NAME_BYTES_MAX } from '../../../../common/counters/operation.ts';
 import { saturatedSum } from '../../../../common/counters/operations/add.ts';
 import { HOLDS_MAX } from '../../../../common/counters/operations/reservation-rows.ts';
@@ -16,6 +17,7 @@ import {
   NOT_FOR_HASH,
   NOT_FOR_RATE,
   NOT_FOR_SEQUENCE,
+  NOT_RECORDED,
   USED_BY_LOCKS,
 } from '../../../../common/counters/results.ts';
 import type { ReservationInfo } from '../../../../common/counters/reservations.ts';
@@ -63,6 +65,10 @@ import {
   KEY_BITS_AT,
   MODE_AT,
   MODES,
+  recordedUsage,
+  RECORDS_USAGE,
+  recordsUsage,
+  usageAt,
 } from './reservation-record.ts';
 import { checkLockKey, drawFence, isFenceKey } from './lock-keys.ts';
 import type { Results } from '../results.ts';
@@ -79,7 +85,7 @@ const SETTLEMENT = OPERATIONS.settlement.layout.field;
 
 const NAME_WORDS_MAX = NAME_BYTES_MAX / WORD_BYTES;
 const RECORD_WORDS_MAX =
-  KEY_AT + NAME_WORDS_MAX + HOLDS_AT + HOLDS_MAX * (HOLD_KEY_AT + NAME_WORDS_MAX);
+  KEY_AT + NAME_WORDS_MAX + HOLDS_AT + HOLDS_MAX * (HOLD_KEY_AT + NAME_WORDS_MAX + INT64_WORDS);
 /** The name of the record that holds the last generation. It is not UTF-8, so no ID equals it. */
 const LAST_GENERATION_NAME = 0xff;
 /** All instances share it, as the cursors share theirs. */
@@ -178,10 +184,7 @@ export class Reservations {
     this.#reportUnlock(row);
     const foundAt = this.#find(row);
     const record = this.#isLive(foundAt) ? this.#copyOf(foundAt) : undefined;
-    const amounts: bigint[] = [];
-    for (let left = row.parts; left > 0 && row.next(); left--) {
-      amounts.push(readInt64(row.bytes, row.offsetOf(SETTLEMENT.amount)));
-    }
+    const amounts = takeAmounts(row);
     const holds = record === undefined ? 0 : holdsOf(record).length;
     let status = MISMATCH;
     if (record === undefined) {
@@ -191,10 +194,22 @@ export class Reservations {
       this.#settlements.add(record, amounts);
       status = DONE;
     }
-    reportPlain(results, at, status, holds);
-    for (let index = 1; index <= amounts.length; index++) {
-      reportPlain(results, at + index, status === DONE ? DONE : CANCELLED);
-    }
+    reportAmounts(results, at, { status, holds, parts: amounts.length });
+    return status;
+  }
+
+  /** Raises the recorded usage. It needs no memory, and leaves the deadline as it is. */
+  report(row: RowReader, results: Results, at: number): number {
+    const foundAt = this.#find(row);
+    const record = this.#isLive(foundAt) ? this.#copyOf(foundAt) : undefined;
+    const totals = takeAmounts(row);
+    const holds = record === undefined ? 0 : holdsOf(record).length;
+    let status = DONE;
+    if (record === undefined) status = NOT_APPLIED;
+    else if (!recordsUsage(record)) status = NOT_RECORDED;
+    else if (totals.length !== 1 && totals.length !== holds) status = MISMATCH;
+    else this.#raiseUsage(record, totals);
+    reportAmounts(results, at, { status, holds, parts: totals.length });
     return status;
   }
 
@@ -219,9 +234,10 @@ export class Reservations {
     return describeReservation(this.#table.found, foundAt, this.#environment.timeMs);
   }
 
-  /** Ends an expired reservation, given a copy of its record. */
+  /** Ends an expired reservation, given a copy of its record. A held amount is at least the usage. */
   expire(record: Int32Array): void {
-    this.#end(record, keepsAmounts(record) ? undefined : [0n]);
+    const usage = (hold: number): bigint => recordedUsage(record, 0, hold);
+    this.#end(record, keepsAmounts(record) ? undefined : holdsOf(record).map(usage));
   }
 
   #reportUnlock(row: RowReader): void {
@@ -237,7 +253,8 @@ export class Reservations {
       return isRepeated && fenceOf(found, foundAt) === undefined ? undefined : { status: MISMATCH };
     }
     const mode = head.hasField(RESERVE.keepOnExpiry) ? MODES.keep : MODES.release;
-    return this.#replace(foundAt, () => this.#create(head, mode, fingerprint));
+    const usage = supports(this.#environment.format, 'recordedUsage') ? RECORDS_USAGE : 0;
+    return this.#replace(foundAt, () => this.#create(head, mode | usage, fingerprint));
   }
 
   /** Runs `create` after ending an expired reservation with the same ID, and undoes both if it fails. */
@@ -290,6 +307,9 @@ export class Reservations {
       const status = this.#addHold(row, mode === MODES.lock);
       if (status !== DONE) return { status, index };
       end = this.#writeHold(row, end);
+      if (!recordsUsage(record)) continue;
+      setNumber(record, end, 0);
+      end += INT64_WORDS;
     }
     setHeader(record, keyBitsOf(record, 0), end - value);
     this.#put(record);
@@ -342,6 +362,33 @@ export class Reservations {
     return at + HOLD_KEY_AT + keyWords(length);
   }
 
+  /** @param totals - one for all holds, or one for each. One above the held amount raises that. */
+  #raiseUsage(record: Int32Array, totals: readonly bigint[]): void {
+    const counter = this.#counter;
+    let isRaised = false;
+    for (const [index, hold] of holdsOf(record).entries()) {
+      const total = totals[index] ?? totals[0] ?? 0n;
+      if (total <= recordedUsage(record, 0, hold)) continue;
+      isRaised = true;
+      setInt64(record, usageAt(record, hold), total);
+      const delta = total - int64At(record, hold + AMOUNT_AT);
+      if (delta <= 0n) continue;
+      setInt64(record, hold + AMOUNT_AT, total);
+      if (!this.#findCounterOf(record, hold)) continue;
+      counter.value = saturatedSum(counter.value, { delta });
+      counter.store(counter.low, counter.high, counter.expiresAt);
+    }
+    if (isRaised) this.#put(record);
+  }
+
+  /** Makes the counter of a hold the current one. Returns false if it was deleted or created again. */
+  #findCounterOf(record: Int32Array, hold: number): boolean {
+    const counter = this.#counter;
+    copyHeldKey(record, hold, counter.record);
+    counter.findRecordKey();
+    return counter.holds > 0 && counter.generation === numberAt(record, hold + GENERATION_AT);
+  }
+
   /**
    * Replaces the held amounts, and removes the reservation. It needs no memory.
    *
@@ -350,10 +397,7 @@ export class Reservations {
   #end(record: Int32Array, amounts: readonly bigint[] | undefined): void {
     const counter = this.#counter;
     for (const [index, hold] of holdsOf(record).entries()) {
-      copyHeldKey(record, hold, counter.record);
-      counter.findRecordKey();
-      if (counter.holds === 0 || counter.generation !== numberAt(record, hold + GENERATION_AT))
-        continue;
+      if (!this.#findCounterOf(record, hold)) continue;
       const held = int64At(record, hold + AMOUNT_AT);
       const actual = amounts?.[index] ?? amounts?.[0] ?? held;
       const value = saturatedSum(counter.value, { delta: actual - held });
@@ -437,6 +481,27 @@ export function isUnlock(row: RowReader): boolean {
 export function reportPlain(results: Results, at: number, status: number, value = 0): void {
   results.set(at, status, value, 0);
   results.setTtl(at, KEY_ABSENT);
+}
+
+/** Writes the results of a row whose parts are amounts. Its value is the reservation's number of holds. */
+function reportAmounts(
+  results: Results,
+  at: number,
+  { status, holds, parts }: { status: number; holds: number; parts: number },
+): void {
+  reportPlain(results, at, status, holds);
+  for (let index = 1; index <= parts; index++) {
+    reportPlain(results, at + index, status === DONE ? DONE : CANCELLED);
+  }
+}
+
+/** Advances `row` over its parts, and returns their amounts. */
+function takeAmounts(row: RowReader): bigint[] {
+  const amounts: bigint[] = [];
+  for (let left = row.parts; left > 0 && row.next(); left--) {
+    amounts.push(readInt64(row.bytes, row.offsetOf(SETTLEMENT.amount)));
+  }
+  return amounts;
 }
 
 /**

@@ -57,6 +57,8 @@ export class KeyTable {
   readonly digest: TableDigest;
   /** The size of the largest record since the table was last empty, or loaded on this member. */
   recordWordsMax = 0;
+  /** Learns of each record that is added (`sign` 1) or removed (-1). A replacement is both. */
+  onChange: ((words: Int32Array, at: number, sign: 1 | -1) => void) | undefined;
   readonly #hashing: Hashing;
   #directory: KeyChunk[];
   #depth: number;
@@ -146,7 +148,9 @@ export class KeyTable {
         `cannot put a record into slot ${this.#slot} at position ${this.position}: it holds another key`,
       );
     }
+    this.onChange?.(words, at, 1);
     if (old !== NO_RECORD && recordEnd(this.found, old) - old === length) {
+      this.onChange?.(this.found, old, -1);
       this.digest.replace(this.found, old, words, at);
       this.#chunk.write(this.#slot, words, at);
     } else {
@@ -253,6 +257,7 @@ export class KeyTable {
   }
 
   #removeSlot(slot: number): void {
+    this.onChange?.(this.found, this.#chunk.recordAt(slot), -1);
     this.digest.count(this.found, this.#chunk.recordAt(slot), -1);
     this.digest.countIndexed(this.#chunk.hashAt(slot), -1);
     this.#chunk.remove(slot);

@@ -85,6 +85,11 @@ export function publicKindOf(kind: Kind, isLocked: boolean, hasRule: boolean): K
   }
 }
 
+/** Returns the generation in the record of a counter that has holds. */
+export function generationAt(words: Int32Array, at: number): number {
+  return numberAt(words, valueAt(words, at) + INT64_WORDS);
+}
+
 /** Whether the record is the key of a lock that is held. */
 export function isLock(words: Int32Array, at: number): boolean {
   if (markOf(words, at) !== 0 || valueWordsOf(words, at) !== HELD_VALUE_WORDS) return false;

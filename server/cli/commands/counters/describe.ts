@@ -28,10 +28,7 @@ const HELP = `
 A full token bucket and a free lock have no key. For an absent key, the command
 names the other databases that have it. A rate's burst is not stored, and 60 per
 minute appears as 1 per second. Up to 20 holders and 20 waiters are listed.
-Bytes that are not UTF-8 appear as {"base64":"..."}.
-
-With more than about 5,000 open reservations in the keyspace, the held sum of a
-counter that is written during the search may be reported as unknown.`;
+Bytes that are not UTF-8 appear as {"base64":"..."}.`;
 
 /** Creates `atomic describe`. */
 export function describeCommand(terminal: Terminal): Command {
@@ -119,9 +116,7 @@ function valueRows({ kind, value, held, holderCount, text, fields, rate }: Descr
   }
   if (holderCount === 0) return [['Value:', String(value)]];
   const parts =
-    held === undefined
-      ? 'the held part is unknown: reservations changed during the search'
-      : `${value - held} spent, ${held} held`;
+    held === undefined ? 'the held part is unknown' : `${value - held} spent, ${held} held`;
   return [['Value:', `${value} (${parts})`]];
 }
 

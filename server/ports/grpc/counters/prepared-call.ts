@@ -26,7 +26,13 @@ import { requestIdOf } from './arguments.ts';
 import { lockResponseOf, lockTryOf, unlockOperationsOf } from './locks.ts';
 import { DIALECT } from './messages.ts';
 import { batchResponseOf, operationsOf, operationsOrFailuresOf } from './operation-list.ts';
-import { extendOperationsOf, reserveOperationsOf, settleOperationsOf } from './reservations.ts';
+import {
+  extendOperationsOf,
+  reportOperationsOf,
+  reportResponseOf,
+  reserveOperationsOf,
+  settleOperationsOf,
+} from './reservations.ts';
 import { transactionResponseOf, transactionRowsOf } from './transaction.ts';
 
 /** A valid call. */
@@ -77,6 +83,14 @@ export function prepareSettle(request: api.SettleRequest): PreparedCall<api.Sett
 
 export function prepareExtend(request: api.ExtendRequest): PreparedCall<api.ExtendResponse> {
   return onReservation(extendOperationsOf(request), request.requestId, appliedOf);
+}
+
+export function prepareReportUsage(
+  request: api.ReportUsageRequest,
+): PreparedCall<api.ReportUsageResponse> {
+  const rows = encodeRows(reportOperationsOf(request));
+  const counts = request.usages.splice(0).map(({ totals }) => totals.length);
+  return { batch: { rows }, responseOf: (columns) => reportResponseOf(counts, columns) };
 }
 
 export function prepareUnlock(request: api.UnlockRequest): PreparedCall<api.UnlockResponse> {

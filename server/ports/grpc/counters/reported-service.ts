@@ -191,7 +191,7 @@ function showKey(report: CallReport, row: RowReader): void {
   if (isOperationType(type) || type === 'hold' || type === 'source') {
     if (row.hasName) report.showKeyBytes(row.bytes, row.keyAt, row.keyAt + row.keyLength);
     else report.showKey(row.key());
-  } else if (type === 'settle' || type === 'extend' || type === 'once') {
+  } else if (type === 'settle' || type === 'extend' || type === 'report' || type === 'once') {
     // These rows have a token or a hash in place of a key.
     report.showKey('');
   }

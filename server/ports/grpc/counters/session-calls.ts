@@ -13,6 +13,7 @@ import { MESSAGE_CALLS_MAX, MESSAGE_NUMBERS_MAX } from './definition.ts';
 import {
   prepareExtend,
   prepareLockTry,
+  prepareReportUsage,
   prepareReserve,
   prepareSettle,
   prepareSharedBatch,
@@ -22,12 +23,13 @@ import {
   type PreparedCall,
 } from './prepared-call.ts';
 import { ReportedService } from './reported-service.ts';
+import { rowsOfReport } from './reservations.ts';
 
 type Request = NonNullable<api.SessionCall['request']>;
 type Kind = Request['$case'];
 type Call = MethodCall<api.SessionCallsResponse>;
 
-const FOLLOW_UPS: readonly Kind[] = ['settle', 'extend', 'unlock'];
+const FOLLOW_UPS: readonly Kind[] = ['settle', 'extend', 'reportUsage', 'unlock'];
 const ALL_KINDS: readonly Kind[] = ['batch', 'transaction', 'reserve', 'lock', ...FOLLOW_UPS];
 
 /** @throws ArgumentError if the message as a whole is invalid. No call has started then. */
@@ -81,6 +83,8 @@ function countOf(request: Request | undefined): number {
       return 1 + request.reserve.holds.length;
     case 'settle':
       return 1 + request.settle.amounts.length;
+    case 'reportUsage':
+      return rowsOfReport(request.reportUsage);
     case 'lock':
     case 'unlock':
       return 2;
@@ -102,6 +106,8 @@ function prepare(request: Request): PreparedCall<object> {
       return prepareSettle(request.settle);
     case 'extend':
       return prepareExtend(request.extend);
+    case 'reportUsage':
+      return prepareReportUsage(request.reportUsage);
     case 'lock':
       return prepareLockTry(request.lock);
     case 'unlock':

@@ -19,6 +19,7 @@ import (
 type request struct {
 	ID, Lock, Reservation, Amount                int64
 	Op, Key, Name, RequestID, Once               string
+	ChosenID                                     string
 	Renew, HangsUp, Saturate                     bool
 	Chunks                                       []int64
 	Delta, Min, Max                              *int64

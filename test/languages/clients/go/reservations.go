@@ -33,6 +33,9 @@ func handleReservation(ctx context.Context, r request) (reply, error) {
 
 func reserve(ctx context.Context, r request) (*atomicraft.Reservation, error) {
 	holds := []atomicraft.Hold{{Key: r.Key, Amount: r.Amount, Max: *r.Max}}
+	if r.ChosenID != "" {
+		return client.Reserve(ctx, holds, milliseconds(r.TTLMs), atomicraft.WithID(r.ChosenID))
+	}
 	if r.Renew {
 		return client.Reserve(ctx, holds, milliseconds(r.TTLMs), atomicraft.WithRenew())
 	}

@@ -33,8 +33,15 @@ function reservationOf(id: number): Reservation {
   return reservations.get(id) ?? assert.fail(`there is no reservation ${id}`);
 }
 
-function reserve({ key, amount, max, ttlMs, renew = false }: Terms): Promise<Reservation> {
-  return client.reserve([{ key, amount, max }], { ttlMs, renew });
+function reserve({
+  key,
+  amount,
+  max,
+  ttlMs,
+  renew = false,
+  chosenId,
+}: Terms): Promise<Reservation> {
+  return client.reserve([{ key, amount, max }], { ttlMs, renew, id: chosenId });
 }
 
 async function stream(request: Stream): Promise<Reply> {

@@ -66,7 +66,7 @@ class Driver:
     async def reserve(self, request):
         holds = [Hold(request["key"], request["amount"], max=request["max"])]
         options = {"ttl": time_of(request, "ttlMs"), "renew": request.get("renew", False)}
-        return await self.call(self.client.reserve, holds, **options)
+        return await self.call(self.client.reserve, holds, id=request.get("chosenId"), **options)
 
     async def stream(self, request):
         reservation = await self.reserve(request)

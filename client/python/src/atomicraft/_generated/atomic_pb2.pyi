@@ -285,6 +285,37 @@ class ExtendResponse(_message.Message):
     applied: bool
     def __init__(self, applied: _Optional[bool] = ...) -> None: ...
 
+class ReportUsageRequest(_message.Message):
+    __slots__ = ("usages",)
+    class Usage(_message.Message):
+        __slots__ = ("reservation_id", "totals")
+        RESERVATION_ID_FIELD_NUMBER: _ClassVar[int]
+        TOTALS_FIELD_NUMBER: _ClassVar[int]
+        reservation_id: str
+        totals: _containers.RepeatedScalarFieldContainer[int]
+        def __init__(self, reservation_id: _Optional[str] = ..., totals: _Optional[_Iterable[int]] = ...) -> None: ...
+    USAGES_FIELD_NUMBER: _ClassVar[int]
+    usages: _containers.RepeatedCompositeFieldContainer[ReportUsageRequest.Usage]
+    def __init__(self, usages: _Optional[_Iterable[_Union[ReportUsageRequest.Usage, _Mapping]]] = ...) -> None: ...
+
+class ReportUsageResponse(_message.Message):
+    __slots__ = ("results",)
+    class Result(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        RESULT_UNSPECIFIED: _ClassVar[ReportUsageResponse.Result]
+        RESULT_RECORDED: _ClassVar[ReportUsageResponse.Result]
+        RESULT_GONE: _ClassVar[ReportUsageResponse.Result]
+        RESULT_NOT_RECORDED: _ClassVar[ReportUsageResponse.Result]
+        RESULT_WRONG_COUNT: _ClassVar[ReportUsageResponse.Result]
+    RESULT_UNSPECIFIED: ReportUsageResponse.Result
+    RESULT_RECORDED: ReportUsageResponse.Result
+    RESULT_GONE: ReportUsageResponse.Result
+    RESULT_NOT_RECORDED: ReportUsageResponse.Result
+    RESULT_WRONG_COUNT: ReportUsageResponse.Result
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedScalarFieldContainer[ReportUsageResponse.Result]
+    def __init__(self, results: _Optional[_Iterable[_Union[ReportUsageResponse.Result, str]]] = ...) -> None: ...
+
 class LockRequest(_message.Message):
     __slots__ = ("name", "token", "ttl", "wait", "permits", "shared")
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -344,12 +375,14 @@ class ListReservationsResponse(_message.Message):
 class Reservation(_message.Message):
     __slots__ = ("reservation_id", "ttl", "keep_on_expiry", "holds", "fence")
     class HeldAmount(_message.Message):
-        __slots__ = ("name", "amount")
+        __slots__ = ("name", "amount", "recorded")
         NAME_FIELD_NUMBER: _ClassVar[int]
         AMOUNT_FIELD_NUMBER: _ClassVar[int]
+        RECORDED_FIELD_NUMBER: _ClassVar[int]
         name: str
         amount: int
-        def __init__(self, name: _Optional[str] = ..., amount: _Optional[int] = ...) -> None: ...
+        recorded: int
+        def __init__(self, name: _Optional[str] = ..., amount: _Optional[int] = ..., recorded: _Optional[int] = ...) -> None: ...
     RESERVATION_ID_FIELD_NUMBER: _ClassVar[int]
     TTL_FIELD_NUMBER: _ClassVar[int]
     KEEP_ON_EXPIRY_FIELD_NUMBER: _ClassVar[int]
@@ -515,7 +548,7 @@ class SessionFollowUpsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[SessionCallResult, _Mapping]]] = ...) -> None: ...
 
 class SessionCall(_message.Message):
-    __slots__ = ("sequence", "batch", "transaction", "reserve", "settle", "extend", "lock", "unlock")
+    __slots__ = ("sequence", "batch", "transaction", "reserve", "settle", "extend", "lock", "unlock", "report_usage")
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     BATCH_FIELD_NUMBER: _ClassVar[int]
     TRANSACTION_FIELD_NUMBER: _ClassVar[int]
@@ -524,6 +557,7 @@ class SessionCall(_message.Message):
     EXTEND_FIELD_NUMBER: _ClassVar[int]
     LOCK_FIELD_NUMBER: _ClassVar[int]
     UNLOCK_FIELD_NUMBER: _ClassVar[int]
+    REPORT_USAGE_FIELD_NUMBER: _ClassVar[int]
     sequence: int
     batch: BatchRequest
     transaction: TransactionRequest
@@ -532,10 +566,11 @@ class SessionCall(_message.Message):
     extend: ExtendRequest
     lock: LockRequest
     unlock: UnlockRequest
-    def __init__(self, sequence: _Optional[int] = ..., batch: _Optional[_Union[BatchRequest, _Mapping]] = ..., transaction: _Optional[_Union[TransactionRequest, _Mapping]] = ..., reserve: _Optional[_Union[ReserveRequest, _Mapping]] = ..., settle: _Optional[_Union[SettleRequest, _Mapping]] = ..., extend: _Optional[_Union[ExtendRequest, _Mapping]] = ..., lock: _Optional[_Union[LockRequest, _Mapping]] = ..., unlock: _Optional[_Union[UnlockRequest, _Mapping]] = ...) -> None: ...
+    report_usage: ReportUsageRequest
+    def __init__(self, sequence: _Optional[int] = ..., batch: _Optional[_Union[BatchRequest, _Mapping]] = ..., transaction: _Optional[_Union[TransactionRequest, _Mapping]] = ..., reserve: _Optional[_Union[ReserveRequest, _Mapping]] = ..., settle: _Optional[_Union[SettleRequest, _Mapping]] = ..., extend: _Optional[_Union[ExtendRequest, _Mapping]] = ..., lock: _Optional[_Union[LockRequest, _Mapping]] = ..., unlock: _Optional[_Union[UnlockRequest, _Mapping]] = ..., report_usage: _Optional[_Union[ReportUsageRequest, _Mapping]] = ...) -> None: ...
 
 class SessionCallResult(_message.Message):
-    __slots__ = ("batch", "transaction", "reserve", "settle", "extend", "lock", "unlock", "rejection", "failure")
+    __slots__ = ("batch", "transaction", "reserve", "settle", "extend", "lock", "unlock", "rejection", "failure", "report_usage")
     BATCH_FIELD_NUMBER: _ClassVar[int]
     TRANSACTION_FIELD_NUMBER: _ClassVar[int]
     RESERVE_FIELD_NUMBER: _ClassVar[int]
@@ -545,6 +580,7 @@ class SessionCallResult(_message.Message):
     UNLOCK_FIELD_NUMBER: _ClassVar[int]
     REJECTION_FIELD_NUMBER: _ClassVar[int]
     FAILURE_FIELD_NUMBER: _ClassVar[int]
+    REPORT_USAGE_FIELD_NUMBER: _ClassVar[int]
     batch: BatchResponse
     transaction: TransactionResponse
     reserve: ReserveResponse
@@ -554,7 +590,8 @@ class SessionCallResult(_message.Message):
     unlock: UnlockResponse
     rejection: OutcomeDetail
     failure: OutcomeDetail
-    def __init__(self, batch: _Optional[_Union[BatchResponse, _Mapping]] = ..., transaction: _Optional[_Union[TransactionResponse, _Mapping]] = ..., reserve: _Optional[_Union[ReserveResponse, _Mapping]] = ..., settle: _Optional[_Union[SettleResponse, _Mapping]] = ..., extend: _Optional[_Union[ExtendResponse, _Mapping]] = ..., lock: _Optional[_Union[LockResponse, _Mapping]] = ..., unlock: _Optional[_Union[UnlockResponse, _Mapping]] = ..., rejection: _Optional[_Union[OutcomeDetail, _Mapping]] = ..., failure: _Optional[_Union[OutcomeDetail, _Mapping]] = ...) -> None: ...
+    report_usage: ReportUsageResponse
+    def __init__(self, batch: _Optional[_Union[BatchResponse, _Mapping]] = ..., transaction: _Optional[_Union[TransactionResponse, _Mapping]] = ..., reserve: _Optional[_Union[ReserveResponse, _Mapping]] = ..., settle: _Optional[_Union[SettleResponse, _Mapping]] = ..., extend: _Optional[_Union[ExtendResponse, _Mapping]] = ..., lock: _Optional[_Union[LockResponse, _Mapping]] = ..., unlock: _Optional[_Union[UnlockResponse, _Mapping]] = ..., rejection: _Optional[_Union[OutcomeDetail, _Mapping]] = ..., failure: _Optional[_Union[OutcomeDetail, _Mapping]] = ..., report_usage: _Optional[_Union[ReportUsageResponse, _Mapping]] = ...) -> None: ...
 
 class BatchResponse(_message.Message):
     __slots__ = ("results",)
@@ -609,7 +646,7 @@ class MemoryUsage(_message.Message):
     def __init__(self, keys: _Optional[int] = ..., key_bytes: _Optional[int] = ..., reservations: _Optional[int] = ..., reservation_bytes: _Optional[int] = ..., request_ids: _Optional[int] = ..., request_bytes: _Optional[int] = ..., sessions: _Optional[int] = ..., session_bytes: _Optional[int] = ..., limit_bytes: _Optional[float] = ..., free_bytes: _Optional[float] = ...) -> None: ...
 
 class Counter(_message.Message):
-    __slots__ = ("name", "value", "ttl", "is_hash", "kind", "database", "bytes", "has_holds")
+    __slots__ = ("name", "value", "ttl", "is_hash", "kind", "database", "bytes", "has_holds", "spent")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     TTL_FIELD_NUMBER: _ClassVar[int]
@@ -618,6 +655,7 @@ class Counter(_message.Message):
     DATABASE_FIELD_NUMBER: _ClassVar[int]
     BYTES_FIELD_NUMBER: _ClassVar[int]
     HAS_HOLDS_FIELD_NUMBER: _ClassVar[int]
+    SPENT_FIELD_NUMBER: _ClassVar[int]
     name: str
     value: int
     ttl: _duration_pb2.Duration
@@ -626,7 +664,8 @@ class Counter(_message.Message):
     database: int
     bytes: int
     has_holds: bool
-    def __init__(self, name: _Optional[str] = ..., value: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., is_hash: _Optional[bool] = ..., kind: _Optional[str] = ..., database: _Optional[int] = ..., bytes: _Optional[int] = ..., has_holds: _Optional[bool] = ...) -> None: ...
+    spent: int
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., is_hash: _Optional[bool] = ..., kind: _Optional[str] = ..., database: _Optional[int] = ..., bytes: _Optional[int] = ..., has_holds: _Optional[bool] = ..., spent: _Optional[int] = ...) -> None: ...
 
 class DescribeRequest(_message.Message):
     __slots__ = ("id", "name", "database")

@@ -168,6 +168,12 @@ const OPERATIONS: Record<
       { type: 'settlement', key: 0n, amount: 9n },
     ],
   },
+  report: {
+    'internal: a report of 9': () => [
+      { type: 'report', key: 'holder', parts: 1n },
+      { type: 'settlement', key: 0n, amount: 9n },
+    ],
+  },
   extend: { 'internal: an extension': () => [{ type: 'extend', key: 'holder', ttlMs: 99 }] },
 };
 

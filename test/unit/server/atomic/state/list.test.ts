@@ -25,8 +25,8 @@ describe('list', () => {
       pageSize: 9,
     });
     expect(counters.toSorted((a, b) => (a.name < b.name ? -1 : 1))).toEqual([
-      { name: '-12', value: 1n, ttlMs: undefined, kind: 'counter', hasHolds: false },
-      { name: '-1x', value: 1n, ttlMs: 7, kind: 'counter', hasHolds: false },
+      { name: '-12', value: 1n, ttlMs: undefined, kind: 'counter', hasHolds: false, spent: 1n },
+      { name: '-1x', value: 1n, ttlMs: 7, kind: 'counter', hasHolds: false, spent: 1n },
     ]);
     expect(nextPosition).toBeUndefined();
   });

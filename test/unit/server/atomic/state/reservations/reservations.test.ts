@@ -3,6 +3,7 @@ import * as fc from 'fast-check';
 import { INT64_MAX, type RowOperation } from '../../../../../../common/counters/operation.ts';
 import {
   extendOperations,
+  reportOperations,
   reserveOperations,
   reserveResult,
   settleOperations,
@@ -14,6 +15,7 @@ import {
   MEMORY_FULL,
   MISMATCH,
   NOT_APPLIED,
+  NOT_RECORDED,
   RELEASE_PENDING,
 } from '../../../../../../common/counters/results.ts';
 import { RowError, parseRows } from '../../../../../../common/counters/row-reader.ts';
@@ -51,6 +53,15 @@ class Group extends StateLog {
 
   extend(id: string, ttlMs: number): number | undefined {
     return this.write(extendOperations(id, ttlMs, DIALECT))[0]?.status;
+  }
+
+  report(id: string, ...totals: bigint[]): number | undefined {
+    return this.write(reportOperations(id, totals, DIALECT))[0]?.status;
+  }
+
+  spent(): Record<string, bigint | undefined> {
+    const { counters } = defaultOf(this.state).list({ prefix: '', position: 0, pageSize: 99 });
+    return Object.fromEntries(counters.map(({ name, spent }) => [name, spent]));
   }
 
   /** Returns a value after a tick at `nowMs`. */
@@ -321,4 +332,92 @@ describe('many extends in one batch', () => {
       { numRuns: 300 },
     );
   });
+});
+
+describe('a report', () => {
+  it.each([
+    ['below the estimate', false, [120n, 300n, 120n]],
+    ['above the estimate and the maximum', false, [5_000n, 5_000n, 5_000n]],
+    ['below a kept estimate', true, [120n, 300n, 300n]],
+    ['above a kept estimate', true, [400n, 400n, 400n]],
+  ])(
+    '%s is charged at the expiry, which it does not delay',
+    async (_, keepOnExpiry, [used = 0n, held, left]) => {
+      const group = new Group().useNewestFormat();
+      group.reserve('a', [on('k'), on('unused')], { keepOnExpiry });
+      group.nowMs = 99;
+      expect([group.report('a', used, 0n), group.report('a', 1n, 0n)]).toEqual([DONE, DONE]);
+      await group.restart();
+      expect([group.valueAt(99), group.spent()]).toEqual([held, { k: 0n, unused: 0n }]);
+      expect([group.valueAt(100), group.spent()['k']]).toEqual([left, left]);
+      expect(group.valueAt(100, 'unused')).toBe(keepOnExpiry ? 300n : undefined);
+      expect([group.report('a', 9_000n), group.valueAt(100)]).toEqual([NOT_APPLIED, left]);
+    },
+  );
+
+  it('is replaced by a lower settlement', () => {
+    const group = new Group().useNewestFormat();
+    group.reserve('a', [on('k')]);
+    group.report('a', 900n);
+    expect([group.settle('a', 7n), group.valueAt(100)]).toEqual([DONE, 7n]);
+  });
+
+  it('skips a key that was deleted or created again', () => {
+    const group = new Group().useNewestFormat();
+    group.reserve('a', [on('gone'), on('new'), on('k')]);
+    group.write(['gone', 'new'].map((key) => ({ type: 'delete', key })));
+    group.reserve('b', [on('new', 1n)], { ttlMs: 999 });
+    expect(group.report('a', 500n)).toBe(DONE);
+    expect(['gone', 'new', 'k'].map((key) => group.valueAt(100, key))).toEqual([
+      undefined,
+      1n,
+      500n,
+    ]);
+  });
+
+  it('needs no memory, and one total or one for each key', () => {
+    const group = new Group().useNewestFormat();
+    group.reserve('a', [on('k'), on('j'), on('i')]);
+    group.configure({ memoryBudgetBytes: 1 });
+    expect([group.report('a', 1n, 2n), group.report('a', 700n)]).toEqual([MISMATCH, DONE]);
+    expect(group.valueAt(100)).toBe(700n);
+  });
+
+  it('is not recorded by a reservation of format 8, which ends as it did then', () => {
+    const group = new Group();
+    group.state.opening.format = 8;
+    group.write([increment('k')]);
+    group.reserve('a', [on('k')]);
+    expect(group.spent()).toEqual({ k: 1n });
+    group.useNewestFormat();
+    expect([group.report('a', 500n), group.valueAt(100)]).toEqual([NOT_RECORDED, 1n]);
+  });
+});
+
+it('a list gives each value without its holds, through undone writes and restarts', async () => {
+  const id = fc.constantFrom('a', 'b', 'c', 'd');
+  const key = fc.constantFrom('k', 'j');
+  const amount = fc.constantFrom(1n, 7n, 2n ** 32n - 1n, 2n ** 40n);
+  const holds = fc.array(fc.record({ key, amount, max: fc.constant(2n ** 41n) }), {
+    minLength: 1,
+    maxLength: 3,
+  });
+  const step = fc.oneof(
+    fc.tuple(id, holds).map((given) => rowsOf(...given)),
+    fc.tuple(id, amount).map(([one, total]) => reportOperations(one, [total], DIALECT)),
+    id.map((one) => settleOperations(one, [0n], DIALECT)),
+    id.map((one) => extendOperations(one, 100, DIALECT)),
+  );
+  // Nothing is charged, so the keys have spent nothing, whatever is held.
+  const property = fc.property(fc.array(step, { size: 'medium' }), async (steps) => {
+    const group = new Group().useNewestFormat();
+    for (const [at, rows] of steps.entries()) {
+      group.write(rows);
+      if (at % 16 === 15) await group.restart();
+      expect(Object.values(group.spent()).filter((spent) => spent !== 0n)).toEqual([]);
+    }
+    for (const one of ['a', 'b', 'c', 'd']) group.settle(one, 0n);
+    expect(defaultOf(group.state).heldSums.table.size).toBe(0);
+  });
+  await fc.assert(property, { seed: 1, numRuns: 30 });
 });
