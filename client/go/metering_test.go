@@ -105,12 +105,14 @@ func TestSettlementAfterTheExpiry(t *testing.T) {
 			if c.spends {
 				expect(t, reservation.Spend(1), nil)
 			}
-			expect(t, must(reservation.Settle(t.Context(), c.used)), c.spends)
+			isExceeded := c.keeps && c.used < c.expected
+			expect(t, must(reservation.Settle(t.Context(), c.used)), c.spends && !isExceeded)
 			expect(t, reservation.Release(t.Context()), nil)
 			counter := must(client.Lookup(t.Context(), t.Name()))
 			expect(t, counter.Value, c.expected)
 			expect(t, counter.TTL <= time.Hour, c.spends)
-			expect(t, logged.about(reservation.ID), "")
+			expect(t, strings.Contains(logged.about(reservation.ID), "exceeded"), isExceeded)
+			expect(t, logged.about(reservation.ID) != "", isExceeded)
 		})
 	}
 }
@@ -174,31 +176,35 @@ func TestLateChargeAddsWhatNoReportHasRecorded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var hasReported atomic.Bool
+			var session atomic.Uint64 // That of the first report.
+			var isDown atomic.Bool
 			client := connect(t, relay(t, func(method string, calls *atomicv1.SessionCallsRequest, forward func() error) error {
+				if method != "SessionFollowUps" {
+					return forward()
+				}
+				if isDown.Load() {
+					return errLost
+				}
 				err := forward()
-				if err != nil || method != "SessionFollowUps" || calls.Calls[0].GetReportUsage() == nil || hasReported.Swap(true) {
-					return err
+				if err == nil && session.Load() == 0 {
+					isDown.Store(c.losesReply)
+					session.Store(calls.SessionId)
 				}
-				if !c.losesReply {
-					return nil
+				if isDown.Load() {
+					return errLost
 				}
-				// The resend finds the reservation gone, so only the stored result can tell what was recorded.
-				untilExpired(t)
-				if c.evicts {
-					must(atomicv1.NewAtomicServiceClient(direct).CloseSession(t.Context(), &atomicv1.CloseSessionRequest{SessionId: calls.SessionId}))
-				}
-				return errLost
+				return err
 			}))
 			reservation := reserve(t, client, 3*time.Second)
 			expect(t, reservation.Spend(2000), nil)
-			until(t, "the usage is reported", hasReported.Load)
+			until(t, "the usage is reported", func() bool { return session.Load() != 0 })
+			// A resend now finds the reservation gone, so only the stored result can tell what was recorded.
 			untilExpired(t)
 			expect(t, must(client.Get(t.Context(), t.Name())), 2000)
 			if c.evicts {
-				// Otherwise the settlement would be in doubt too.
-				time.Sleep(time.Second)
+				must(atomicv1.NewAtomicServiceClient(direct).CloseSession(t.Context(), &atomicv1.CloseSessionRequest{SessionId: session.Load()}))
 			}
+			isDown.Store(false)
 			expect(t, must(reservation.Settle(t.Context(), c.cost)), c.cost == c.expected)
 			expect(t, must(client.Get(t.Context(), t.Name())), c.expected)
 			expect(t, logged.about(reservation.ID) == "", c.log == "")
