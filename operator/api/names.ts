@@ -35,7 +35,7 @@ export const LABELS = {
   cluster: 'atomicraft.dev/cluster',
   /** The pod's last observed role: leader or follower. */
   role: 'atomicraft.dev/role',
-  /** "true" on pods that are voters. The disruption budget selects on it. */
+  /** "true" on pods that vote or are joining. The disruption budget omits those with "false". */
   voter: 'atomicraft.dev/voter',
   /** Hash of the lineage that clients are routed to, on pods that reported that lineage. */
   lineage: 'atomicraft.dev/lineage',

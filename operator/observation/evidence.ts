@@ -11,6 +11,7 @@ import {
   voterOf,
   votersNeededFirst,
 } from './group/membership.ts';
+import { isBudgetMiscounted } from './disruption-budget.ts';
 import { tlsOutage, lacksUsableCertificate } from './pods/pod-tls.ts';
 import { isUpdateWithoutNode, updateNodeWaitMs } from './pods/node-wait.ts';
 import { isAtRest } from './pods/placement.ts';
@@ -52,6 +53,7 @@ export function observedFacts(observed: Omit<Observed, 'facts' | 'recovery'>): R
     ...podFacts(withoutFacts),
     ...rejectionFacts(withoutFacts),
     ...lost,
+    ...(isBudgetMiscounted(observed) ? ['budgetMiscounted'] : []),
   ]);
 }
 

@@ -88,3 +88,15 @@ export function portableVolumeOf(
   const volume = volumes?.get(claim.spec?.volumeName ?? '');
   return volume?.spec?.hostPath === undefined ? volume : undefined;
 }
+
+/** Returns whether the volume of a member is known to be usable on the nodes of all members. */
+export function hasPortableVolume(objects: ClusterObjects, podName: string): boolean {
+  const volume = portableVolumeOf(objects, podName);
+  const nodes = objects.pods.flatMap(
+    ({ spec }) => objects.nodesByName?.get(spec?.nodeName ?? '') ?? [],
+  );
+  return (
+    volume !== undefined &&
+    nodes.every((node) => matches(node, volume.spec?.nodeAffinity?.required))
+  );
+}

@@ -6,6 +6,7 @@ import { recordedReference, serverImage, type ImageName } from '../resources/ima
 import type { PodTemplate } from '../resources/stateful-set.ts';
 import { hasDefaultMemory } from './template/default-memory.ts';
 import { checkedTemplate } from './template/checked-template.ts';
+import { budgetView, evictionStateOf } from './disruption-budget.ts';
 import { groupView, memberReport } from './group/group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, serverContainerOf, type ClusterObjects } from './kubernetes-objects.ts';
@@ -13,6 +14,7 @@ import { withoutSupersededGroup } from './group/lineage.ts';
 import { smallestBudgetBytes } from './template/memory-budget.ts';
 import { releaseRejection, skipsRelease } from './template/skipped-release.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
+import { hasPortableVolume } from './node-fit.ts';
 import { isSingleZone, placementOf } from './pods/placement.ts';
 import {
   terminationsOf,
@@ -126,6 +128,7 @@ export async function observe(
     isSingleZone: isSingleZone(objects),
     terminations: terminationsOf(objects, spec),
     claims,
+    budget: budgetView(objects.budget, cluster.metadata.uid),
     group:
       servers.leader === undefined ? undefined : groupView({ namespace, name }, servers.leader),
     addresses: servers.addresses,
@@ -229,6 +232,8 @@ function podViews(
       const reported = {
         ...view,
         ...placementOf(objects, pod),
+        ...evictionStateOf(pod, objects.budget),
+        hasPortableVolume: hasPortableVolume(objects, pod.metadata.name),
         image: serverContainerOf(pod.spec)?.image,
         corruption,
         invalidReport,

@@ -57,6 +57,8 @@ export type Observed = {
   /** The last termination for lack of resources that a current or deleted pod shows, by ordinal. */
   readonly terminations?: ReadonlyMap<number, Termination>;
   readonly claims: readonly ClaimView[];
+  /** The cluster's own PodDisruptionBudget, if it has one. */
+  readonly budget?: BudgetView | undefined;
   /** The group as reported by a quorum-confirmed leader; undefined if there is none. */
   readonly group: GroupView | undefined;
   /** The fence that this operator has claimed; undefined until it has claimed one. */
@@ -163,6 +165,16 @@ export type StatefulSetView = {
   readonly deleting: boolean;
 };
 
+export type BudgetView = {
+  /** True if its spec allows no eviction, however many pods are healthy. */
+  readonly isClosed: boolean;
+  /** True if the disruption controller has computed the following fields from that spec. */
+  readonly isCurrent: boolean;
+  readonly allowsEviction: boolean;
+  readonly expectedPods: number;
+  readonly currentHealthy: number;
+};
+
 export type PodView = {
   readonly ordinal: number;
   readonly uid: string;
@@ -182,6 +194,8 @@ export type PodView = {
   readonly hasFreeNode?: boolean;
   /** True if the pod shares its node with another member, and every node that suits it has a member. */
   readonly lacksOtherNode?: boolean;
+  /** True if the pod's volume is known to be usable on the nodes of all members. */
+  readonly hasPortableVolume?: boolean;
   /** Why the pod does not run, for example a scheduling failure, an image pull error or a crash. */
   readonly problem: string | undefined;
   /** Why another container keeps the pod unready although its server runs. */
@@ -214,6 +228,10 @@ export type PodView = {
   readonly hasWrongImage?: boolean;
   /** Kubernetes' reason for terminating the pod, such as an eviction. */
   readonly disruption?: string | undefined;
+  /** True if Kubernetes has decided to evict or preempt the pod, which may not be terminating yet. */
+  readonly isDisrupted?: boolean;
+  /** True if the pod is labelled as a non-voter, so that the disruption budget does not select it. */
+  readonly isOutsideBudget?: boolean;
 };
 
 export type ProblemView = Omit<Problem, 'peer'>;

@@ -99,6 +99,7 @@ export class ClusterStores {
       pods: this.pods.byIndex(key).filter((pod) => isPodOf(name, pod)),
       terminatedPods: this.#terminatedPods.byIndex(key),
       claims: this.claims.byIndex(key),
+      budget: this.derived.find(({ type }) => type === DISRUPTION_BUDGETS)?.store.get(key),
       nodes: nodes && { has: (host) => nodes.byIndex(host).length > 0 },
       listNodes: nodes && (() => nodes.list()),
       nodesByName: nodes,

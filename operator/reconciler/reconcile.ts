@@ -190,7 +190,7 @@ type Planned = {
 
 /** Writes the cluster's objects, and then executes the plan's action if they allow it. */
 async function write({ observed, certificate, plan }: Planned, memory: ClusterMemory, run: Run) {
-  await maintain(observed, run);
+  await maintain(observed, plan.action, run);
   memory.warnings.report(observed, run);
   await memory.labels.reconcile(observed, run);
   // Secrets are often deleted together, and this one is read most often.

@@ -17,7 +17,7 @@ import {
   missingPods,
   outdatedPods,
 } from '../../operator/observation/template/template-state.ts';
-import { disruptionBudget } from '../../operator/resources/protection.ts';
+import { openMinAvailable } from '../../operator/resources/protection.ts';
 import { BackOff } from '../../operator/reconciler/back-off.ts';
 import { statusOf } from '../../operator/cluster/status/status.ts';
 import { contradictionIn } from '../support/operator/contradictions.ts';
@@ -78,7 +78,6 @@ const CONTACT_MAX_MS = 3_000;
 const LAG_MAX_ENTRIES = 10;
 /** Probability that a call succeeds but its response is lost. */
 const LOST_RESPONSE_CHANCE = 0.05;
-const OWNER = { apiVersion: '', kind: '', name: '', uid: '' };
 
 /**
  * Models the loop of reconcile.ts and execute.ts around the real planner, status, fact memory and back-off.
@@ -232,7 +231,8 @@ export class ModelOperator {
         const corruption = this.#corruptionOf(pod);
         const problem = view.problem ?? corruption?.reason;
         const callFailure = pod.running && server === undefined ? 'no response' : undefined;
-        return { ...view, report, corruption, problem, callFailure, detected: problemsOf(server) };
+        const state = { report, corruption, problem, callFailure, detected: problemsOf(server) };
+        return { ...view, ...state, hasPortableVolume: !world.nodeBound };
       }),
       claims: claims.map((claim) => this.#claimView(claim)),
       group: confirmed ? groupOf(leader, world.nowMs) : undefined,
@@ -487,10 +487,9 @@ export class ModelOperator {
 function mayEvict({ objects, group }: World): boolean {
   const voters = group.voters();
   const sizes = { voters: voters.size, replicas: objects.cluster?.spec.replicas ?? 0 };
-  const budget = disruptionBudget({ namespace: 'ns', name: 'c' }, sizes, OWNER);
   const healthy = objects.pods.filter((pod) => pod.ready && !pod.deleting);
   const counted = healthy.filter(({ ordinal }) => voters.has(ordinal));
-  return counted.length > Number(budget.spec?.minAvailable);
+  return counted.length > openMinAvailable(sizes);
 }
 
 function isBoundMeanwhile(action: Action, world: World): boolean {

@@ -51,7 +51,9 @@ describe.each([1, 2, 3, 4, 5])('a group of %i', (replicas) => {
   it.each(SEEDS)('moves to another class, one voter at a time (seed %i)', (seed) => {
     const schedule = running(replicas, seed);
     setClass(schedule, 'fast');
-    expect(run(schedule, 250)).toBe(replicas < 3 ? replicas : replicas - 1);
+    // The spare gives way to a member on its node if the volumes are bound to nodes.
+    const mayLackSpare = replicas >= 3 && schedule.world.nodeBound;
+    expect(run(schedule, 250)).toBeGreaterThanOrEqual(mayLackSpare ? replicas - 1 : replicas);
     expectToSettle(schedule);
     expect(classesOf(schedule)).toEqual(['fast']);
   });

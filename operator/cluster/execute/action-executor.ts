@@ -1,7 +1,7 @@
 import { hasNetworkPolicy } from '../../api/cluster/network-policy.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { StaleObservation, type Observation } from '../../observation/observe.ts';
-import type { UsersView } from '../../observation/observed.ts';
+import type { Observed, UsersView } from '../../observation/observed.ts';
 import {
   NETWORK_POLICIES,
   SERVICE_ACCOUNTS,
@@ -17,7 +17,10 @@ import {
 } from '../objects/write-attempts.ts';
 import type { Action, Plan } from '../plan/action.ts';
 import { leadsToNewPods, stopsPods } from '../plan/new-pods.ts';
+import { isMembershipAction } from '../plan/membership-action.ts';
+import { gate } from '../plan/waiting.ts';
 import { eventMessageOf, logFieldsOf, recordAction } from './action-event.ts';
+import { isBudgetOpen, mayIgnoreBudget } from './closed-budget.ts';
 import { execute } from './execute.ts';
 
 const RETRY_MS = 1_000;
@@ -34,7 +37,7 @@ const BUILT_FROM_SPEC: readonly Action['type'][] = [
 
 /** The results of the earlier steps on which an action depends. */
 type Inputs = {
-  readonly observed: Observation;
+  readonly observed: Observation & Pick<Observed, 'recovery'>;
   readonly certificate: { readonly isForeign: boolean };
   /** Undefined if the users file could not be written. */
   readonly users: UsersView | undefined;
@@ -46,6 +49,8 @@ export class ActionExecutor {
   #fence: number | undefined;
   /** A rejected expansion to `size`. It is retried after `untilMs`. */
   #expansion: { size: string; message: string; untilMs: number } | undefined;
+  /** Since when the planned membership call has waited for the disruption budget to close. */
+  #closingSinceMs: number | undefined;
 
   constructor(diagnosis: PodDiagnosis) {
     this.#diagnosis = diagnosis;
@@ -69,7 +74,11 @@ export class ActionExecutor {
 
   /** Executes the plan's action. A failure is reported in the returned plan and retried later. */
   async act(next: Plan, inputs: Inputs, run: Writing): Promise<Plan> {
-    const { action } = next;
+    const { action, ...waiting } = next;
+    if (await this.#awaitsBudget(action, inputs.observed, run)) {
+      const message = 'waiting until the disruption budget allows no eviction';
+      return { ...waiting, ...gate(next.operation?.type ?? 'Repair', message) };
+    }
     if (action === undefined) return next;
     const { api, instance, cluster, objects, owner, replicas, attempts, logger } = run;
     if (awaitsFailedWrite(action, inputs, attempts.failures))
@@ -89,6 +98,20 @@ export class ActionExecutor {
     }
     recordAction(action, 'Normal', eventMessageOf(owner.name, action, next.operation), run);
     return next;
+  }
+
+  async #awaitsBudget(
+    action: Action | undefined,
+    observed: Inputs['observed'],
+    { api, clock }: Writing,
+  ): Promise<boolean> {
+    if (!isMembershipAction(action)) {
+      this.#closingSinceMs = undefined;
+      return false;
+    }
+    if (!(await isBudgetOpen(action, observed, api))) return false;
+    this.#closingSinceMs ??= clock.now();
+    return !mayIgnoreBudget(action, observed, clock.now() - this.#closingSinceMs);
   }
 
   #failed(next: Plan & { action: Action }, error: Error, seen: Observation, run: Writing): Plan {

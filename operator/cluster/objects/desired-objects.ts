@@ -9,7 +9,12 @@ import type {
 import { connection } from '../../resources/connection.ts';
 import { withCustomMetadata } from '../../resources/custom-metadata.ts';
 import { LABELS } from '../../api/names.ts';
-import { disruptionBudget, networkPolicy, serviceAccount } from '../../resources/protection.ts';
+import {
+  disruptionBudget,
+  networkPolicy,
+  openMinAvailable,
+  serviceAccount,
+} from '../../resources/protection.ts';
 import {
   CONFIG_MAPS,
   DISRUPTION_BUDGETS,
@@ -22,29 +27,31 @@ import { lineageOf } from '../../observation/group/lineage.ts';
 import { lineageLabel, selectedLabel, servedLabel } from '../../observation/group/routing.ts';
 import { claimsAtRisk } from '../../observation/pods/deleted-claims.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { podsNeeded, voterOf } from '../../observation/group/membership.ts';
+import { podsNeeded, voterOf, wasBootstrapped } from '../../observation/group/membership.ts';
 import { withCanonicalRanges } from '../../resources/address-ranges.ts';
+import type { Action } from '../plan/action.ts';
+import { closedMinAvailable, mayVote } from './budget-closing.ts';
 
 /** An object that must exist with these fields. The live object may have additional fields. */
 export type DesiredObject = { readonly type: ResourceType; readonly object: KubernetesObject };
 
 /**
  * Returns the supporting objects of a cluster. Writing them cannot harm the Raft group.
- * `selectedLineage` is the lineage label that the client Service selects now.
+ * `selectedLineage` is the lineage label that the client Service selects now, and `next` the
+ * planned action.
  */
 export function desiredObjects(
   observed: Observed,
   owner: OwnerReference,
   operatorNamespace: string,
-  selectedLineage?: string,
+  {
+    selectedLineage,
+    next,
+  }: { selectedLineage?: string | undefined; next?: Action | undefined } = {},
 ): readonly DesiredObject[] {
   const { spec } = withCanonicalRanges(observed.spec);
   const cluster = { ...observed, spec };
-  // A lost status is no evidence that the group has no voters to protect.
-  const voters = observed.group?.voters.length ?? observed.status.voters ?? spec.replicas;
-  const lacksSecret = conditionOf(observed.status, 'Stalled')?.reason === 'SecretLost';
-  const isAtRisk = lacksSecret || claimsAtRisk(observed).length > 0;
-  const sizes = { voters, replicas: spec.replicas, isAtRisk };
+  const minAvailable = closedMinAvailable(observed, next) ?? openMinAvailable(sizesOf(observed));
   const { podDisruptionBudget } = spec.disruption;
   const desired = [
     { type: SERVICE_ACCOUNTS, object: serviceAccount(observed, owner) },
@@ -56,7 +63,7 @@ export function desiredObjects(
       transport: observed.transport ?? 'plaintext',
     }).map((object) => ({ type: SERVICES, object })),
     ...(podDisruptionBudget === 'Enabled'
-      ? [{ type: DISRUPTION_BUDGETS, object: disruptionBudget(observed, sizes, owner) }]
+      ? [{ type: DISRUPTION_BUDGETS, object: disruptionBudget(observed, minAvailable, owner) }]
       : []),
     ...(hasNetworkPolicy(spec.networkPolicy)
       ? [{ type: NETWORK_POLICIES, object: networkPolicy(cluster, owner, operatorNamespace) }]
@@ -66,6 +73,18 @@ export function desiredObjects(
     type,
     object: { ...object, metadata: withCustomMetadata(object.metadata, spec.commonMetadata) },
   }));
+}
+
+function sizesOf(observed: Observed): Parameters<typeof openMinAvailable>[0] {
+  const { group, status, spec } = observed;
+  // A lost status is no evidence that the group has no voters to protect.
+  const assumed = wasBootstrapped(observed) ? spec.replicas : 0;
+  const lacksSecret = conditionOf(status, 'Stalled')?.reason === 'SecretLost';
+  return {
+    voters: group?.voters.length ?? status.voters ?? assumed,
+    replicas: spec.replicas,
+    isAtRisk: lacksSecret || claimsAtRisk(observed).length > 0,
+  };
 }
 
 /** Returns the cluster ID and lineage for new clients; never a lineage that may be rolled back. */
@@ -88,8 +107,10 @@ function membersAtMost(observed: Observed): number {
  */
 export function desiredPodLabels(
   observed: Observed,
-  { ordinal, report }: PodView,
+  pod: PodView,
+  next: Action | undefined,
 ): Readonly<Record<string, string | null>> {
+  const { ordinal, report } = pod;
   const { group } = observed;
   const served = servedLabel(observed);
   // A server that does not respond may only be unreachable for the operator, so it keeps its label.
@@ -103,7 +124,7 @@ export function desiredPodLabels(
   const role = group.leader === ordinal ? 'leader' : 'follower';
   return {
     ...ofLineage,
-    [LABELS.voter]: votes ? 'true' : null,
+    [LABELS.voter]: String(mayVote(observed, pod, next)),
     [LABELS.role]: votes ? role : null,
   };
 }

@@ -36,6 +36,7 @@ import {
   STATEFUL_SETS,
 } from '../../resources/resource-types.ts';
 import { STATEFUL_SET_POLICIES } from '../../resources/stateful-set.ts';
+import type { Action } from '../plan/action.ts';
 import { undoEdits } from './edited-fields.ts';
 import type { Writing } from './write-attempts.ts';
 import type { Reconciliation } from '../../observation/reconciliation.ts';
@@ -57,24 +58,26 @@ import { desiredObjects, desiredPodLabels, type DesiredObject } from './desired-
 /**
  * Reconciles the objects derived from the spec and the group: Services, the disruption budget, pod
  * labels, and the annotations and owners of claims. Writes only what differs; a rejected write does
- * not block the others.
+ * not block the others. The budget and the labels also prepare for `next`, the planned action.
  *
  * @throws ApiError if the API server is unreachable.
  */
-export async function maintain(observed: Observed, deps: Writing): Promise<void> {
+export async function maintain(
+  observed: Observed,
+  next: Action | undefined,
+  deps: Writing,
+): Promise<void> {
   const { owner, operatorNamespace } = deps;
   const spec = inheritsPolicy(observed, deps)
     ? { ...observed.spec, networkPolicy: { enabled: true } }
     : observed.spec;
-  const desired = desiredObjects(
-    { ...observed, spec },
-    owner,
-    operatorNamespace,
-    selectedLineage(deps),
-  );
+  const desired = desiredObjects({ ...observed, spec }, owner, operatorNamespace, {
+    selectedLineage: selectedLineage(deps),
+    next,
+  });
   await maintainStatefulSet(deps);
   // The pods get their lineage label before a Service selects by it.
-  await labelPods(observed, deps);
+  await labelPods(observed, next, deps);
   await restoreMemberLabels(observed, deps);
   await applyDesired(desired, deps);
   await deleteObsolete(desired, deps);
@@ -167,12 +170,13 @@ async function deleteObsolete(
 
 async function labelPods(
   observed: Observed,
+  next: Action | undefined,
   { api, objects: { pods }, attempts }: Writing,
 ): Promise<void> {
   const { namespace, name } = observed;
   for (const view of observed.pods) {
     // A pod that has lost one of the selector's labels can stay in the cache, but leaves all Services.
-    const labels = { ...selectorLabels(name), ...desiredPodLabels(observed, view) };
+    const labels = { ...selectorLabels(name), ...desiredPodLabels(observed, view, next) };
     const key = { namespace, name: podName(name, view.ordinal) };
     const live = pods.find(({ metadata }) => metadata.name === key.name)?.metadata.labels ?? {};
     if (view.deleting) continue;

@@ -1,5 +1,5 @@
 import type { GroupView } from '../../observation/observed.ts';
-import type { MembershipAction } from './action.ts';
+import type { Action, MembershipAction } from './action.ts';
 
 /**
  * Returns the call that changes the group's voters to `desired` (ordinals): braft's add_peer or
@@ -18,4 +18,8 @@ export function membershipAction(
   const [ordinal, ...others] = [...added, ...removed];
   if (ordinal === undefined || others.length > 0) return { type: 'changePeers', ...change };
   return { type: added.length > 0 ? 'addPeer' : 'removePeer', ordinal, ...change };
+}
+
+export function isMembershipAction(action: Action | undefined): action is MembershipAction {
+  return action !== undefined && 'voters' in action;
 }

@@ -85,7 +85,7 @@ function planRemoval(
 ): Plan {
   const { name } = observed;
   const { voter, why, fence } = loss;
-  if (!hasQuorumWithout(group, [voter.ordinal], group.voters.length)) {
+  if (!hasQuorumWithout(observed, [voter.ordinal], group.voters.length)) {
     return gate('Replace', `${why}, and the other members have no quorum to remove it`);
   }
   if (!hasIntactQuorum(observed, group)) {

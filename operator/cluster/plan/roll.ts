@@ -7,10 +7,11 @@ import {
 } from '../../observation/evidence.ts';
 import type { GroupView, Observed, PodView, StatefulSetView } from '../../observation/observed.ts';
 import {
+  dependableVoters,
   mostUpToDate,
   hasQuorumWithout,
+  isStopping,
   needsVotersFirst,
-  participating,
   podOf,
   SPARE_VOTERS_MIN,
   voterOf,
@@ -241,7 +242,7 @@ function planNextVoter(
   if (next === undefined) return planLeader(observed, group, revision);
   const voters = group.voters.length;
   if (voters < SPARE_VOTERS_MIN) return planRestart(observed, next, 'deletePod');
-  if (!hasQuorumWithout(group, [next.ordinal], voters)) {
+  if (!hasQuorumWithout(observed, [next.ordinal], voters)) {
     const name = `${observed.name}-${next.ordinal}`;
     return gate('Roll', `${name} is needed for the quorum: waiting for another member`);
   }
@@ -255,7 +256,7 @@ function planNextVoter(
 function isIdle(observed: Observed, group: GroupView, ordinal: number): boolean {
   const voter = voterOf(observed, ordinal);
   if (voter === undefined) return true;
-  return !voter.participating && hasQuorumWithout(group, [ordinal], group.voters.length);
+  return !voter.participating && hasQuorumWithout(observed, [ordinal], group.voters.length);
 }
 
 /** Returns a waiting plan until every voter participates and every updated pod is ready. */
@@ -277,7 +278,7 @@ function unsettled(observed: Observed, ordinal: number, revision: string): strin
   const { facts, spec } = observed;
   const pod = podOf(observed, ordinal);
   if (pod === undefined) return 'it has no pod yet';
-  if (pod.deleting) return pod.problem ?? 'it is terminating';
+  if (isStopping(pod)) return pod.problem ?? 'it is terminating';
   if (voterOf(observed, ordinal)?.participating !== true) {
     return pod.problem ?? 'it is not participating yet';
   }
@@ -288,7 +289,7 @@ function unsettled(observed: Observed, ordinal: number, revision: string): strin
 }
 
 function planLeader(observed: Observed, group: GroupView, revision: string): Plan {
-  const followers = participating(group).filter(({ ordinal }) => ordinal !== group.leader);
+  const followers = dependableVoters(observed).filter(({ ordinal }) => ordinal !== group.leader);
   const updated = followers.filter(
     ({ ordinal }) => podOf(observed, ordinal)?.revision === revision,
   );

@@ -5,10 +5,11 @@ import { claimLostFact, notReadyFact } from '../../observation/evidence.ts';
 import type { DiskCorruption, GroupView, Observed, PodView } from '../../observation/observed.ts';
 import {
   afterLast,
+  dependableVoters,
   mostUpToDate,
   hasQuorumWithout,
+  isStopping,
   learnerOf,
-  participating,
   podOf,
   SPARE_VOTERS_MIN,
 } from '../../observation/group/membership.ts';
@@ -68,7 +69,7 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
   const present = group.voters.map(({ ordinal }) => ordinal);
   const next = stepTowards(present.length, spec.replicas);
   const newMembers = freeOrdinals(present, next - present.length);
-  const healthy = participating(group).length;
+  const healthy = dependableVoters(observed).length;
   // Count new members as down: the current voters must form a quorum of the larger group. Groups of
   // one or two tolerate no failure; there the new members catch up first in any case.
   if (next >= SPARE_VOTERS_MIN && present.length > 1 && healthy < quorumOf(next)) {
@@ -100,7 +101,7 @@ function planNewMember(observed: Observed, ordinal: number): Plan | undefined {
   const report = pod?.report;
   if (pod?.corruption !== undefined && !pod.deleting)
     return planCorruptNewMember(observed, ordinal, pod.corruption);
-  if (report === undefined || pod === undefined || pod.deleting) {
+  if (report === undefined || pod === undefined || isStopping(pod)) {
     return planMissingNewMember(observed, ordinal, pod);
   }
   // A former member's disk must not rejoin with its old identity and data.
@@ -207,7 +208,7 @@ export function planLeaving(
   const { name } = observed;
   const present = group.voters.map(({ ordinal }) => ordinal).sort((a, b) => a - b);
   const staying = present.filter((ordinal) => !leaving.includes(ordinal));
-  if (!hasQuorumWithout(group, leaving, staying.length)) {
+  if (!hasQuorumWithout(observed, leaving, staying.length)) {
     const text = `${names(name, staying)} would have no quorum without ${names(name, leaving)}`;
     return gate('ScaleDown', `${text}: waiting for them to participate`);
   }
@@ -224,7 +225,9 @@ export function planLeaving(
     return gate('ScaleDown', `waiting until clients can reach ${names(name, staying)}`);
   }
   if (group.leader !== undefined && leaving.includes(group.leader)) {
-    const transferees = participating(group).filter(({ ordinal }) => staying.includes(ordinal));
+    const transferees = dependableVoters(observed).filter(({ ordinal }) =>
+      staying.includes(ordinal),
+    );
     const to = mostUpToDate(transferees);
     if (to === undefined) return gate('ScaleDown', 'waiting for a member that can become leader');
     return act('ScaleDown', `transferring leadership to ${name}-${to}`, {
@@ -256,7 +259,7 @@ function planGap(observed: Observed, group: GroupView, fence: number): Plan | un
   if (last < present.length) return undefined;
   const newMembers = freeOrdinals(present, 1);
   const staying = present.filter((ordinal) => ordinal !== last);
-  const healthy = participating(group).filter(({ ordinal }) => ordinal !== last);
+  const healthy = dependableVoters(observed).filter(({ ordinal }) => ordinal !== last);
   const needed = present.length < SPARE_VOTERS_MIN ? staying.length : quorumOf(present.length);
   if (healthy.length < needed) {
     return gate(

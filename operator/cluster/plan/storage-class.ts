@@ -1,7 +1,8 @@
 // Moves the members to another storage class. A voter is removed and its claim deleted, and it
 // then rejoins on a new volume like any replaced member (scale.ts). Before the first one leaves, a
-// spare pod above the members shows that the class works. In a group that tolerates no failure,
-// the spare also votes until the last member has moved.
+// spare pod above the members shows that the class works. It then votes until the last member has
+// moved, so that the group keeps its fault tolerance. A group that tolerates a failure does without
+// the spare if it gets no node, or would take the place of the member that moves.
 import { ANNOTATIONS, claimName, podName } from '../../api/names.ts';
 import { REPLICAS_MAX } from '../../api/cluster/voters.ts';
 import {
@@ -17,7 +18,7 @@ import {
   SPARE_VOTERS_MIN,
   voterOf,
 } from '../../observation/group/membership.ts';
-import type { ClaimView, GroupView, Observed } from '../../observation/observed.ts';
+import type { ClaimView, GroupView, Observed, PodView } from '../../observation/observed.ts';
 import type { Plan } from './action.ts';
 import { restartObstacle } from './new-pods.ts';
 import { CONFIRMATION_MS } from './replacement.ts';
@@ -40,9 +41,10 @@ export function planStorageClass(observed: Observed): Plan | undefined {
 
 function nextStep(observed: Observed, group: GroupView, fence: number): Plan | undefined {
   const { spec, claims } = observed;
-  const replicas = spec.replicas < SPARE_VOTERS_MIN ? spec.replicas + 1 : spec.replicas;
   const voters = group.voters.map(({ ordinal }) => ordinal);
-  const scale = () => planScale({ ...observed, spec: { ...spec, replicas } });
+  const hasSpare = spec.replicas < SPARE_VOTERS_MIN || voters.includes(spec.replicas);
+  const replicas = hasSpare ? spec.replicas + 1 : spec.replicas;
+  const scale = () => planVoters(observed, replicas);
   if (voters.length > replicas) return scale();
   const old = claims.filter(
     (claim) => claim.bound && claim.ordinal <= spec.replicas && hasOtherClass(observed, claim),
@@ -58,25 +60,79 @@ function nextStep(observed: Observed, group: GroupView, fence: number): Plan | u
   return planNextVoter(observed, group, { voting, fence });
 }
 
-/** Removes the next of the voters whose claims are `voting`: the highest first, the leader last. */
+function planVoters(observed: Observed, replicas: number): Plan | undefined {
+  return planScale({ ...observed, spec: { ...observed.spec, replicas } });
+}
+
+/** Moves the next of the voters whose claims are `voting`, once the group is at rest. */
 function planNextVoter(
   observed: Observed,
   group: GroupView,
   { voting, fence }: { readonly voting: readonly ClaimView[]; readonly fence: number },
 ): Plan | undefined {
-  const { statefulSet, spec } = observed;
-  const spare = voting.find(({ ordinal }) => ordinal === spec.replicas);
-  const next = spare ?? voting.findLast(({ ordinal }) => ordinal !== group.leader) ?? voting[0];
+  const next = nextToMove(observed, voting);
   if (next === undefined) return undefined;
   return (
     planPreviousData(observed, next) ??
-    notSettled(observed, statefulSet?.updateRevision ?? '', 'Replace') ??
+    notSettled(observed, observed.statefulSet?.updateRevision ?? '', 'Replace') ??
     planClaimTemplate(observed, 'Replace') ??
     planRestartObstacle(observed) ??
-    (next === spare || isClassUsable(observed)
-      ? planLeaving(observed, group, { leaving: [next.ordinal], fence })
-      : planSpare(observed))
+    planRemoval(observed, group, { ordinal: next.ordinal, fence })
   );
+}
+
+/** The highest goes first and the leader after the others, but those that must do without the spare go last. */
+function nextToMove(observed: Observed, voting: readonly ClaimView[]): ClaimView | undefined {
+  const { spec, group } = observed;
+  const undisplaced = voting.filter(({ ordinal }) => !isDisplacedBySpare(observed, ordinal));
+  const due = undisplaced.length > 0 ? undisplaced : voting;
+  const spare = due.find(({ ordinal }) => ordinal === spec.replicas);
+  return spare ?? due.findLast(({ ordinal }) => ordinal !== group?.leader) ?? due[0];
+}
+
+/** Removes a voter, after adding the spare if it can stand in, or removing the spare if it is in the way. */
+function planRemoval(
+  observed: Observed,
+  group: GroupView,
+  { ordinal, fence }: { readonly ordinal: number; readonly fence: number },
+): Plan {
+  const spare = observed.spec.replicas;
+  const isDisplaced = isDisplacedBySpare(observed, ordinal);
+  const remove = (one: number) => planLeaving(observed, group, { leaving: [one], fence });
+  if (voterOf(observed, spare) !== undefined) return remove(isDisplaced ? spare : ordinal);
+  if (!isClassUsable(observed)) return planSpare(observed);
+  return isDisplaced ? remove(ordinal) : (planSpareVoter(observed) ?? remove(ordinal));
+}
+
+/**
+ * Returns whether the spare overfills a member's zone or node. The scheduler would then have no
+ * reason to put the member back, and its new volume could keep it beside another voter for good.
+ */
+function isDisplacedBySpare(observed: Observed, ordinal: number): boolean {
+  const { spec, pods } = observed;
+  const [pod, spare] = [podOf(observed, ordinal), podOf(observed, spec.replicas)];
+  if (spec.replicas < SPARE_VOTERS_MIN || spare === undefined || pod === spare) return false;
+  const overfills = (key: 'zone' | 'node'): boolean => {
+    if (spare[key] === undefined || pod?.[key] !== spare[key]) return false;
+    const sizeAt = (one: PodView): number => pods.filter((each) => each[key] === one[key]).length;
+    const elsewhere = pods.filter((one) => one[key] !== spare[key]);
+    return elsewhere.length > 0 && elsewhere.every((one) => sizeAt(one) < sizeAt(spare));
+  };
+  // The spare has found no free node, so neither would the member, and move.ts would bring it back.
+  if (spare.node === pod?.node && spare.hasPortableVolume === true) return false;
+  return overfills('zone') || overfills('node');
+}
+
+/** Starts the spare and makes it a voter. Returns undefined if the move must do without it. */
+function planSpareVoter(observed: Observed): Plan | undefined {
+  const { spec, facts, podRejection } = observed;
+  const pod = podOf(observed, spec.replicas);
+  if (pod?.report !== undefined) return planVoters(observed, spec.replicas + 1);
+  const hasNoPlace =
+    pod === undefined
+      ? spec.replicas >= REPLICAS_MAX || podRejection !== undefined
+      : pod.node === undefined && (facts.get(notReadyFact(pod))?.heldMs ?? 0) >= CONFIRMATION_MS;
+  return hasNoPlace ? undefined : planSpare(observed);
 }
 
 function planRestartObstacle(observed: Observed): Plan | undefined {

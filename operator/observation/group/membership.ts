@@ -21,13 +21,30 @@ export function faultTolerance(group: GroupView): number {
   return participating(group).length - quorumOf(group.voters.length);
 }
 
-/** Returns whether the participating voters other than `ordinals` are a quorum of `voters`. */
+/** Returns whether Kubernetes is stopping the pod, or has decided to. */
+export function isStopping({ deleting, isDisrupted }: PodView): boolean {
+  return deleting || isDisrupted === true;
+}
+
+/**
+ * Returns the participating voters on which the next step can rely. The leader counts a member while
+ * its pod terminates, and for a few seconds afterwards.
+ */
+export function dependableVoters(observed: Pick<Observed, 'group' | 'pods'>): readonly VoterView[] {
+  return (observed.group?.voters ?? []).filter((voter) => {
+    const pod = podOf(observed, voter.ordinal);
+    if (!voter.participating || pod === undefined || isStopping(pod)) return false;
+    return pod.ready || pod.report !== undefined;
+  });
+}
+
+/** Returns whether the dependable voters other than `ordinals` are a quorum of `voters`. */
 export function hasQuorumWithout(
-  group: GroupView,
+  observed: Pick<Observed, 'group' | 'pods'>,
   ordinals: readonly number[],
   voters: number,
 ): boolean {
-  const others = participating(group).filter(({ ordinal }) => !ordinals.includes(ordinal));
+  const others = dependableVoters(observed).filter(({ ordinal }) => !ordinals.includes(ordinal));
   return others.length >= quorumOf(voters);
 }
 

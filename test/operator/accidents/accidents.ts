@@ -41,6 +41,11 @@ const restartPods: Accident = async (world, random) => {
   }
 };
 
+const drain: Accident = (world, random) => {
+  for (const pod of some(ALL_PODS, random)) world.drained.add(pod);
+  world.note(`drain ${[...world.drained].join(', ')}`);
+};
+
 const deleteClaims: Accident = (world, random) => {
   const members = some(withPods(world), random);
   world.note(`delete the claims of ${namesOf(members).join(', ')}`);
@@ -132,6 +137,7 @@ const WEIGHTS: readonly (readonly [Accident, number])[] = [
   [cutOff, 3],
   [stopOperator, 3],
   [restartPods, 4],
+  [drain, 3],
   [deleteClaims, 1],
   [editService, 2],
   [editBudget, 1],

@@ -70,6 +70,7 @@ export async function heal(world: World): Promise<void> {
   const { kubernetes, api } = world;
   await restoreOperator(world);
   kubernetes.members.silent.clear();
+  world.drained.clear();
   const replicas = Math.max(3, kubernetes.cluster(0)?.spec?.replicas ?? 0);
   // A new pod that an accident has partitioned fails its update, and a new strategy tries again.
   world.changeSpec({ hibernate: false, replicas, updateStrategy: { canaryDeadline: '3m' } });
@@ -89,6 +90,11 @@ export async function heal(world: World): Promise<void> {
   await world.run(60);
   await waitFor(world, 'Ready', () => kubernetes.settled() === 1 && isWhole());
   checkObjects(world);
+  await waitFor(world, 'the budget to allow evictions', () =>
+    world
+      .members()
+      .every(({ pod }) => !pod || kubernetes.disruptions.grants(pod, { dryRun: true })),
+  );
 }
 
 function checkObjects({ api, kubernetes }: World): void {

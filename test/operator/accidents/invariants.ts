@@ -10,6 +10,7 @@ import {
 import { PODS, SERVICES, STATEFUL_SETS } from '../../../operator/resources/resource-types.ts';
 import type { FakeRequest } from '../../support/kubernetes/fake-api-server.ts';
 import { contradictionIn } from '../../support/operator/contradictions.ts';
+import { keepsQuorum, tryEvictions } from './evictions.ts';
 import { CLUSTER, type Member, type World } from './world.ts';
 
 /** `fencing` is the converse of `serving`. `healing` fails if the cluster does not get well. */
@@ -17,12 +18,15 @@ export type Invariant =
   | 'serving'
   | 'fencing'
   | 'lastCopy'
+  | 'eviction'
   | 'needlessRecovery'
   | 'conditions'
   | 'healing';
 
 /** How long an operator that nothing hinders may take to react, in seconds. */
 const REACTION_S = 45;
+
+const READS = ['get', 'list', 'watch'];
 
 const dryRun = z.object({ dryRun: z.literal(true) });
 const scaling = z.object({ spec: z.object({ replicas: z.number() }) });
@@ -45,6 +49,15 @@ export class Invariants {
     this.#world = world;
     world.afterSecond = () => {
       this.#checkEndpoints();
+      this.#tryEvictions();
+    };
+    world.kubernetes.members.aroundChange = (change) => {
+      this.#tryEvictions();
+      const hadQuorum = keepsQuorum(world);
+      change();
+      if (hadQuorum && !keepsQuorum(world))
+        this.fail('eviction', 'a change of the voters relies on a pod that is gone');
+      this.#tryEvictions();
     };
     // Its own check would fail the test without naming the seed.
     world.kubernetes.checksConditions = false;
@@ -54,6 +67,7 @@ export class Invariants {
       if (contradiction !== undefined) this.fail('conditions', contradiction);
     };
     world.kubernetes.beforeRequest = (request) => {
+      if (!READS.includes(request.verb)) this.#tryEvictions();
       this.#checkPodStop(request);
       this.#checkScaling(request);
       this.#checkRecovery(request);
@@ -64,6 +78,12 @@ export class Invariants {
     if (this.violations.has(invariant)) return;
     this.violations.set(invariant, text);
     this.#world.note(`VIOLATION of ${invariant}: ${text}`);
+  }
+
+  #tryEvictions(): void {
+    tryEvictions(this.#world, (text) => {
+      this.fail('eviction', text);
+    });
   }
 
   #checkEndpoints(): void {

@@ -23,6 +23,8 @@ export async function simulate(Operator: typeof RunningOperator, seed: number) {
   await world.run(40);
   expect(world.kubernetes.settled()).toBe(1);
   const invariants = new Invariants(world);
+  const lag = new SimulationRandom(seed, 'lag');
+  world.seesPods = () => lag.chance(0.6);
   try {
     // Without its data, a cluster has nothing left to check.
     const hasData = () => !invariants.violations.has('lastCopy');

@@ -42,6 +42,10 @@ export class World {
   readonly trace: string[] = [];
   /** The pods that their peers reach, but the operator does not. */
   readonly cutOff = new Set<string>();
+  /** The pods that a drain tries to evict at every step, until it succeeds. */
+  readonly drained = new Set<string>();
+  /** Returns whether the disruption controller's cache of pods catches up in this second. */
+  seesPods: () => boolean = () => true;
   /** True from the approval of a recovery until its survivors accept writes. */
   isRecovering = false;
   /** True from a person's edit of the client Service until the operator has had time to undo it. */
@@ -64,6 +68,8 @@ export class World {
     if (Operator !== RunningOperator) kubernetes.defaults = {};
     kubernetes.enableRevisions();
     kubernetes.protectClaims();
+    kubernetes.keepRemovedMembersReady();
+    kubernetes.disruptions.isLagging = true;
     kubernetes.members.refusalOf = (pod, secret) => {
       if (this.cutOff.has(pod)) {
         return new MembershipError('ETIMEDOUT', 'timed out', { number: 110, outcome: 'unknown' });
@@ -99,6 +105,7 @@ export class World {
     for (let second = 0; second < seconds && !isDone(); second++) {
       await this.clock.advance(1_000);
       this.kubernetes.runControllers();
+      this.kubernetes.disruptions.run({ seesPods: this.seesPods() });
       const secret = this.#secret() ?? this.#mountedSecret;
       if (this.#staleSecretS >= SECRET_DELAY_S) this.#mountedSecret = secret;
       this.#staleSecretS = secret === this.#mountedSecret ? 0 : this.#staleSecretS + 1;

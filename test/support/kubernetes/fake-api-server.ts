@@ -55,7 +55,9 @@ export type FakeApiServerOptions = {
   /** Hook that can fail a request after it took effect, which simulates a lost response. */
   readonly after?: (request: FakeRequest) => 'proceed' | ApiError;
   /** Whether disruption budgets allow the eviction of a pod. Default: yes. */
-  readonly mayEvict?: (pod: KubernetesObject) => boolean;
+  readonly mayEvict?: (pod: KubernetesObject, options: { readonly dryRun: boolean }) => boolean;
+  /** Called for every change of an object, before the write returns. It must not write. */
+  readonly onChange?: (change: ObjectChange) => void;
 };
 
 type Stored = {
@@ -64,7 +66,7 @@ type Stored = {
   readonly ownership: FieldOwnership;
 };
 
-type Change = {
+export type ObjectChange = {
   readonly version: number;
   readonly kind: FakeKind;
   readonly old: KubernetesObject | undefined;
@@ -90,7 +92,7 @@ export class FakeApiServer implements KubernetesApi {
   readonly #options: FakeApiServerOptions;
   readonly #objects = new Map<string, Stored>();
   readonly #watches = new Set<OpenWatch>();
-  #changes: Change[] = [];
+  #changes: ObjectChange[] = [];
   /** Watches cannot start before this version. */
   #compactedAt = 0;
   /** Current resource version. Version 1 is the empty store, so no object has it. */
@@ -214,7 +216,7 @@ export class FakeApiServer implements KubernetesApi {
     return this.#serve({ verb: 'evict', type: PODS, key: pod, body: { uid, dryRun } }, () => {
       const { object } = this.#mustFind(PODS, pod);
       mustHold(object, { uid });
-      if (this.#options.mayEvict?.(object) === false) {
+      if (this.#options.mayEvict?.(object, { dryRun }) === false) {
         throw rejection(429, 'TooManyRequests', 'a disruption budget forbids the eviction');
       }
       if (!dryRun) this.remove(PODS, pod);
@@ -448,9 +450,10 @@ export class FakeApiServer implements KubernetesApi {
     }
   }
 
-  #recordChange(change: Omit<Change, 'version'>): void {
+  #recordChange(change: Omit<ObjectChange, 'version'>): void {
     const recorded = { version: this.#version, ...change };
     this.#changes.push(recorded);
+    this.#options.onChange?.(recorded);
     for (const { kind, watch, options } of this.#watches) {
       if (!isSameType(kind, change.kind)) continue;
       const event = eventOf(recorded, options);
@@ -498,7 +501,10 @@ function specOf(object: KubernetesObject): unknown {
 }
 
 /** Returns the event that a watch sees for a change. An object can enter or leave its selection. */
-function eventOf({ old, current, object }: Change, options: ListOptions): WatchEvent | undefined {
+function eventOf(
+  { old, current, object }: ObjectChange,
+  options: ListOptions,
+): WatchEvent | undefined {
   const wasIn = old !== undefined && isSelected(old, options);
   const isIn = current !== undefined && isSelected(current, options);
   if (!wasIn && !isIn) return undefined;

@@ -14,6 +14,7 @@ import { USERS_FILE, usersSecretName } from '../../../operator/api/names.ts';
 import { textIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
 import { FakeApiServer, type FakeKind, type FakeRequest } from '../kubernetes/fake-api-server.ts';
 import { contradictionIn } from './contradictions.ts';
+import { FakeDisruptions } from './fake-disruptions.ts';
 import { FakeMembers } from './fake-members.ts';
 import { FakeWorkloads } from './fake-workloads.ts';
 
@@ -30,6 +31,7 @@ const WITH_STATUS = [
   ATOMIC_CLUSTER_RECOVERY.plural,
   types.STATEFUL_SETS.plural,
   types.PODS.plural,
+  types.DISRUPTION_BUDGETS.plural,
 ];
 
 const KINDS: readonly FakeKind[] = [
@@ -44,6 +46,7 @@ const KINDS: readonly FakeKind[] = [
 /** An in-memory API server whose pods start immediately, with a fake server in each pod. */
 export class FakeKubernetes {
   readonly api: FakeApiServer;
+  readonly disruptions: FakeDisruptions;
   readonly members = new FakeMembers();
   readonly #workloads = new FakeWorkloads(this.members);
   /** Whether the storage class allows volume expansion. */
@@ -76,7 +79,12 @@ export class FakeKubernetes {
         this.#workloads.react(this.api, request);
         return this.afterRequest(request) ?? 'proceed';
       },
+      mayEvict: (pod, options) => this.disruptions.grants(pod, options),
+      onChange: (change) => {
+        this.disruptions.changed(change);
+      },
     });
+    this.disruptions = new FakeDisruptions(this.api, clock);
     this.members.onChange = (peer) => {
       this.#workloads.probe(this.api, peer);
     };
@@ -121,6 +129,11 @@ export class FakeKubernetes {
       else this.#workloads.fixedReadiness.set(pod, isReady);
     }
     this.#workloads.probe(this.api);
+  }
+
+  /** Keeps the pod of a removed member ready. A real one stays so for several seconds. */
+  keepRemovedMembersReady(): void {
+    this.#workloads.keepsRemovedReady = true;
   }
 
   /** Gives new pods no node, and this message of the scheduler; undefined lets them run again. */

@@ -85,6 +85,10 @@ export class FakeMembers {
   calls = 0;
   /** Runs before each step of a reset, which fails if it throws. */
   beforeReset: (step: string) => void = () => undefined;
+  /** Makes a change of the voters, so that a test can look before and after it. */
+  aroundChange: (change: () => void) => void = (change) => {
+    change();
+  };
 
   /** Starts a server at `ip`, with an empty disk if the member has none yet. */
   start(ip: string, cluster: ClusterName, ordinal: number): void {
@@ -166,6 +170,12 @@ export class FakeMembers {
     const active = [...group.voters.keys()].filter((one) => this.#participates(group, one));
     const hasLeader = active.includes(group.leader) && active.length * 2 > group.voters.size;
     return hasLeader && active.includes(peer);
+  }
+
+  /** Returns whether a server still has the data of a group that has removed it. */
+  isRemoved(peer: string): boolean {
+    const group = this.#disks.get(peer)?.group;
+    return group !== undefined && !group.voters.has(peer);
   }
 
   #participates(group: FakeGroup, peer: string): boolean {
@@ -292,6 +302,13 @@ export class FakeMembers {
   }
 
   #changePeers(group: FakeGroup, peers: readonly string[]): void {
+    this.aroundChange(() => {
+      this.#setVoters(group, peers);
+      this.onChange(group.leader);
+    });
+  }
+
+  #setVoters(group: FakeGroup, peers: readonly string[]): void {
     const voters = peers.map((peer) => {
       const disk = this.#disks.get(peer);
       if (disk !== undefined && !group.voters.has(peer)) disk.group = group;

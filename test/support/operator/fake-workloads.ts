@@ -58,6 +58,7 @@ export class FakeWorkloads {
   protectsClaims = false;
   /** The pods whose readiness does not follow their servers, by name. */
   readonly fixedReadiness = new Map<string, boolean>();
+  keepsRemovedReady = false;
   /** If set, new pods get no node, and have this message of the scheduler. */
   schedulingFailure: string | undefined;
 
@@ -125,7 +126,7 @@ export class FakeWorkloads {
     const clusters =
       peer === undefined ? [...this.#probedByCluster.values()] : [this.#probedByPeer.get(peer)];
     for (const [one, probed] of clusters.flatMap((pods) => [...(pods ?? [])])) {
-      const isReady = this.fixedReadiness.get(probed.pod.name) ?? this.#members.isReady(one);
+      const isReady = this.fixedReadiness.get(probed.pod.name) ?? this.#isReady(one, probed);
       if (isReady === probed.isReady) continue;
       probed.isReady = isReady;
       const pod = api.peek<PodObject>(PODS, probed.pod);
@@ -137,6 +138,12 @@ export class FakeWorkloads {
       );
       api.put(PODS, { ...pod, status: { ...pod.status, conditions } }, 'kubelet');
     }
+  }
+
+  #isReady(peer: string, { isReady }: Probed): boolean {
+    return this.keepsRemovedReady && this.#members.isRemoved(peer)
+      ? isReady
+      : this.#members.isReady(peer);
   }
 
   #revisionOf(api: FakeApiServer, { metadata, spec: { template } }: Set): string {

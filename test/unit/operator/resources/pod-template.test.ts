@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { atomicClusterSpecSchema } from '../../../../operator/api/cluster/cluster-spec.ts';
 import type { PodSpec } from '../../../../operator/observation/kubernetes-objects.ts';
 import { ordinalOf, ordinalOfPeer, peerId } from '../../../../operator/api/names.ts';
-import { disruptionBudget } from '../../../../operator/resources/protection.ts';
+import { openMinAvailable } from '../../../../operator/resources/protection.ts';
 import {
   podTemplate,
   statefulSet,
@@ -140,8 +140,7 @@ describe('the disruption budget', () => {
     [5, 9, 4],
     [5, 3, 3],
   ])('of %d voters with %d desired has minAvailable %d', (voters, replicas, kept) => {
-    const budget = disruptionBudget(CLUSTER, { voters, replicas }, OWNER);
-    expect(budget.spec?.minAvailable).toBe(kept);
+    expect(openMinAvailable({ voters, replicas })).toBe(kept);
   });
 });
 

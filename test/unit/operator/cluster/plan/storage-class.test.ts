@@ -8,6 +8,7 @@ import { statefulSetSpec } from '../../../../support/kubernetes/fixtures.ts';
 import {
   brokenPod,
   claim,
+  emptyReport,
   facts,
   group,
   observed,
@@ -51,13 +52,55 @@ describe('a spare pod for which no node has room', () => {
   });
 });
 
+describe.each(['zone', 'node'])('a spare that shares the %s of a member', (place) => {
+  const pods = ['a', 'b', 'c', 'c'].map((name, ordinal) => pod(ordinal, { [place]: name }));
+  const voting = { pods, group: group([0, 1, 2, 3]) };
+  const last = [fast(0), fast(1), slow(2), fast(3)];
+
+  it('votes while the others move', () => {
+    const claims = [slow(0), slow(1), slow(2), fast(3)];
+    const empty = pods.with(3, pod(3, { [place]: 'c', report: emptyReport(3) }));
+    const joining = plan(moving({ pods: empty, claims })).action;
+    expect(joining).toMatchObject({ type: 'addPeer', ordinal: 3 });
+    const { action } = plan(moving({ ...voting, claims }));
+    expect(action).toMatchObject({ type: 'removePeer', ordinal: 1 });
+  });
+
+  it('leaves before that member, so that the scheduler puts the member back', () => {
+    const first = plan(moving({ ...voting, claims: last })).action;
+    expect(first).toMatchObject({ type: 'removePeer', ordinal: 3 });
+    const second = plan(moving({ pods, claims: last })).action;
+    expect(second).toMatchObject({ type: 'removePeer', ordinal: 2 });
+  });
+
+  it('stays only on a shared node, if the volumes can follow their pods', () => {
+    const portable = pods.map((one) => ({ ...one, hasPortableVolume: true }));
+    const { action } = plan(moving({ ...voting, pods: portable, claims: last }));
+    expect(action).toMatchObject({ type: 'removePeer', ordinal: place === 'node' ? 2 : 3 });
+  });
+});
+
 describe('no voter leaves', () => {
   const claims = [slow(0), slow(1), fast(2)];
 
   it('while another does not participate', () => {
-    expect(plan(moving({ claims })).action).toMatchObject({ type: 'removePeer', ordinal: 1 });
-    const lagging = group([0, 1, voter(2, { participating: false })]);
-    expect(plan(moving({ claims, group: lagging })).action).toBeUndefined();
+    const spare = { claims: [...claims, fast(3)], pods: [pod(0), pod(1), pod(2), pod(3)] };
+    const whole = moving({ ...spare, group: group([0, 1, 2, 3]) });
+    expect(plan(whole).action).toMatchObject({ type: 'removePeer', ordinal: 1 });
+    const lagging = group([0, 1, voter(2, { participating: false }), 3]);
+    expect(plan({ ...whole, group: lagging }).action).toBeUndefined();
+    const evicted = spare.pods.with(2, pod(2, { isDisrupted: true }));
+    expect(plan({ ...whole, pods: evicted }).action).toBeUndefined();
+  });
+
+  it('before the spare has been tried, unless the quota has no room for it', () => {
+    expect(plan(moving({ claims })).action).toEqual({ type: 'setReplicas', replicas: 4 });
+    const overQuota = moving({
+      claims,
+      statefulSet: statefulSet(4, { storageClass: 'fast' }),
+      podRejection: { cause: 'quota', message: 'exceeded quota' },
+    });
+    expect(plan(overQuota).action).toMatchObject({ type: 'removePeer', ordinal: 1 });
   });
 
   it.each<[string, Partial<Observed>]>([
