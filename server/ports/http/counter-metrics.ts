@@ -3,7 +3,7 @@ import type { RouterStats } from '../../atomic/forwarding/router.ts';
 import type { OperationCounts } from '../../atomic/service/operation-counts.ts';
 import type { AtomicState } from '../../atomic/state/atomic-state.ts';
 import type { ScrapedMetric } from './scraped-metrics.ts';
-import { remainderOf } from '../../../common/counters/sequences.ts';
+import { remainderOf, type SequenceStatus } from '../../../common/counters/sequences.ts';
 import type { Calls } from '../calls/calls.ts';
 
 /** The counter service of one group on this server. */
@@ -100,14 +100,9 @@ export const STATE_METRICS: readonly ScrapedMetric<CounterMeasurements['state']>
   ],
   [
     'atomic_sequence_remaining',
-    "Numbers that the largest key of a rule can issue before its next range. Absent before a new rule's first range.",
+    "Numbers that the largest key of a rule can issue before its next range, rounded down to half a step, a tenth of a step, 1 or 0. Absent before a new rule's first range.",
     ({ sequences }) =>
-      sequences.rules.flatMap((rule) => {
-        const remainder = remainderOf(rule);
-        return remainder === undefined
-          ? []
-          : [[rule.keyspace, rule.prefix, Number(remainder)] as const];
-      }),
+      sequences.rules.map((rule) => [rule.keyspace, rule.prefix, coarseRemainder(rule)] as const),
     ['keyspace', 'prefix'],
   ],
   [
@@ -167,3 +162,14 @@ export const SERVICE_METRICS: readonly ScrapedMetric<CounterMeasurements>[] = [
     ['peer'],
   ],
 ];
+
+/**
+ * Rounds a remainder down to the thresholds of AtomicSequenceRunningOut, and to whether any number is
+ * left. Metrics need no login, and the exact remainder would reveal the sequence's value.
+ */
+function coarseRemainder(rule: SequenceStatus): number | undefined {
+  const remainder = remainderOf(rule);
+  if (remainder === undefined) return undefined;
+  const levels = [Math.ceil(rule.step / 2), Math.ceil(rule.step / 10), 1];
+  return levels.find((level) => remainder >= level) ?? 0;
+}

@@ -1,4 +1,4 @@
-// The HTTP port has no authentication, so it must show nothing that identifies a key or a caller.
+// The HTTP port has no authentication, so it must show no value, and nothing that identifies a key or a caller.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
@@ -15,6 +15,8 @@ const CALLER = { host: '127.0.0.1', localAddress: '127.77.88.99' };
 const PRIVATE = /planted|706c616e74|cGxhbnRl|127\.77\.88\.99/i;
 const PATHS = ['/', '/healthz', '/readyz', '/metrics', '/raft_stat', '/status.json?samples=600'];
 const CONNECTIONS_MAX = 4;
+const STEP = 900_000_000_001;
+const SEQUENCES = JSON.stringify([{ keyspace: 'shop', prefix: 'orders', step: STEP }]);
 /** Each command, with the start of its reply. */
 const COMMANDS = [
   ['AUTH planted-user planted-guess', '-WRONGPASS'],
@@ -35,7 +37,11 @@ const COMMANDS = [
 const cluster: ClusterProcess = new ClusterProcess({
   size: 2,
   resp: true,
-  flags: ['--memory_budget_mib=1', `--resp_connections_max=${CONNECTIONS_MAX}`],
+  flags: [
+    '--memory_budget_mib=1',
+    `--resp_connections_max=${CONNECTIONS_MAX}`,
+    `--sequences=${SEQUENCES}`,
+  ],
   flagsOf: () => [`--auth_secret_file=${secretFile}`, `--users_file=${usersFile}`],
 });
 const secretFile = join(cluster.folder, 'secret');
@@ -68,6 +74,47 @@ async function read(server: ServerProcess, path: string): Promise<string> {
   if (response === undefined) throw new Error(`no response for ${path}`);
   return response.text();
 }
+
+it("shows no key's value, not even as the difference of two numbers", async () => {
+  const leader = await cluster.leader();
+  const granted = await cluster.atomic(
+    ...['admin', 'grant_range', '--keyspace=shop', '--prefix=orders', '--from=0', `--to=${STEP}`],
+    ...[`--conf=${cluster.conf}`, `--auth-secret-file=${secretFile}`, '--timeout-ms=60000'],
+  );
+  expect(granted).toMatchObject({ code: 0 });
+  using client = newClient(leader);
+  await client.call('AUTH', 'shop', 'planted-password');
+  const replies = [
+    await client.call('INCRBY', 'balance', '731942865017'),
+    await client.call('ATOMIC.LOCK', 'lock', 'token', '600000'),
+  ];
+  const values = replies.map((reply) => Number(reply.slice(1)));
+
+  // The exact remainders, around the thresholds of the alerts, and what the metric shows for each.
+  const [half, tenth] = [450_000_000_001, 90_000_000_001];
+  const remainders = [
+    [STEP - 123_456_789_012, half],
+    [half, half],
+    [half - 1, tenth],
+    [tenth, tenth],
+    [tenth - 1, 1],
+    [0, 0],
+  ] as const;
+  let before = STEP;
+  for (const [exact, shown] of remainders) {
+    const reply = await client.call('INCRBY', 'orders', String(before - exact));
+    expect(reply).toBe(`:${STEP - exact}\r\n`);
+    expect(await cluster.metric(leader, 'atomic_sequence_remaining')).toBe(shown);
+    if (before === STEP) {
+      const pages = await Promise.all(PATHS.map((path) => read(leader, path)));
+      const numbers = new Set([0, ...(pages.join().match(/\d+/g) ?? []).map(Number)]);
+      const isShown = (value: number) => [...numbers].some((other) => numbers.has(other + value));
+      expect([...values, STEP - exact].filter((value) => isShown(value))).toEqual([]);
+    }
+    before = exact;
+  }
+  expect(values.every((value) => value > 1e9)).toBe(true);
+});
 
 it('shows no key, token, password or address of a caller, even in its problems', async () => {
   using open = new DisposableStack();

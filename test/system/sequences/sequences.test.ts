@@ -121,7 +121,7 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
   expect(await take(cluster, 'ports')).toContain('Granted 501 to 600');
   expect(await take(cluster, 'ports')).toContain('No sequence needs a range');
   const metrics = await (await cluster.http(await cluster.leader(), '/metrics'))?.text();
-  expect(metrics).toMatch(/^atomic_sequence_remaining\{.*prefix="orders".*\} 100$/m);
+  expect(metrics).toMatch(/^atomic_sequence_remaining\{.*prefix="orders".*\} 50$/m);
   const set = (value: number) =>
     admin(cluster, 'set_sequence', '--keyspace=default', '--key=orders', `--value=${value}`);
   expect(await set(400)).toContain('continues above 400');
