@@ -3,7 +3,7 @@
     pip install -r requirements.txt
     PORT=3000 python main.py
 
-Only the cache's LOCATION refers to Atomicraft.
+Only the cache "counters" refers to Atomicraft.
 To a rediss:// REDIS_URL, append ?ssl_ca_certs=FILE, with the file ca.crt of the user's Secret.
 """
 
@@ -17,6 +17,8 @@ from django.http import HttpResponse
 from django.urls import path
 from django_ratelimit.decorators import ratelimit
 from redis import Redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 REDIS_URL = os.environ.get("REDIS_URL", "redis://127.0.0.1:6379")
 
@@ -28,6 +30,8 @@ settings.configure(
         "counters": {
             "BACKEND": "django.core.cache.backends.redis.RedisCache",
             "LOCATION": REDIS_URL,
+            # Resending a command whose reply was lost would count the request twice.
+            "OPTIONS": {"retry": Retry(NoBackoff(), 0)},
         },
     },
     RATELIMIT_USE_CACHE="counters",

@@ -12,6 +12,8 @@ import { Redis } from 'ioredis';
 const WAIT_MS = 2_000;
 const RETRY_MS = 200;
 
+// The commands of a lock carry its token, so ioredis may resend them. Count on another connection,
+// with maxRetriesPerRequest: 0.
 const redis = new Redis(process.env['REDIS_URL'] ?? 'redis://127.0.0.1:6379', {
   commandTimeout: 5_000,
   socketTimeout: 5_000,

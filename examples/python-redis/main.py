@@ -14,13 +14,17 @@ from contextlib import suppress
 from datetime import datetime, timezone
 
 from redis import Redis, RedisError
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 ESTIMATE = 4_000
 RESERVATION_TTL_MS = 60_000
 # The month is part of each key, so the TTL only removes old keys.
 KEY_TTL_SECONDS = 62 * 86_400
 
-redis = Redis.from_url(os.environ.get("REDIS_URL", "redis://127.0.0.1:6379"))
+REDIS_URL = os.environ.get("REDIS_URL", "redis://127.0.0.1:6379")
+# Resending a command such as INCRBY after a lost reply would count it twice.
+redis = Redis.from_url(REDIS_URL, retry=Retry(NoBackoff(), 0))
 
 
 def call_the_model():
