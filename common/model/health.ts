@@ -71,6 +71,12 @@ export function healthOf(facts: GroupFacts): Health {
   }
   const silent = members.filter(({ status }) => status === undefined).map(({ peer }) => peer);
   const voters = members.filter(({ isVoter }) => isVoter).map(({ peer }) => peer);
+  if (voters.length === 0) {
+    const text =
+      'This server is empty, and belongs to no group yet. Add it with `atomic admin add_peer`. ' +
+      'On Kubernetes, the operator does that.';
+    return { level: 'warn', title: 'Waiting to be added', text };
+  }
   const reachable = voters.filter((peer) => !silent.includes(peer));
   const evidence = { problems, silent, voters, reachable };
   // Followers name a dead leader until their election timeout.

@@ -5,6 +5,8 @@ import type { CallInterval } from '../ports/calls/calls.ts';
 export type ActivitySource = {
   /** Monotonic milliseconds. */
   now(): number;
+  /** Unix time in milliseconds. */
+  wallTimeMs(): number;
   /**
    * Returns the operations applied so far. May decrease when a snapshot of another lineage is
    * loaded.
@@ -55,9 +57,11 @@ export class ActivityLog {
   endInterval(): void {
     const endedAt = this.#source.now();
     const applied = this.#source.appliedOperations();
+    const intervalMs = Math.round(endedAt - this.#startedAt);
     this.#intervals.push({
       endedAt,
-      intervalMs: Math.round(endedAt - this.#startedAt),
+      intervalMs,
+      ...this.#secondsOf(intervalMs),
       appliedOperations: Math.max(0, applied - this.#appliedBefore),
       writes: summarize(this.#writes),
       reads: summarize(this.#reads),
@@ -82,6 +86,14 @@ export class ActivityLog {
       ...interval,
       ageMs: Math.round(now - endedAt),
     }));
+  }
+
+  /** An interval starts where the previous one has ended, unless the wall clock has jumped. */
+  #secondsOf(intervalMs: number): Pick<Interval, 'startSecond' | 'endSecond'> {
+    const endSecond = Math.round(this.#source.wallTimeMs() / 1_000);
+    const earliest = endSecond - Math.ceil(intervalMs / 1_000);
+    const previousEnd = this.#intervals.at(-1)?.endSecond ?? endSecond;
+    return { startSecond: Math.min(Math.max(previousEnd, earliest), endSecond - 1), endSecond };
   }
 }
 

@@ -9,15 +9,18 @@ import type { Availability } from '../atomic/forwarding/availability.ts';
 import type { ForwardingRouter } from '../atomic/forwarding/router.ts';
 import type { AtomicStateMachine } from '../atomic/state-machine.ts';
 import type { ActivityLog } from './activity-log.ts';
-import { clusterView, otherMembers, type MemberResponse } from '../ports/http/cluster-view.ts';
+import { clusterView, peersToQuery, type MemberResponse } from '../ports/http/cluster-view.ts';
 import type { ServerMetrics, GroupMeasurements } from '../ports/http/metrics.ts';
 import type { MonitoringSource } from '../ports/http/routes.ts';
 import type { ClusterView } from '../ports/http/view.ts';
-import { observePeer, statusFrom } from './peer-observer.ts';
-import { peerFields, raftStat, type Node, type PeerId } from '../raft/index.ts';
+import { observePeer } from './peer-observer.ts';
+import { peerFields, raftStat, type Node } from '../raft/index.ts';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { statusToWire } from '../raft/admin/node-status.ts';
 import type { MemberChannels } from '../raft/transport/member-channels.ts';
+
+/** Each takes up to two seconds, and the page waits for five. */
+const QUERY_ROUNDS = 2;
 
 /** The parts of a group that monitoring reads. */
 type MonitoredGroup = {
@@ -123,16 +126,20 @@ async function viewOf(
 ): Promise<ClusterView> {
   const { members, samplesMax } = how;
   const status = own.node.status();
-  const others = await Promise.all(
-    otherMembers(status).map(async (peer): Promise<[PeerId, MemberResponse]> => [
-      peer,
-      await observePeer(members, own.group, peer, samplesMax),
-    ]),
-  );
-  const self: MemberResponse = {
-    status: statusFrom(statusToWire(status, server.version)),
+  const nowMs = Date.now();
+  const self = {
+    status: statusToWire(status, server.version),
     activity: activityOf(server, own, samplesMax),
   };
+  const responses = new Map<string, MemberResponse>([[status.peer, self]]);
+  // The first responses may name members that this server does not know of.
+  for (let round = 0; round < QUERY_ROUNDS; round++) {
+    await Promise.all(
+      peersToQuery(self.status, responses).map(async (peer) => {
+        responses.set(peer, await observePeer(members, own.group, peer, samplesMax));
+      }),
+    );
+  }
   const reasons = notReady(server);
   return clusterView({
     group: own.group,
@@ -144,9 +151,10 @@ async function viewOf(
       ready: reasons.length === 0,
       reason: reasons.join('; '),
     },
-    own: status,
+    own: self.status,
     keyspaces: own.stateMachine.state.keyspaces.summaries(),
-    responses: new Map([[status.peer, self], ...others]),
+    responses,
+    nowMs,
   });
 }
 

@@ -1,7 +1,6 @@
 import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.ts';
-import { CliServiceService, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
+import { CliServiceService } from '../../proto/gen/raft/v1/cli.ts';
 import type { MemberResponse } from '../ports/http/cluster-view.ts';
-import type { MemberStatusView } from '../ports/http/view.ts';
 import type { PeerId } from '../raft/index.ts';
 import { messageOf } from '../../common/model/error.ts';
 import type { MemberChannels } from '../raft/transport/member-channels.ts';
@@ -28,27 +27,8 @@ export async function observePeer(
     const activity = await members
       .call(peer, asMember(MonitoringServiceService.getActivity), { group, samplesMax }, TIMEOUT_MS)
       .catch(() => undefined);
-    return { status: statusFrom(status), activity };
+    return { status, activity };
   } catch (error) {
     return { error: messageOf(error) };
   }
-}
-
-/** Converts a GetStatus response for the status page. */
-export function statusFrom(status: GetStatusResponse): MemberStatusView {
-  return {
-    state: status.state.toLowerCase(),
-    leader: status.leaderId === '' ? null : status.leaderId,
-    term: status.term,
-    readonly: status.readonly,
-    joined: status.joined,
-    committedIndex: status.committedIndex,
-    appliedIndex: status.knownAppliedIndex,
-    firstIndex: status.firstIndex,
-    lastIndex: status.lastIndex,
-    diskIndex: status.diskIndex,
-    snapshotIndex: status.snapshotIndex,
-    problems: status.problems,
-    unavailableVoters: status.unavailableVoters,
-  };
 }

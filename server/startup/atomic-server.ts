@@ -15,6 +15,7 @@ import { addReflection } from '../ports/grpc/reflection.ts';
 import { addCounterServices, groupOfCall, reportRejection } from './counter-services.ts';
 import { ProcessTimer } from '../observability/diagnosis/process-timer.ts';
 import { WatchService } from '../ports/grpc/watch/watch-service.ts';
+import { everySecond } from '../observability/every-second.ts';
 import { HealthPort } from '../observability/health-port.ts';
 import { addHealthService, type Health } from '../observability/health-service.ts';
 import { openHttpPort } from '../ports/http/http-port.ts';
@@ -46,7 +47,6 @@ import { METHOD_RULES } from '../ports/grpc/listener/method-rules.ts';
 import { dialingTls } from '../config/credentials.ts';
 import { serverTls, type OpenTls } from '../config/tls.ts';
 
-const ACTIVITY_INTERVAL_MS = 1_000;
 const USERS_INTERVAL_MS = 250;
 const RESP_LIMITS_INTERVAL_MS = 250;
 /**
@@ -91,7 +91,7 @@ export class AtomicServer {
   readonly #respStats = newRespStats();
   readonly #health: Health<''>;
   readonly #processTimer = new ProcessTimer();
-  readonly #timers: NodeJS.Timeout[] = [];
+  readonly #timers: Disposable[] = [];
   readonly #groups: GroupServer[] = [];
   readonly #metrics: ServerMetrics;
   readonly #resources: ResourceProblems;
@@ -203,7 +203,7 @@ export class AtomicServer {
     const deadline = performance.now() + graceMs;
     this.#stopping = true;
     this.#setReady(false);
-    for (const timer of this.#timers) clearInterval(timer);
+    for (const timer of this.#timers) timer[Symbol.dispose]();
     this.#port.stopListening();
     this.#port.dismissClients();
     this.#watchers.close();
@@ -275,9 +275,11 @@ export class AtomicServer {
     await this.#startResp();
     await this.#startHttp();
     this.#healthPort?.started();
-    this.#every(ACTIVITY_INTERVAL_MS, () => {
-      this.#endInterval();
-    });
+    this.#timers.push(
+      everySecond(() => {
+        this.#endInterval();
+      }),
+    );
     this.#every(USERS_INTERVAL_MS, () => {
       this.#users.reload();
     });

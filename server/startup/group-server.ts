@@ -261,6 +261,7 @@ function serve(
   const activity = new ActivityLog({
     takeCalls: () => calls.endInterval(),
     now: () => performance.now(),
+    wallTimeMs: () => Date.now(),
     appliedOperations: () => stateMachine.appliedOperations,
     loopDelayMaxMs: deps.loopDelayMaxMs,
   });

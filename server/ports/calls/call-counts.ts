@@ -16,6 +16,8 @@ export class CallCounts {
   /** The number of calls whose latency is known, and the sum of those latencies. */
   timedCalls = 0;
   latencySumMs = 0;
+  #latencyMinMs = Infinity;
+  #latencyMaxMs = 0;
   readonly #buckets = new Float64Array(BOUNDS_MS.length);
 
   count(outcome: CallOutcome, isRead: boolean, calls: number): void {
@@ -35,6 +37,8 @@ export class CallCounts {
     this.#buckets[at] = (this.#buckets[at] ?? 0) + calls;
     this.timedCalls += calls;
     this.latencySumMs += latencyMs * calls;
+    this.#latencyMinMs = Math.min(this.#latencyMinMs, latencyMs);
+    this.#latencyMaxMs = Math.max(this.#latencyMaxMs, latencyMs);
   }
 
   add(other: CallCounts): this {
@@ -44,6 +48,8 @@ export class CallCounts {
     for (const [kind, calls] of other.errors) this.count(kind, false, calls);
     this.timedCalls += other.timedCalls;
     this.latencySumMs += other.latencySumMs;
+    this.#latencyMinMs = Math.min(this.#latencyMinMs, other.#latencyMinMs);
+    this.#latencyMaxMs = Math.max(this.#latencyMaxMs, other.#latencyMaxMs);
     for (const [at, calls] of other.#buckets.entries())
       this.#buckets[at] = (this.#buckets[at] ?? 0) + calls;
     return this;
@@ -62,12 +68,15 @@ export class CallCounts {
     return { keyspace, reads, writes, denials, errors, latency, lockWaiters };
   }
 
-  /** Interpolates within a bucket, as Prometheus does. */
+  /** Interpolates within a bucket, as Prometheus does, but not beyond the latencies that occurred. */
   #quantileMs(quantile: number): number {
     let rank = quantile * this.timedCalls;
     for (const [at, calls] of this.#buckets.entries()) {
-      const lowMs = BOUNDS_MS[at - 1] ?? 0;
-      if (rank < calls) return lowMs + (((BOUNDS_MS[at] ?? 0) - lowMs) * rank) / calls;
+      if (rank < calls) {
+        const lowMs = BOUNDS_MS[at - 1] ?? 0;
+        const estimateMs = lowMs + (((BOUNDS_MS[at] ?? 0) - lowMs) * rank) / calls;
+        return Math.min(Math.max(estimateMs, this.#latencyMinMs), this.#latencyMaxMs);
+      }
       rank -= calls;
     }
     return 0;

@@ -19,10 +19,12 @@ export type CallsView = {
   readonly total: RecentCalls;
   /** The same for each keyspace that had calls or lock waiters. */
   readonly keyspaces: readonly (RecentCalls & { readonly name: string })[];
-  /** The rates of one second ago, two seconds ago, and so on. A `partial` one lacks a member's calls. */
-  readonly history: readonly (CallRates & { readonly partial: boolean })[];
-  /** The members whose callers are missing from the sums. */
-  readonly uncounted: readonly { readonly peer: string; readonly reason: string }[];
+  /** This server's Unix time in whole seconds. */
+  readonly nowSecond: number;
+  /** The rates of each member in each second for which it has a sample. `second` is its start. */
+  readonly history: readonly (CallRates & { readonly peer: string; readonly second: number })[];
+  /** The members whose callers are missing from the sums, because they did not respond. */
+  readonly uncounted: readonly string[];
 };
 
 type Member = {
@@ -37,26 +39,18 @@ type RecentPart = Part & { readonly isNewest: boolean };
 const RECENT_SAMPLES = 5;
 const HISTORY_SECONDS_MAX = 300;
 
-export function callsView(members: readonly Member[]): CallsView {
-  const logs = members.map(({ activity }) => activity?.samples ?? []);
-  const parts = logs.flatMap(recentParts);
+export function callsView(members: readonly Member[], nowMs: number): CallsView {
+  const parts = members.flatMap(({ activity }) => recentParts(activity?.samples ?? []));
   const byKeyspace = Map.groupBy(parts, ({ calls }) => calls.keyspace);
   const total = recentCalls(byKeyspace.get('') ?? []);
   byKeyspace.delete('');
-  // The members sample at different moments, so only some of them cover the oldest second.
-  const seconds = Math.max(0, ...logs.map((samples) => samples.length - 1));
+  const nowSecond = Math.floor(nowMs / 1_000);
   return {
     total,
     keyspaces: Array.from(byKeyspace, ([name, own]) => ({ name, ...recentCalls(own) })),
-    history: Array.from({ length: Math.min(seconds, HISTORY_SECONDS_MAX) }, (_, index) => {
-      const known = logs.flatMap((samples) => partAt(samples, (index + 1) * 1_000) ?? []);
-      return { ...ratesOf(known), partial: known.length < members.length };
-    }),
-    uncounted: members.flatMap(({ peer, activity }) => {
-      if (activity === undefined) return { peer, reason: 'no response' };
-      const isOlder = activity.samples.some(({ calls }) => calls === undefined);
-      return isOlder ? { peer, reason: 'its version reports none' } : [];
-    }),
+    nowSecond,
+    history: members.flatMap((member) => historyOf(member, nowSecond - HISTORY_SECONDS_MAX)),
+    uncounted: members.filter(({ activity }) => activity === undefined).map(({ peer }) => peer),
   };
 }
 
@@ -71,10 +65,18 @@ function recentParts(samples: readonly ActivitySample[]): RecentPart[] {
   );
 }
 
-/** The newest sample also stands for the time since its end. */
-function partAt(samples: readonly ActivitySample[], ageMs: number): Part | undefined {
-  const sample = samples.findLast((each) => each.ageMs + each.intervalMs >= ageMs);
-  return sample?.calls && { calls: sample.calls, spanMs: sample.intervalMs };
+/** The calls of a sample that spans several seconds, as after a pause, are spread evenly. */
+function historyOf({ peer, activity }: Member, firstSecond: number): CallsView['history'] {
+  return (activity?.samples ?? []).flatMap(({ calls, startSecond, endSecond }) => {
+    if (calls === undefined) return [];
+    const rates = ratesOf([{ calls, spanMs: (endSecond - startSecond) * 1_000 }]);
+    const from = Math.max(startSecond, firstSecond);
+    return Array.from({ length: endSecond - from }, (_, at) => ({
+      peer,
+      second: from + at,
+      ...rates,
+    }));
+  });
 }
 
 function recentCalls(parts: readonly RecentPart[]): RecentCalls {

@@ -11,39 +11,54 @@ const NO_CALLS = { reads: 0, writes: 0, denials: 0, errors: 0, errorKinds: [], l
 const NO_DATA = { keys: 0, reservations: 0, usedBytes: 0 };
 const element = (id) => document.getElementById(id);
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
-const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
+const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 4 });
 
-// Maps Unix time in seconds to the measurements of that second, or to null for a gap.
+// Maps Unix time in seconds to the rates of each member, and whether no member's were missing.
 const seconds = new Map();
+// The server's Unix time in seconds at its last view. The browser's clock may differ.
+let answeredSecond = 0;
 const charts = {};
 let group = new URLSearchParams(location.search).get('group') ?? '';
 // The time of the last view of this group, in Unix milliseconds; 0 before the first.
 let answeredAt = 0;
 let before;
+// The members that reported their calls in the last view, and whether the page lacks earlier calls
+// of one of them.
+let counted = new Set();
+let lacksHistory = true;
 
 // ---- what to show -------------------------------------------------------------------
 
-// A member takes its statistics with it when it stops. Sums without them are drawn only as they
-// happen, because that member may have served most of the earlier calls.
-function remember({ calls }) {
-  const now = Math.round(Date.now() / 1000);
-  const isLive = Date.now() - answeredAt < POLL_MS + TIMEOUT_MS;
-  calls.history.forEach((rates, index) => {
-    const at = now - index - 1;
-    if (!rates.partial) seconds.set(at, rates);
-    else if (!seconds.has(at))
-      seconds.set(at, isLive && at >= answeredAt / 1000 - 1 ? rates : null);
-  });
-  for (const at of seconds.keys()) if (at < now - WINDOW_SECONDS) seconds.delete(at);
+// A member takes its statistics with it when it stops, so the page keeps those that it has seen.
+function remember({ calls, members }, samples) {
+  answeredSecond = calls.nowSecond;
+  const reporting = new Set(members.filter(({ activity }) => activity).map(({ peer }) => peer));
+  lacksHistory = samples < WINDOW_SECONDS && !reporting.isSubsetOf(counted);
+  counted = reporting;
+  for (const rates of calls.history) {
+    const known = seconds.get(rates.second) ?? { byPeer: new Map(), isComplete: false };
+    known.byPeer.set(rates.peer, rates);
+    known.isComplete ||= members.every(({ peer }) => known.byPeer.has(peer));
+    seconds.set(rates.second, known);
+  }
+  for (const at of seconds.keys()) if (at < answeredSecond - WINDOW_SECONDS) seconds.delete(at);
 }
 
+// Some members may not have ended the latest second, so it is not drawn yet.
+const secondAt = (at) => (at < answeredSecond - 1 ? seconds.get(at) : undefined);
+
 function series() {
-  const first = Math.round(Date.now() / 1000) - WINDOW_SECONDS;
+  const first = answeredSecond + Math.round((Date.now() - answeredAt) / 1000) - WINDOW_SECONDS;
   const times = Array.from({ length: WINDOW_SECONDS }, (_, index) => first + index);
-  const of = (name) => times.map((at) => seconds.get(at)?.[name] ?? null);
+  const of = (name, combine) =>
+    times.map((at) => {
+      const members = [...(secondAt(at)?.byPeer.values() ?? [])];
+      const values = members.flatMap((rates) => rates[name] ?? []);
+      return values.length === 0 ? null : values.reduce((a, b) => combine(a, b));
+    });
   return {
-    throughput: [times, ...OUTCOMES.map(of)],
-    latency: [times, of('p50Ms'), of('p99Ms')],
+    throughput: [times, ...OUTCOMES.map((outcome) => of(outcome, (a, b) => a + b))],
+    latency: [times, of('p50Ms', Math.max), of('p99Ms', Math.max)],
   };
 }
 
@@ -76,6 +91,7 @@ const shortPeerIds = (text) =>
 function badgeOf(member) {
   if (!member.reachable) return ['down', 'Unreachable'];
   const { state, joined } = member.status;
+  if (member.role === 'outsider') return ['outsider', 'Not a member'];
   if (!joined) return ['joining', 'Joining'];
   const kind = state.toLowerCase();
   const name = member.role === 'learner' && kind === 'follower' ? 'learner' : kind;
@@ -123,11 +139,11 @@ function drawFigures({ calls, members }) {
   if (total.p99Ms === undefined) figure('tail', '–');
   else figure('tail', latencyText(total.p99Ms), 'ms');
   drawBudget(members.find((member) => member.self)?.activity);
-  const missing = uncounted.map(({ peer, reason }) => `${shortPeerIds(peer)} (${reason})`);
-  element('uncounted').hidden = missing.length === 0;
+  const missing = shortPeerIds(uncounted.join(', '));
+  element('uncounted').hidden = uncounted.length === 0;
   setText(
     'uncounted',
-    `The rates and latencies below lack the statistics of ${missing.join(', ')}.`,
+    `The rates and latencies below lack the statistics of ${missing} (no response).`,
   );
 }
 
@@ -253,12 +269,18 @@ function keyspaceColumns(keyspace) {
 }
 
 function drawProblems(view) {
-  const reported = problemsOf(view).map(({ peer, kind, active, message }) =>
-    shortPeerIds(`${peer}: ${kind}${active ? '' : ' (resolved)'}: ${message}`),
-  );
-  // Several members may report the same problem of the leader.
-  const lines = [...new Set(reported)];
-  const list = element('problems');
+  const [active, resolved] = [true, false].map((isActive) => {
+    const lines = problemsOf(view)
+      .filter((problem) => problem.active === isActive)
+      .map(({ peer, kind, message }) => shortPeerIds(`${peer}: ${kind}: ${message}`));
+    // Several members may report the same problem of the leader.
+    return new Set(lines);
+  });
+  drawList(element('problems'), [...active]);
+  drawList(element('resolved'), [...resolved.difference(active)]);
+}
+
+function drawList(list, lines) {
   list.parentElement.hidden = lines.length === 0;
   // Redrawing unchanged text would clear the selection of a user who is copying a command.
   if (list.textContent === lines.join('')) return;
@@ -268,34 +290,31 @@ function drawProblems(view) {
 }
 
 function noteEvents(view) {
-  const roles = Object.fromEntries(view.members.map((member) => [member.peer, badgeOf(member)[1]]));
+  const members = view.members.filter(({ role }) => role !== 'outsider');
+  // A server that waits to be added knows no group.
+  if (members.length === 0) return;
+  const roles = Object.fromEntries(members.map((member) => [member.peer, badgeOf(member)[1]]));
   const leader = roles[view.leader] === 'Unreachable' ? null : view.leader;
-  const now = { leader, term: view.term, roles };
-  if (before !== undefined) {
-    if (now.leader !== before.leader) {
-      note(
-        now.leader === null
-          ? 'No leader responds'
-          : `${shortPeerIds(now.leader)} leads term ${now.term}`,
-      );
-    }
-    for (const [peer, role] of Object.entries(roles)) {
-      const old = before.roles[peer];
-      if (old === undefined) note(`${shortPeerIds(peer)} is a member now`);
-      else if ((old === 'Unreachable') !== (role === 'Unreachable')) {
-        note(`${shortPeerIds(peer)} ${role === 'Unreachable' ? 'cannot be reached' : 'is back'}`);
-      }
-    }
-    for (const peer of Object.keys(before.roles)) {
-      if (roles[peer] === undefined) note(`${shortPeerIds(peer)} is no longer a member`);
-    }
-  } else
+  if (leader !== before?.leader || (leader !== null && view.term !== before.term)) {
     note(
-      now.leader === null
-        ? 'No leader responds'
-        : `${shortPeerIds(now.leader)} leads term ${now.term}`,
+      leader === null ? 'No leader responds' : `${shortPeerIds(leader)} leads term ${view.term}`,
     );
-  before = now;
+  }
+  if (before !== undefined) noteMembers(before.roles, roles);
+  before = { leader, term: view.term, roles };
+}
+
+function noteMembers(oldRoles, roles) {
+  for (const [peer, role] of Object.entries(roles)) {
+    const old = oldRoles[peer];
+    if (old === undefined) note(`${shortPeerIds(peer)} is a member now`);
+    else if ((old === 'Unreachable') !== (role === 'Unreachable')) {
+      note(`${shortPeerIds(peer)} ${role === 'Unreachable' ? 'cannot be reached' : 'is back'}`);
+    }
+  }
+  for (const peer of Object.keys(oldRoles)) {
+    if (roles[peer] === undefined) note(`${shortPeerIds(peer)} is no longer a member`);
+  }
 }
 
 function note(text) {
@@ -312,21 +331,48 @@ function note(text) {
 
 function drawCharts() {
   const data = series();
+  const [times] = data.throughput;
   for (const [id, chart] of Object.entries(charts)) {
-    const now = Math.round(Date.now() / 1000);
     chart.plot.batch(() => {
       chart.plot.setData(data[id], false);
-      chart.plot.setScale('x', { min: now - WINDOW_SECONDS, max: now });
+      chart.plot.setScale('x', { min: times[0], max: times.at(-1) });
     });
     const empty = data[id].slice(1).every((values) => values.every((value) => value === null));
     chart.note.hidden = !empty;
   }
+  element('incomplete').hidden = !times.some(isIncomplete);
+}
+
+const isIncomplete = (at) => secondAt(at)?.isComplete === false;
+
+function shadeIncomplete(plot, colour) {
+  const { ctx, bbox } = plot;
+  const xOf = (at) => Math.round(plot.valToPos(at, 'x', true));
+  ctx.save();
+  ctx.fillStyle = colour;
+  for (const at of plot.data[0].filter(isIncomplete)) {
+    ctx.fillRect(xOf(at - 0.5), bbox.top, xOf(at + 0.5) - xOf(at - 0.5), bbox.height);
+  }
+  ctx.restore();
+}
+
+// A line needs two points, so a value between two gaps gets a dot.
+function loneIndexes(plot, position) {
+  const values = plot.data[position];
+  const isGap = (index) => (values[index] ?? null) === null;
+  return [...values.keys()].filter(
+    (index) => !isGap(index) && isGap(index - 1) && isGap(index + 1),
+  );
 }
 
 function makeCharts() {
   const style = getComputedStyle(document.documentElement);
   const colour = (name) => style.getPropertyValue(name).trim();
-  const line = (name) => ({ stroke: colour(name), width: 2, points: { show: false } });
+  const line = (name) => ({
+    stroke: colour(name),
+    width: 2,
+    points: { show: false, filter: loneIndexes, size: 5, fill: colour(name) },
+  });
   const outcomes = OUTCOMES.map((outcome) => line(`--${outcome}`));
   makeChart('throughput', outcomes, (value) => compact.format(value), colour);
   const lines = [line('--accent'), line('--second')];
@@ -361,6 +407,7 @@ function makeChart(id, lines, format, colour) {
         y: { range: (_, __, max) => [0, max > 0 ? max * 1.15 : 1] },
       },
       series: [{}, ...lines],
+      hooks: { drawClear: [(self) => shadeIncomplete(self, colour('--warn-fill'))] },
       axes: [
         {
           ...axis,
@@ -418,10 +465,8 @@ function draw(view) {
   drawHealth(view.health, view.group);
   setText('where', `group ${view.group}, seen from ${shortPeerIds(view.server.peer)}`);
   const changing = view.changing ? ', being changed' : '';
-  setText(
-    'configuration',
-    `configuration at index ${whole.format(view.configurationIndex)}${changing}`,
-  );
+  const configuration = `configuration at index ${whole.format(view.configurationIndex)}${changing}`;
+  setText('configuration', view.members.some(({ role }) => role === 'voter') ? configuration : '');
   setText(
     'footer',
     `Atomicraft ${view.server.version} · process ${view.server.pid} · ${view.server.ready ? 'ready' : `not ready: ${view.server.reason}`}`,
@@ -451,7 +496,7 @@ function drawGroups(view) {
 async function poll() {
   const asked = group;
   const missed = Math.max(0, Math.floor((Date.now() - answeredAt) / 1000));
-  const samples = Math.min(WINDOW_SECONDS, missed + RECENT_SECONDS);
+  const samples = lacksHistory ? WINDOW_SECONDS : Math.min(WINDOW_SECONDS, missed + RECENT_SECONDS);
   const query = new URLSearchParams({ samples, ...(group === '' ? {} : { group }) });
   try {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
@@ -460,7 +505,7 @@ async function poll() {
     if (asked !== group) return;
     if (response.ok) {
       const view = JSON.parse(body);
-      remember(view);
+      remember(view, samples);
       answeredAt = Date.now();
       draw(view);
     } else if (response.status === 404) {

@@ -25,7 +25,7 @@ export type ClusterView = {
   readonly configurationIndex: number;
   /** True while a membership change is in progress. */
   readonly changing: boolean;
-  /** This server and all members of its configuration, sorted by peer ID. */
+  /** This server and the members of the newest configuration that any of them reports, sorted by peer ID. */
   readonly members: readonly MemberView[];
   /** The keyspaces that have data or a limit in this server's state, sorted by name. */
   readonly keyspaces: readonly KeyspaceSummary[];

@@ -1,7 +1,8 @@
 import { membersOf } from './configuration.ts';
-import type { MonotonicMs } from '../../../common/model/ids.ts';
+import { MonotonicMs } from '../../../common/model/ids.ts';
 import type { Progress } from './progress.ts';
-import { configurationOfState, type RaftState } from './state.ts';
+import { quorumValue } from './quorum.ts';
+import { configurationOfState, progressOf, type RaftState } from './state.ts';
 
 export { isLeaseValid, leaseState } from './reads.ts';
 
@@ -34,10 +35,22 @@ export function isReadonly(state: RaftState): boolean {
 export function deadlines(state: RaftState): {
   readonly election: MonotonicMs | undefined;
   readonly vote: MonotonicMs | undefined;
+  readonly stepDown: MonotonicMs | undefined;
 } {
   const { type } = state.role;
   return {
     election: type === 'follower' ? state.electionDeadline : undefined,
     vote: type === 'preCandidate' || type === 'candidate' ? state.electionDeadline : undefined,
+    stepDown: stepDownDeadline(state),
   };
+}
+
+/** Returns when a leader steps down unless it hears from a majority again. */
+function stepDownDeadline(state: RaftState): MonotonicMs | undefined {
+  const { role, options } = state;
+  if (role.type !== 'leader' || !options.checkQuorum) return undefined;
+  const heardAt = quorumValue(configurationOfState(state), (peer) =>
+    peer === options.id ? state.now : progressOf(role, peer).lastContact,
+  );
+  return MonotonicMs(heardAt + state.timing.electionTimeoutMs);
 }

@@ -44,6 +44,7 @@ export async function inspectedDisk(
     problems: problemsOf(identity),
     snapshotActivity: 'idle',
     snapshotTimerMs: undefined,
+    snapshotIntervalMs: 0,
   });
   const committedIndex = LogIndex(Math.max(state.commitIndex, state.recoveredCommitIndex));
   return {

@@ -110,6 +110,8 @@ export type NodeStatus = {
     readonly stepDownMs: number | undefined;
     readonly snapshotMs: number | undefined;
   };
+  /** What each timer is set to, in milliseconds. Those of elections add a random delay to it. */
+  readonly timeouts: Readonly<Record<keyof NodeStatus['timers'], number>>;
   readonly electionTimeoutMs: number;
   /** On a follower, milliseconds since the last message from the leader. */
   readonly lastLeaderContactMs: number | undefined;

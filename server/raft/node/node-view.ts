@@ -1,7 +1,7 @@
 import { changeStage, deadlines, followersOf, isReadonly, leaseState } from '../core/observe.ts';
 import { LogIndex, Term } from '../../../common/model/ids.ts';
 import { isRegressed, type Progress } from '../core/progress.ts';
-import type { RaftState } from '../core/state.ts';
+import { leaderTimeoutMs, type RaftState } from '../core/state.ts';
 import { roleName } from '../core/step-down.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
 import type {
@@ -30,6 +30,7 @@ export type NodeFacts = Pick<
     | Extract<NodeState, 'error' | 'shutting' | 'shutdown' | 'superseded' | 'closed' | 'conflict'>;
   readonly identity: Identity;
   readonly snapshotTimerMs: number | undefined;
+  readonly snapshotIntervalMs: number;
   readonly now: number;
 };
 
@@ -43,7 +44,7 @@ export function nodeState(state: RaftState, lifecycle: NodeFacts['lifecycle']): 
 /** Builds the node's status from the core's state and `facts` (braft get_status). */
 export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
   const { members, catchingUp } = followersOf(state);
-  const { identity, lifecycle, now, snapshotTimerMs, ...reported } = facts;
+  const { identity, lifecycle, now, snapshotTimerMs, snapshotIntervalMs, ...reported } = facts;
   const { clusterId, incarnation, lineage, joined, supersededBy } = identity;
   const last = state.log.lastId();
   const isFollower = state.role.type === 'follower' && state.leader !== undefined;
@@ -83,6 +84,12 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
     },
     votedFor: state.hardState.votedFor,
     timers: timersOf(state, now, snapshotTimerMs),
+    timeouts: {
+      electionMs: leaderTimeoutMs(state),
+      voteMs: leaderTimeoutMs(state),
+      stepDownMs: state.timing.electionTimeoutMs,
+      snapshotMs: snapshotIntervalMs,
+    },
     electionTimeoutMs: state.timing.electionTimeoutMs,
     lastLeaderContactMs: isFollower ? Math.max(0, now - state.lastLeaderContact) : undefined,
   };
@@ -113,14 +120,13 @@ function timersOf(
   now: number,
   snapshotTimerMs: number | undefined,
 ): NodeStatus['timers'] {
-  const { election, vote } = deadlines(state);
+  const { election, vote, stepDown } = deadlines(state);
   const until = (at: number | undefined): number | undefined =>
     at === undefined ? undefined : Math.max(0, at - now);
-  const leads = state.role.type === 'leader';
   return {
     electionMs: until(election),
     voteMs: until(vote),
-    stepDownMs: leads ? state.timing.electionTimeoutMs : undefined,
+    stepDownMs: until(stepDown),
     snapshotMs: snapshotTimerMs,
   };
 }

@@ -449,6 +449,7 @@ export class Node<Context = unknown> {
       diskFull: engine.space.isFull(),
       snapshotActivity: engine.snapshots.activity(),
       snapshotTimerMs: engine.snapshotSchedule.remainingMs(),
+      snapshotIntervalMs: engine.snapshotSchedule.intervalMs(),
       rejectedMessages: engine.messages.rejections,
       problems: engine.problems.list(),
     });

@@ -41,17 +41,17 @@ function followerLines({ leader, lastLeaderContactMs }: NodeStatus): string[] {
   ];
 }
 
-function timerLines({ timers, electionTimeoutMs }: NodeStatus): string[] {
-  const timer = (name: string, leftMs: number | undefined): string => {
-    const timeout = `timeout(${electionTimeoutMs}ms)`;
+function timerLines({ timers, timeouts }: NodeStatus): string[] {
+  const line = (name: string, timer: keyof typeof timers): string => {
+    const leftMs = timers[timer];
     const state = leftMs === undefined ? 'STOPPED' : `SCHEDULING(in ${whole(leftMs)}ms)`;
-    return `${name}: ${timeout} ${state}`;
+    return `${name}: timeout(${timeouts[timer]}ms) ${state}`;
   };
   return [
-    timer('election_timer', timers.electionMs),
-    timer('vote_timer', timers.voteMs),
-    timer('stepdown_timer', timers.stepDownMs),
-    timer('snapshot_timer', timers.snapshotMs),
+    line('election_timer', 'electionMs'),
+    line('vote_timer', 'voteMs'),
+    line('stepdown_timer', 'stepDownMs'),
+    line('snapshot_timer', 'snapshotMs'),
   ];
 }
 

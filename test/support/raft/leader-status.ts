@@ -72,6 +72,7 @@ export const LEADER_STATUS: NodeStatus = {
   },
   votedFor: B,
   timers: { electionMs: undefined, voteMs: undefined, stepDownMs: 3, snapshotMs: 4 },
+  timeouts: { electionMs: 5, voteMs: 6, stepDownMs: 7, snapshotMs: 8 },
   electionTimeoutMs: 1_000,
   lastLeaderContactMs: undefined,
   rejectedMessages: {},

@@ -6,7 +6,8 @@ import { ClusterProcess, type ServerProcess } from '../../support/processes/clus
 import { requires } from '../../support/requires.ts';
 import { RawClient } from '../../support/resp/raw-client.ts';
 
-const cluster = new ClusterProcess({ size: 3, resp: true, flags: ['--group=Shop'] });
+const flags = ['--group=Shop', '--snapshot_interval=45'];
+const cluster = new ClusterProcess({ size: 3, resp: true, flags });
 const it = requires('chromium');
 let launching: Promise<Browser> | undefined;
 
@@ -16,13 +17,13 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** Makes the tab a hidden one, and exposes its chart of calls. */
+/** Makes the tab a hidden one, and exposes its charts. */
 const OBSERVER = `
   Object.defineProperty(document, 'hidden', { value: true });
   uPlot = new Proxy(uPlot, {
     construct(Plot, args) {
       const plot = new Plot(...args);
-      if (args[2].id === 'throughput') window.throughput = plot;
+      window[args[2].id] = plot;
       return plot;
     },
   });`;
@@ -50,6 +51,96 @@ async function chartOf(page: Page): Promise<Map<number, number | null>> {
   const [times = [], , writes = []] = await page.evaluate<number[][]>('throughput.data');
   return new Map(times.map((at, index) => [at, writes[index] ?? null]));
 }
+
+const sumOf = (chart: Map<number, number | null>) =>
+  [...chart.values()].reduce<number>((sum, writes) => sum + (writes ?? 0), 0);
+
+/** Counts the pixels of the latency chart that have the colour of the 99th percentile. */
+const LATENCY_PIXELS = `{
+  const { data } = latency.ctx.getImageData(0, 0, latency.ctx.canvas.width, latency.ctx.canvas.height);
+  data.filter((red, at) => at % 4 === 0 && red === 0xc2 && data[at + 1] === 0x61 && data[at + 3] === 255).length;
+}`;
+
+it('draws each call once, and a lone latency', async () => {
+  await using page = await open(cluster.server(0));
+  await shows(page, 'Healthy');
+  using client = await RawClient.connect(cluster.server(1).respPort);
+  client.write('INCR lone\r\n'.repeat(3));
+  await client.replies(3);
+  await cluster.until('the chart has the calls', async () => sumOf(await chartOf(page)) > 2.99);
+  // Successive polls come at different moments of a second.
+  for (let poll = 0; poll < 5; poll++) {
+    await page.waitForResponse('**/status.json*');
+    expect(sumOf(await chartOf(page))).toBeCloseTo(3, 6);
+  }
+  expect(await page.evaluate(LATENCY_PIXELS)).toBeGreaterThan(0);
+  await using reopened = await open(cluster.server(2));
+  await shows(reopened, 'Healthy');
+  expect(sumOf(await chartOf(reopened))).toBeCloseTo(3, 6);
+});
+
+it('gives each timer of raft_stat its own timeout', async () => {
+  await using page = await open(await cluster.leader());
+  await page.click('#raft-stat');
+  await page.getByText('snapshot_timer').waitFor();
+  const text = await page.innerText('body');
+  expect(text).toMatch(/^snapshot_timer: timeout\(45000ms\) SCHEDULING/m);
+  expect(text).toMatch(/^stepdown_timer: timeout\(1000ms\) SCHEDULING\(in \d{1,3}ms\)/m);
+});
+
+it('says that a server waits to be added, and later that it was removed', async () => {
+  const extra = cluster.addServer();
+  const admin = (command: string) =>
+    cluster.atomic(
+      'admin',
+      command,
+      '--group=Shop',
+      `--conf=${cluster.conf}`,
+      `--peer=${extra.peer}`,
+    );
+  try {
+    await cluster.until(
+      'it has a page',
+      async () => (await cluster.probe(extra, '/'))?.ok === true,
+    );
+    await using page = await open(extra);
+    await shows(page, 'Waiting to be added');
+    expect(await page.innerText('main')).not.toMatch(/No leader|0 of 0/);
+    expect(await admin('add_peer')).toMatchObject({ code: 0 });
+    await shows(page, '4 of 4 voters reachable');
+
+    expect(await admin('remove_peer')).toMatchObject({ code: 0 });
+    await shows(page, /was removed.*"Healthy".*3 of 3 voters reachable/);
+    await page.locator('footer').getByText('not ready').waitFor();
+    expect(await page.title()).toBe('Not a member · Shop · Atomicraft');
+    expect(await page.innerText('body')).not.toMatch(/Degraded|4 of 4|too many voters/);
+    expect(await page.innerText(`tr[data-peer="${extra.peer}"]`)).toContain('Not a member');
+    expect(await page.innerText('#events')).toContain(`:${extra.port} is no longer a member`);
+  } finally {
+    await cluster.kill(extra);
+  }
+});
+
+it('lists a resolved problem apart, and adds the history of members that return', async () => {
+  const others = [cluster.server(1), cluster.server(2)];
+  const problem = `:${cluster.server(0).port}: LeaderUnreachable`;
+  for (const { child } of others) child.kill('SIGSTOP');
+  await using page = await open(cluster.server(0));
+  try {
+    await page.locator('#problems').getByText(problem).waitFor();
+  } finally {
+    for (const { child } of others) child.kill('SIGCONT');
+  }
+  await page.getByText('Active problems').waitFor({ state: 'hidden' });
+  await shows(page, 'Healthy');
+  expect(await page.innerText('main')).not.toContain(problem);
+  await page.getByText('Resolved problems').click();
+  expect(await page.innerText('#resolved')).toContain(problem);
+  await cluster.until(
+    "the first test's calls are drawn",
+    async () => sumOf(await chartOf(page)) > 2.99,
+  );
+});
 
 it('says that a group does not exist', async () => {
   await using page = await open(cluster.server(0), '?group=Shpo');
@@ -85,15 +176,21 @@ it('marks the page of a frozen member as stale until it answers again', async ()
   await page.locator('body:not(.stale) #members .badge.leader').waitFor();
 });
 
-it("keeps a dead leader's calls or shows a gap, and says that the group serves", async () => {
+it("keeps a dead leader's calls or marks their lack, and says that the group serves", async () => {
   const leader = await cluster.leader();
   const survivor = cluster.server((leader.number + 1) % 3);
   await using page = await open(survivor);
   using client = await RawClient.connect(leader.respPort);
+  using ofSurvivor = await RawClient.connect(survivor.respPort);
+  await shows(page, 'Healthy');
+  const since = Math.floor(Date.now() / 1_000);
+  await ofSurvivor.call('INCR', 'visits');
   let busy: number[] = [];
   await cluster.until('the chart shows writes', async () => {
     await client.call('INCR', 'visits');
-    busy = [...(await chartOf(page))].flatMap(([at, writes]) => (writes ? [at] : []));
+    busy = [...(await chartOf(page))].flatMap(([at, writes]) =>
+      writes && at >= since ? [at] : [],
+    );
     return busy.length > 3;
   });
   await cluster.kill(leader);
@@ -104,7 +201,10 @@ it("keeps a dead leader's calls or shows a gap, and says that the group serves",
   await using reopened = await open(survivor);
   await shows(reopened, advice);
   const chart = await chartOf(reopened);
-  expect(busy.map((at) => chart.get(at))).toEqual(busy.map(() => null));
+  expect(busy.map((at) => chart.get(at))).not.toContain(null);
+  expect(sumOf(new Map([...chart].filter(([at]) => at >= since - 1)))).toBeCloseTo(1, 6);
+  expect(await reopened.innerText('#incomplete')).toContain('lack the calls of a member');
+  expect(await reopened.isVisible('#incomplete')).toBe(true);
 });
 
 it('names no dead member as the leader when two of three are down', async () => {

@@ -77,6 +77,13 @@ export interface ActivitySample {
     | undefined;
   /** A summary for each keyspace that had calls or lock waiters. Set only in the newest 60 samples. */
   keyspaces: CallSummary[];
+  /**
+   * The start of the interval by this server's clock, as Unix time rounded to seconds. 0 before
+   * version 0.9.0.
+   */
+  startSecond: number;
+  /** The end of the interval, in the same form. It is later than the start. */
+  endSecond: number;
 }
 
 /**
@@ -381,6 +388,8 @@ function createBaseActivitySample(): ActivitySample {
     loopDelayMaxMs: 0,
     calls: undefined,
     keyspaces: [],
+    startSecond: 0,
+    endSecond: 0,
   };
 }
 
@@ -414,6 +423,18 @@ export const ActivitySample: MessageFns<ActivitySample> = {
     }
     for (const v of message.keyspaces) {
       CallSummary.encode(v!, writer.uint32(90).fork()).join();
+    }
+    if (message.startSecond !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.startSecond)) !== BigInt(message.startSecond)) {
+        throw new globalThis.Error("value provided for field BigInt(message.startSecond) of type uint64 too large");
+      }
+      writer.uint32(96).uint64(BigInt(message.startSecond));
+    }
+    if (message.endSecond !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.endSecond)) !== BigInt(message.endSecond)) {
+        throw new globalThis.Error("value provided for field BigInt(message.endSecond) of type uint64 too large");
+      }
+      writer.uint32(104).uint64(BigInt(message.endSecond));
     }
     return writer;
   },
@@ -495,6 +516,22 @@ export const ActivitySample: MessageFns<ActivitySample> = {
             message.keyspaces.push(CallSummary.decode(reader, reader.uint32()));
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.startSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.endSecond = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -526,6 +563,8 @@ export const ActivitySample: MessageFns<ActivitySample> = {
       ? CallSummary.fromPartial(object.calls)
       : undefined;
     message.keyspaces = object.keyspaces?.map((e) => CallSummary.fromPartial(e)) || [];
+    message.startSecond = object.startSecond ?? 0;
+    message.endSecond = object.endSecond ?? 0;
     return message;
   },
 };

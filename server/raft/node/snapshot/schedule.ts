@@ -62,6 +62,10 @@ export class SnapshotSchedule {
     return Math.max(0, this.#dueAt - this.#deps.clock.now());
   }
 
+  intervalMs(): number {
+    return this.#deps.limits.snapshotIntervalMs;
+  }
+
   stop(): void {
     this.#cancel();
     this.#dueAt = undefined;

@@ -3,6 +3,14 @@ import { healthOf } from '../../../../common/model/health.ts';
 
 const PEERS = ['a:1', 'b:1', 'c:1'];
 
+it('misses no leader while no server belongs to a group', () => {
+  const status = { problems: [], unavailableVoters: [], readonly: false };
+  const members = [{ peer: 'a:1', isVoter: false, status }];
+  expect(healthOf({ group: 'G', leader: null, term: 0, members }).title).toBe(
+    'Waiting to be added',
+  );
+});
+
 it.each([
   { silent: ['a:1'], unavailable: [], title: 'Leader unreachable', text: 'calls wait' },
   { silent: ['b:1', 'c:1'], unavailable: ['b:1', 'c:1'], title: 'No majority', text: 'Start the' },

@@ -5,10 +5,11 @@ import {
 } from '../../../../server/observability/activity-log.ts';
 import { Calls } from '../../../../server/ports/calls/calls.ts';
 
-function logOver(source: { now: number; applied: number }): ActivityLog {
+function logOver(source: { now: number; applied: number; jumpMs?: number }): ActivityLog {
   return new ActivityLog({
     takeCalls: () => new Calls().endInterval(),
     now: () => source.now,
+    wallTimeMs: () => 100_000 + source.now + (source.jumpMs ?? 0),
     appliedOperations: () => source.applied,
     loopDelayMaxMs: () => 3,
   });
@@ -59,6 +60,18 @@ describe('ActivityLog', () => {
       { ageMs: 1600, intervalMs: 1000, appliedOperations: 15, writes: { count: 1 } },
       { ageMs: 100, intervalMs: 1500, appliedOperations: 0, writes: { count: 0 } },
     ]);
+  });
+
+  it('gives each second to one interval, also after late timers and jumps of the clock', () => {
+    const source = { now: 0, applied: 0, jumpMs: 0 };
+    const log = logOver(source);
+    const ends = [[1_400], [2_600], [4_000], [5_000, 60_000], [6_000, 0]] as const;
+    for (const [now, jumpMs = 0] of ends) {
+      Object.assign(source, { now, jumpMs });
+      log.endInterval();
+    }
+    const spans = log.samples(5).map((sample) => `${sample.startSecond}-${sample.endSecond}`);
+    expect(spans).toEqual(['100-101', '101-103', '103-104', '164-165', '105-106']);
   });
 
   it('reports no negative rate when the applied count decreases', () => {

@@ -111,11 +111,17 @@ it('weights latencies by calls, and keeps totals across intervals', () => {
   calls.of('shop').counts.time(450, 2);
   expect(calls.endInterval().calls.latency).toEqual({
     count: 100,
-    p50Ms: expect.closeTo(0.85),
+    p50Ms: 0.9,
     p99Ms: 450,
   });
   expect(calls.endInterval().calls.latency?.count).toBe(0);
   expect(calls.of('shop').totals().callsWithin(1)).toBe(98);
+});
+
+it('reports the latency of a lone call exactly', () => {
+  const calls = new Calls();
+  calls.of('shop').counts.time(101, 1);
+  expect(calls.endInterval().calls.latency).toEqual({ count: 1, p50Ms: 101, p99Ms: 101 });
 });
 
 it('keeps watching a keyspace that does not exist yet', () => {

@@ -20,7 +20,7 @@ afterEach(async () => {
 
 const VIEW: ClusterView = {
   health: { level: 'good', title: 'Healthy', text: '' },
-  calls: callsView([]),
+  calls: callsView([], 0),
   group: 'A<B',
   groups: ['A<B'],
   server: { peer: 'p', version: '1', pid: 1, ready: true, reason: '' },
