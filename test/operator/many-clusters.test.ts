@@ -98,8 +98,11 @@ describe('an operator with many clusters', () => {
     // The first reconciliation creates fourteen objects in addition to the pods, and reads the
     // Jobs and the shared secret for their labels.
     expect(first).toBeLessThanOrEqual(25);
+    const [most = 0, ...rest] = others.toSorted((a, b) => b - a);
+    // Before the membership call, it labels two pods, closes the budget, and reads both again.
+    expect(most).toBeLessThanOrEqual(17);
     // A new claim becomes an owner of the three Secrets of the users.
-    expect(Math.max(...others)).toBeLessThanOrEqual(12);
+    expect(Math.max(...rest)).toBeLessThanOrEqual(12);
   });
 
   it('records every change of membership, however many events precede it', async () => {
