@@ -9,10 +9,79 @@
   <groupId>dev.atomicraft.examples</groupId>
   <artifactId>spring-lock</artifactId>
   <version>0</version>
+  <properties>
+    <java.version>25</java.version>
+    <grpc-java.version>1.85.1</grpc-java.version>
+    <protobuf-java.version>4.36.2</protobuf-java.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-data-redis</artifactId>
+      <artifactId>spring-boot-starter</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.grpc</groupId>
+      <artifactId>grpc-netty-shaded</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.grpc</groupId>
+      <artifactId>grpc-protobuf</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.grpc</groupId>
+      <artifactId>grpc-stub</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.grpc</groupId>
+      <artifactId>grpc-util</artifactId>
     </dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <!-- The parent configures it for gRPC. With atomic.proto in src/main/proto, omit the configuration. -->
+      <plugin>
+        <groupId>io.github.ascopes</groupId>
+        <artifactId>protobuf-maven-plugin</artifactId>
+        <version>5.1.12</version>
+        <configuration>
+          <sourceDirectories>
+            <sourceDirectory>${project.basedir}/../../proto/atomic/v1</sourceDirectory>
+          </sourceDirectories>
+          <includes>
+            <include>atomic.proto</include>
+          </includes>
+        </configuration>
+      </plugin>
+      <!-- This compiles the class Counters from its folder. With your own copy, omit it. -->
+      <plugin>
+        <groupId>org.codehaus.mojo</groupId>
+        <artifactId>build-helper-maven-plugin</artifactId>
+        <version>3.8.0</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>add-source</goal>
+            </goals>
+            <configuration>
+              <sources>
+                <source>../java/src/main/java</source>
+              </sources>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <artifactId>maven-compiler-plugin</artifactId>
+        <configuration>
+          <excludes>
+            <exclude>example/Main.java</exclude>
+          </excludes>
+          <compilerArgs>
+            <arg>-Xlint:all</arg>
+            <arg>-Werror</arg>
+          </compilerArgs>
+        </configuration>
+      </plugin>
+    </plugins>
+  </build>
 </project>

@@ -1,10 +1,5 @@
 package example;
 
-import static io.grpc.Status.Code.CANCELLED;
-import static io.grpc.Status.Code.DEADLINE_EXCEEDED;
-import static io.grpc.Status.Code.INTERNAL;
-import static io.grpc.Status.Code.UNAVAILABLE;
-import static io.grpc.Status.Code.UNKNOWN;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
@@ -22,36 +17,15 @@ import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
-import io.grpc.Status;
+import io.grpc.Status.Code;
 import io.grpc.StatusRuntimeException;
 import io.grpc.TlsChannelCredentials;
 import io.grpc.util.AdvancedTlsX509TrustManager;
-import java.io.ByteArrayInputStream;
-import java.io.File;
-import java.io.IOException;
+import io.grpc.util.AdvancedTlsX509TrustManager.Verification;
 import java.lang.management.ManagementFactory;
-import java.net.Socket;
-import java.net.URLDecoder;
-import java.security.GeneralSecurityException;
 import java.security.cert.CertificateException;
-import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Base64;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
-import java.util.Objects;
-import java.util.Set;
-import java.util.UUID;
-import java.util.concurrent.Executor;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Function;
-import java.util.regex.Pattern;
-import javax.net.ssl.SSLEngine;
+import module java.base;
 
 /** A client of Atomicraft that counts exactly through failovers. All threads can share one. */
 public final class Counters implements AutoCloseable {
@@ -59,8 +33,8 @@ public final class Counters implements AutoCloseable {
   private static final long CALL_LIMIT_MS = 30_000;
 
   /** After these codes, a write may have been applied, and another member may do better. */
-  private static final Set<Status.Code> OUTAGE =
-      Set.of(UNAVAILABLE, UNKNOWN, DEADLINE_EXCEEDED, CANCELLED, INTERNAL);
+  private static final Set<Code> OUTAGE =
+      Set.of(Code.UNAVAILABLE, Code.UNKNOWN, Code.DEADLINE_EXCEEDED, Code.CANCELLED, Code.INTERNAL);
 
   private static final Pattern URL =
       Pattern.compile(
@@ -161,8 +135,7 @@ public final class Counters implements AutoCloseable {
         var code = error.getStatus().getCode();
         // A rejection says nothing about the earlier attempts.
         mayBeApplied |= login.wasSent && OUTAGE.contains(code);
-        boolean isBadCertificate = hasCause(error, CertificateException.class);
-        badCertificates += isBadCertificate ? 1 : 0;
+        badCertificates += isBadCertificate(error) ? 1 : 0;
         boolean isOutage =
             OUTAGE.contains(code) && !channel.isShutdown() && badCertificates < 3 * channels.size();
         if (Thread.interrupted()) {
@@ -175,7 +148,7 @@ public final class Counters implements AutoCloseable {
         if (!isOutage || deadline.timeRemaining(MILLISECONDS) <= 2 * pauseMs) {
           throw new Failure(error, mayBeApplied, isOutage);
         }
-        patienceMs *= code == DEADLINE_EXCEEDED ? 2 : 1; // All members may be slow.
+        patienceMs *= code == Code.DEADLINE_EXCEEDED ? 2 : 1; // All members may be slow.
       }
       Thread.sleep(ThreadLocalRandom.current().nextLong(pauseMs / 2, pauseMs));
     }
@@ -200,8 +173,7 @@ public final class Counters implements AutoCloseable {
     private Failure(StatusRuntimeException cause, boolean mayBeApplied, boolean isOutage) {
       var outcome = mayBeApplied ? "may have been applied: " : "not applied: ";
       var advice = "; check the URL's ca-data and serverNames against the cluster's Secret";
-      boolean isBadCertificate = hasCause(cause, CertificateException.class);
-      super(outcome + cause.getMessage() + (isBadCertificate ? advice : ""), cause);
+      super(outcome + cause.getMessage() + (isBadCertificate(cause) ? advice : ""), cause);
       this.mayBeApplied = mayBeApplied;
       this.isOutage = isOutage;
     }
@@ -214,7 +186,7 @@ public final class Counters implements AutoCloseable {
     private final Thread renewer = Thread.ofPlatform().daemon().unstarted(this::renew);
     private long fence;
     // When the last successful call began. The TTL cannot have started earlier.
-    private volatile Moment renewedAt = new Moment();
+    private volatile long renewedAt;
     private volatile boolean hasEnded;
 
     private Lock(String name, Duration ttl) {
@@ -260,11 +232,11 @@ public final class Counters implements AutoCloseable {
       for (int lateGrants = 0; lateGrants < 5; ) {
         waits.acquire();
         try {
-          renewedAt = new Moment();
+          renewedAt = System.nanoTime();
           var response = call(stub -> stub.lock(request));
           fence = response.getFence();
           // A late grant may have expired. Asking again restarts its TTL, or waits again.
-          if (response.getAcquired() && renewedAt.ageMs() < ttlMs / 3) {
+          if (response.getAcquired() && ageMs() < ttlMs / 3) {
             return;
           }
           lateGrants += response.getAcquired() ? 1 : 0;
@@ -284,8 +256,8 @@ public final class Counters implements AutoCloseable {
       var extend = ExtendRequest.newBuilder().setReservationId(request.getToken());
       extend.setTtl(request.getTtl());
       try {
-        for (; !isLost(); Thread.sleep(Math.max(ttlMs / 3 - renewedAt.ageMs(), ttlMs / 30))) {
-          var sentAt = new Moment();
+        for (; !isLost(); Thread.sleep(Math.max(ttlMs / 3 - ageMs(), ttlMs / 30))) {
+          var sentAt = System.nanoTime();
           try {
             if (!call(ttlMs, stub -> stub.extend(extend.build())).getApplied() || isLost()) {
               hasEnded = true;
@@ -301,22 +273,15 @@ public final class Counters implements AutoCloseable {
     }
 
     private boolean isLost() {
-      return renewedAt.ageMs() > ttlMs * 0.9 || hasEnded;
+      return ageMs() > ttlMs * 0.9 || hasEnded;
+    }
+
+    private long ageMs() {
+      return (System.nanoTime() - renewedAt) / 1_000_000;
     }
   }
 
-  /** Has both clocks, because one stops while the machine sleeps, and the other can be set back. */
-  private record Moment(long nanos, long wallMs) {
-    Moment() {
-      this(System.nanoTime(), System.currentTimeMillis());
-    }
-
-    long ageMs() {
-      return Math.max((System.nanoTime() - nanos) / 1_000_000, System.currentTimeMillis() - wallMs);
-    }
-  }
-
-  /** Adds the password. gRPC asks only once it is connected, which shows that an attempt is sent. */
+  /** Adds the password. gRPC asks for it only when it has a connection for the attempt. */
   private final class Login extends CallCredentials {
     volatile boolean wasSent;
 
@@ -392,8 +357,9 @@ public final class Counters implements AutoCloseable {
     }
   }
 
-  private static boolean hasCause(Throwable error, Class<?> type) {
-    return error != null && (type.isInstance(error) || hasCause(error.getCause(), type));
+  private static boolean isBadCertificate(Throwable error) {
+    return error != null
+        && (error instanceof CertificateException || isBadCertificate(error.getCause()));
   }
 
   private static com.google.protobuf.Duration proto(Duration time) {

@@ -1,27 +1,32 @@
 package example;
 
-import com.google.protobuf.Duration;
 import dev.atomicraft.atomic.v1.AddRequest;
+import java.time.Duration;
 import java.util.UUID;
 
-/** Counts a page view and applies a rate limit: mvn -q compile exec:java -Dexec.args=HOST:PORT */
+/** Shows the calls of {@link Counters}. It takes a URL as its argument, or from ATOMIC_URL. */
 public final class Main {
+  private Main() {}
+
+  /** Run it with {@code mvn -q compile exec:java}. */
   public static void main(String[] args) throws Exception {
-    try (var counters = new Counters(args.length > 0 ? args[0] : "127.0.0.1:8300")) {
-      var view = newAdd("page-views").build();
-      System.out.println("page views: " + counters.call(stub -> stub.add(view)).getValue());
+    var url = System.getenv().getOrDefault("ATOMIC_URL", "127.0.0.1:8300");
+    try (var counters = new Counters(args.length > 0 ? args[0] : url)) {
+      // Any other write needs a new request ID, which all of its attempts share.
+      var id = UUID.randomUUID().toString();
+      var view = AddRequest.newBuilder().setName("page-views").setRequestId(id).build();
+      IO.println("page views: " + counters.call(stub -> stub.add(view)).getValue());
 
       // At most two logins in ten minutes.
-      var ttl = Duration.newBuilder().setSeconds(600);
       for (int i = 0; i < 3; i++) {
-        var login = newAdd("logins/duke").setMax(2).setTtl(ttl).build();
-        System.out.println("login allowed: " + counters.call(stub -> stub.add(login)).getApplied());
+        var login = counters.charge("logins/duke", 1, 2, Duration.ofMinutes(10));
+        IO.println("login allowed: " + login.getApplied());
+      }
+
+      try (var lock = counters.lock("report", Duration.ofSeconds(30))) {
+        lock.check(); // Before each step of the work. Send lock.fence() with each write.
+        IO.println("holding the lock");
       }
     }
-  }
-
-  /** Each write gets a new request ID, which all of its attempts share. */
-  private static AddRequest.Builder newAdd(String name) {
-    return AddRequest.newBuilder().setName(name).setRequestId(UUID.randomUUID().toString());
   }
 }
