@@ -165,19 +165,30 @@ export const javaWithClients = cached(async () =>
   java(await mavenClassPath('test/languages/commands/java', 'clients')),
 );
 
-/** Builds examples/spring-lock. */
+/** Builds examples/spring-lock, which compiles a class of examples/java. */
 export const springLockExample = cached(async (): Promise<Command> => {
+  cpSync('examples/java/src', join(FOLDER, 'examples/java/src'), { recursive: true });
   const project = copyExample('spring-lock');
   const libraries = await mavenClassPath(project, 'spring-lock', 'compile');
-  return [...java(join(project, 'target/classes'), libraries), 'example.Main'];
+  return [...java(join(project, 'target/classes'), libraries), 'example.Application'];
 });
 
-/** Builds examples/java. */
-export const javaExample = cached(async (): Promise<Command> => {
+/** Builds examples/java, together with the tests' driver of its class. */
+export const javaPrograms = cached(async (): Promise<{ example: Command; driver: Command }> => {
   const project = copyExample('java');
+  cpSync('test/languages/java/Driver.java', join(project, 'src/main/java/example/Driver.java'));
   const libraries = await mavenClassPath(project, 'java-example', 'compile');
-  return [...java(join(project, 'target/classes'), libraries), 'example.Main'];
+  const command = java(join(project, 'target/classes'), libraries);
+  return { example: [...command, 'example.Main'], driver: [...command, 'example.Driver'] };
 });
+
+/** Downloads Checkstyle and returns the command that checks folders against Google's style. */
+export const javaLinter = cached(async (): Promise<Command> => [
+  ...java(await mavenClassPath('test/languages/java', 'checkstyle')),
+  '-Dorg.checkstyle.google.suppressionfilter.config=test/languages/java/suppressions.xml',
+  'com.puppycrawl.tools.checkstyle.Main',
+  '-c=/google_checks.xml',
+]);
 
 /** Returns the command that serves `script` with PHP's web server and Debian's libraries. */
 export function phpServer(script: string): (redisPort: number, port: number) => Promise<Command> {

@@ -1,6 +1,7 @@
-// Our own commands on Java's Redis clients, which take too long to install and to start for CI.
+// Our own commands on Java's Redis clients, and the Spring example, which take too long to install and to start for CI.
 import { describe, expect } from '@jest/globals';
 import { expectReplies, sentBy } from '../languages/commands/expected-replies.ts';
+import { QUOTA_MAX, SecureGroup } from '../languages/java/secure-group.ts';
 import { testLockExample, turnsUpTo } from '../languages/locks/example-checks.ts';
 import { javaWithClients, run, springLockExample } from '../languages/programs.ts';
 import { RespGroup } from '../languages/redis/group.ts';
@@ -28,5 +29,14 @@ test('tasks that wait on one Lettuce connection to a follower all get their turn
 });
 
 describe('the lock example for Spring', () => {
-  testLockExample({ facilities: ['java'], build: springLockExample, tasks: TASKS });
+  testLockExample({ facilities: ['java'], build: springLockExample, tasks: TASKS, usesGrpc: true });
+});
+
+test('the quota of the Spring example is exact through five killed leaders', async () => {
+  const example = await springLockExample();
+  await using group = await SecureGroup.start();
+  const key = `quota:${new Date().toISOString().slice(0, 7)}:acme`;
+  const settings = [`ATOMIC_URL=${group.url}`, `QUOTA_MAX=${QUOTA_MAX}`, `TASKS=${TASKS}`];
+  await group.expectExactQuota(key, ['env', ...settings, 'CUSTOMER=acme', ...example]);
+  expect((await group.client.lookup(key)).ttlMs).toBeGreaterThan(61 * 86_400_000);
 });

@@ -4,7 +4,6 @@ import java.util.Collections;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
 import org.springframework.beans.factory.annotation.Value;
-import org.springframework.boot.ApplicationRunner;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
@@ -15,39 +14,32 @@ import org.springframework.context.annotation.Bean;
  */
 @SpringBootApplication
 public class Application {
-  /** Ends when the tasks are done. */
-  public static void main(String[] args) {
-    SpringApplication.run(Application.class, args).close();
-  }
-
   /** The whole application shares this client, and Spring closes it. */
   @Bean
   Counters counters(@Value("${atomic.url}") String url) {
     return new Counters(url);
   }
 
-  @Bean
-  ApplicationRunner tasks(
-      Report report,
-      Quota quota,
-      @Value("${tasks}") int count,
-      @Value("${customer}") String customer) {
-    Callable<Void> task =
-        () -> {
-          if (customer.isEmpty()) {
-            report.write();
-          } else {
-            useUp(quota, customer);
-          }
-          return null;
-        };
-    return _ -> {
-      try (var threads = Executors.newVirtualThreadPerTaskExecutor()) {
-        for (var result : threads.invokeAll(Collections.nCopies(count, task))) {
-          result.get();
-        }
+  /** Ends when the tasks are done. */
+  public static void main(String[] args) throws Exception {
+    try (var context = SpringApplication.run(Application.class, args);
+        var threads = Executors.newVirtualThreadPerTaskExecutor()) {
+      var settings = context.getEnvironment();
+      var customer = settings.getProperty("customer");
+      Callable<Void> task =
+          () -> {
+            if (customer == null) {
+              context.getBean(Report.class).write();
+            } else {
+              useUp(context.getBean(Quota.class), customer);
+            }
+            return null;
+          };
+      var tasks = Collections.nCopies(settings.getProperty("tasks", Integer.class, 1), task);
+      for (var result : threads.invokeAll(tasks)) {
+        result.get();
       }
-    };
+    }
   }
 
   private static void useUp(Quota quota, String customer) throws Exception {
