@@ -26,7 +26,7 @@ async function outputAt(address: string): Promise<string> {
   return (await run(program, [...args, address])).stdout;
 }
 
-/** Returns the lines that java/Driver.java prints. */
+/** Returns the lines that java/example/Driver.java prints. */
 async function drive(scenario: string, ...urls: readonly string[]): Promise<string[]> {
   const [program, ...args] = (await javaPrograms()).driver;
   return (await run(program, [...args, scenario, ...urls])).stdout.trimEnd().split('\n');
@@ -114,7 +114,7 @@ describe("the Java class, with the URL of a user's Secret", () => {
       [one.replace(/ca-data=.*/, `ca-data=${stranger}`), untrusted],
       [one.replace(/&ca-data=.*/, ''), untrusted],
       [one.replace('.demo.', '.other.'), untrusted],
-      [one.replace(/serverNames=[^&]*/, 'serverNames=*'), untrusted],
+      [one.replace(/serverNames=[^&]*/, 'serverNames=*.svc'), untrusted],
       [one.replace(/serverNames=[^&]*&/, ''), untrusted],
       [one.replace('hunter2', 'hunter2x'), /^not applied: UNAUTHENTICATED/],
       [one.slice(0, -40), /cannot read the URL's CAs/],
