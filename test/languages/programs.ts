@@ -176,7 +176,9 @@ export const springLockExample = cached(async (): Promise<Command> => {
 /** Builds examples/java, together with the tests' driver of its class. */
 export const javaPrograms = cached(async (): Promise<{ example: Command; driver: Command }> => {
   const project = copyExample('java');
-  cpSync('test/languages/java/example', join(project, 'src/main/java/example'), { recursive: true });
+  cpSync('test/languages/java/example', join(project, 'src/main/java/example'), {
+    recursive: true,
+  });
   const libraries = await mavenClassPath(project, 'java-example', 'compile');
   const command = java(join(project, 'target/classes'), libraries);
   return { example: [...command, 'example.Main'], driver: [...command, 'example.Driver'] };
