@@ -18,6 +18,8 @@ const OUTPUT = `page views: 1
 login allowed: true
 login allowed: true
 login allowed: false
+credited: true
+credited again: false
 holding the lock
 `;
 
@@ -131,6 +133,14 @@ describe("the Java class, with the URL of a user's Secret", () => {
     expect(lines.join()).not.toContain('hunter2');
   });
 
+  requires('java')('counts an event once, also one that another client has counted', async () => {
+    const { url, client } = await sharedGroup();
+    await client.add('a', 5n, { once: 'from JavaScript', onceTtlMs: 3_600_000 });
+    const results = ['DUPLICATE', 'DENIED', 'COUNTED', 'DUPLICATE', 'ALREADY_COUNTED'];
+    expect(await drive('events', url)).toEqual(results);
+    expect([await client.get('a'), await client.get('b')]).toEqual([10n, 5n]);
+  });
+
   requires('java')('renews a lock, and leaves nothing behind after interruptions', async () => {
     const { url, client } = await sharedGroup();
     expect(await drive('locks', url)).toEqual(['still waiting: true', 'interrupted: true']);
@@ -141,7 +151,9 @@ describe("the Java class, with the URL of a user's Secret", () => {
     const group = await sharedGroup();
     const { driver } = await javaPrograms();
     const sumOf = await group.expectExactQuota('quota', [...driver, 'load', group.url]);
-    expect(sumOf('turns')).toBeGreaterThan(0n);
-    expect(await group.client.get('turns')).toBe(sumOf('turns'));
+    for (const key of ['events', 'turns']) {
+      expect(sumOf(key)).toBeGreaterThan(0n);
+      expect(await group.client.get(key)).toBe(sumOf(key));
+    }
   });
 });

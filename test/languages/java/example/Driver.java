@@ -1,5 +1,6 @@
 package example;
 
+import dev.atomicraft.atomic.v1.AddRequest;
 import dev.atomicraft.atomic.v1.ExchangeRequest;
 import dev.atomicraft.atomic.v1.GetRequest;
 import java.time.Duration;
@@ -23,6 +24,7 @@ public final class Driver {
       try (var counters = new Counters(url)) {
         switch (args[0]) {
           case "charge" -> IO.println(counters.charge("urls", 1, 100, HOUR).getApplied());
+          case "events" -> events(counters);
           case "locks" -> locks(counters);
           case "load" -> load(counters);
           default -> throw new AssertionError(args[0]);
@@ -30,6 +32,20 @@ public final class Driver {
       } catch (IllegalArgumentException | Counters.Failure error) {
         IO.println(error.getMessage().replace('\n', ' '));
       }
+    }
+  }
+
+  private static void events(Counters counters) throws Exception {
+    var add = AddRequest.newBuilder().setName("a").setDelta(5).build();
+    var other = add.toBuilder().setName("b").build();
+    IO.println(counters.once("from JavaScript", HOUR, add));
+    IO.println(counters.once("from Java", HOUR, add, other.toBuilder().setMax(4).build()));
+    IO.println(counters.once("from Java", HOUR, add, other));
+    IO.println(counters.once("from Java", HOUR, add, other));
+    try {
+      counters.once("from Java", HOUR, other);
+    } catch (Counters.Failure failure) {
+      IO.println(failure.reason);
     }
   }
 
@@ -54,6 +70,7 @@ public final class Driver {
     var tasks = new ArrayList<Callable<String>>();
     for (int thread = 0; thread < THREADS; thread++) {
       tasks.add(() -> "admitted " + repeat(isOver, () -> charge(counters)));
+      tasks.add(() -> "events " + repeat(isOver, () -> deliverTwice(counters)));
       tasks.add(() -> "turns " + repeat(isOver, () -> incrementUnderLock(counters)));
     }
     try (var threads = Executors.newVirtualThreadPerTaskExecutor()) {
@@ -77,6 +94,17 @@ public final class Driver {
 
   private static boolean charge(Counters counters) throws Exception {
     return counters.charge("quota", 1, 1_000_000_000, HOUR).getApplied();
+  }
+
+  /** A call whose reply was lost must still report that it has counted the event. */
+  private static boolean deliverTwice(Counters counters) throws Exception {
+    var id = UUID.randomUUID().toString();
+    var add = AddRequest.newBuilder().setName("events").build();
+    var results = List.of(counters.once(id, HOUR, add), counters.once(id, HOUR, add));
+    if (!results.equals(List.of(Counters.Event.COUNTED, Counters.Event.DUPLICATE))) {
+      throw new AssertionError(results);
+    }
+    return true;
   }
 
   /** Two holders would lose an increment. */

@@ -9,6 +9,8 @@ import dev.atomicraft.atomic.v1.AtomicServiceGrpc;
 import dev.atomicraft.atomic.v1.AtomicServiceGrpc.AtomicServiceBlockingStub;
 import dev.atomicraft.atomic.v1.ExtendRequest;
 import dev.atomicraft.atomic.v1.LockRequest;
+import dev.atomicraft.atomic.v1.OutcomeDetail;
+import dev.atomicraft.atomic.v1.TransactionRequest;
 import dev.atomicraft.atomic.v1.UnlockRequest;
 import io.grpc.CallCredentials;
 import io.grpc.ChannelCredentials;
@@ -20,6 +22,7 @@ import io.grpc.Metadata;
 import io.grpc.Status.Code;
 import io.grpc.StatusRuntimeException;
 import io.grpc.TlsChannelCredentials;
+import io.grpc.protobuf.ProtoUtils;
 import io.grpc.util.AdvancedTlsX509TrustManager;
 import io.grpc.util.AdvancedTlsX509TrustManager.Verification;
 import java.lang.management.ManagementFactory;
@@ -84,6 +87,20 @@ public final class Counters implements AutoCloseable {
     var add = AddRequest.newBuilder().setName(key).setDelta(cost).setMax(max).setTtl(proto(ttl));
     var request = add.setRequestId(UUID.randomUUID().toString()).build();
     return call(stub -> stub.add(request));
+  }
+
+  /**
+   * Applies all adds or none, unless the event was counted in the last {@code period}. A repeat
+   * with other keys fails with the reason ALREADY_COUNTED, which is final: acknowledge the event.
+   */
+  public Event once(String eventId, Duration period, AddRequest... adds)
+      throws Failure, InterruptedException {
+    var request = TransactionRequest.newBuilder().setRequestId(UUID.randomUUID().toString());
+    request.addOperationsBuilder().getOnceBuilder().setEventId(eventId).setTtl(proto(period));
+    Stream.of(adds).forEach(add -> request.addOperationsBuilder().setAdd(add));
+    var response = call(stub -> stub.transaction(request.build()));
+    boolean isDuplicate = response.getResults(0).getOnce().getDuplicate();
+    return isDuplicate ? Event.DUPLICATE : response.getApplied() ? Event.COUNTED : Event.DENIED;
   }
 
   /**
@@ -160,15 +177,20 @@ public final class Counters implements AutoCloseable {
     channels.forEach(ManagedChannel::shutdown);
   }
 
+  /** The result of {@link #once}. If a bound has denied an event, its ID is not used up. */
+  public enum Event {
+    COUNTED,
+    DUPLICATE,
+    DENIED
+  }
+
   /** A failed call. {@code Status.fromThrowable} gives the status of its last attempt. */
   public static final class Failure extends Exception {
     private static final long serialVersionUID = 1;
 
-    /** If it is true, a new call could count twice, unless both use {@code once}. */
-    public final boolean mayBeApplied;
-
-    /** The servers have not answered in time. Otherwise, the call was rejected. */
-    public final boolean isOutage;
+    public final boolean mayBeApplied; // A new call could then count twice, except with once.
+    public final boolean isOutage; // The time is over. Otherwise, the call was rejected.
+    public final String reason; // From the server, such as ALREADY_COUNTED, or empty.
 
     private Failure(StatusRuntimeException cause, boolean mayBeApplied, boolean isOutage) {
       var outcome = mayBeApplied ? "may have been applied: " : "not applied: ";
@@ -176,6 +198,10 @@ public final class Counters implements AutoCloseable {
       super(outcome + cause.getMessage() + (isBadCertificate(cause) ? advice : ""), cause);
       this.mayBeApplied = mayBeApplied;
       this.isOutage = isOutage;
+      var type = ProtoUtils.metadataMarshaller(OutcomeDetail.getDefaultInstance());
+      var trailers = Objects.requireNonNullElseGet(cause.getTrailers(), Metadata::new);
+      var detail = trailers.get(Metadata.Key.of("atomic-outcome-bin", type));
+      reason = detail == null ? "" : detail.getReason();
     }
   }
 

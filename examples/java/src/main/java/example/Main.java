@@ -23,10 +23,29 @@ public final class Main {
         IO.println("login allowed: " + login.getApplied());
       }
 
+      IO.println("credited: " + credit(counters, "evt_1041", "duke", 50));
+      IO.println("credited again: " + credit(counters, "evt_1041", "duke", 50));
+
       try (var lock = counters.lock("report", Duration.ofSeconds(30))) {
         lock.check(); // Before each step of the work. Send lock.fence() with each write.
         IO.println("holding the lock");
       }
+    }
+  }
+
+  /** Returns false for an event that was counted before. Acknowledge it in both cases. */
+  private static boolean credit(Counters counters, String eventId, String customer, long amount)
+      throws Counters.Failure, InterruptedException {
+    var add = AddRequest.newBuilder().setName("credits:" + customer).setDelta(amount).build();
+    try {
+      var event = counters.once(customer + ":" + eventId, Duration.ofDays(3), add);
+      return event == Counters.Event.COUNTED;
+    } catch (Counters.Failure failure) {
+      if (!failure.reason.equals("ALREADY_COUNTED")) {
+        throw failure;
+      }
+      System.err.println(failure.getMessage()); // It was counted with other keys.
+      return false;
     }
   }
 }
