@@ -5,7 +5,8 @@ import { connect, createServer, type TLSSocket } from 'node:tls';
 import { messageOf, systemErrorCode } from '../model/error.ts';
 import { expiryMs } from './certificate-expiry.ts';
 import { extensionOf, hasKeyUsage } from './certificate-extensions.ts';
-import { TLS_MINIMUMS, type TlsIdentity } from './tls-identity.ts';
+import type { TlsIdentity } from './tls-identity.ts';
+import { TLS_MINIMUMS } from './tls-strength.ts';
 
 const PURPOSES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
 /** Go, for one, supports no other types of keys. */

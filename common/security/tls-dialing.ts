@@ -8,6 +8,7 @@ import {
 } from 'node:tls';
 import { namesIn, type NameRule } from './name-rule.ts';
 import type { TlsIdentity } from './tls-identity.ts';
+import { weaknessOf } from './tls-strength.ts';
 import { systemErrorCode } from '../model/error.ts';
 
 /**
@@ -77,7 +78,8 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
     ALPNProtocols: expectsMember ? ['h2', MEMBERS_PROTOCOL] : ['h2'],
     secureContext: identity.current().dialing,
     checkServerIdentity: (_name, certificate) =>
-      check(serverNames, name, certificate) && check(serverNames, host, certificate),
+      checkStrength(certificate) ??
+      (check(serverNames, name, certificate) && check(serverNames, host, certificate)),
     // SNI allows only host names, not IP addresses.
     ...(isIP(name) === 0 && { servername: name }),
   };
@@ -91,8 +93,10 @@ function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise
     });
   });
   secured.on('error', (error: Error) => {
-    // Node sets this to the error's code if it rejects the certificate.
-    const isRejected = Boolean(secured.authorizationError);
+    // Node and Bun set `authorizationError` if they reject the certificate. Deno gives only a code.
+    const isRejected =
+      Boolean(secured.authorizationError) ||
+      systemErrorCode(error) === 'UNABLE_TO_VERIFY_LEAF_SIGNATURE';
     reject(isRejected ? certificateFault(error, usesSystemCas) : protocolFault(error));
   });
   secured.once('close', () => {
@@ -118,6 +122,14 @@ function certificateFault(error: Error, usesSystemCas: boolean): TlsFault {
     ? "give the cluster's CA with a URL that has ca-data, or name its file in ATOMIC_TLS_CA_FILE"
     : 'add its CA to the CA file, or replace a URL whose ca-data is outdated';
   return new TlsFault(`the server's certificate is not trusted (${cause}); ${remedy}`);
+}
+
+function checkStrength(certificate: PeerCertificate): Error | undefined {
+  const weakness = weaknessOf(certificate);
+  if (weakness === undefined) return undefined;
+  return new TlsFault(
+    `the server's certificate or its CA is too weak, because it has ${weakness}; replace it`,
+  );
 }
 
 function check(names: NameRule, host: string, certificate: PeerCertificate): Error | undefined {

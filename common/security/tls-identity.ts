@@ -1,27 +1,14 @@
 import { constants, createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import {
-  createSecureContext,
-  DEFAULT_CIPHERS,
-  type SecureContext,
-  type SecureContextOptions,
-} from 'node:tls';
+import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { RaftError, messageOf } from '../model/error.ts';
 import { expiryMs, issuersOf, type CertificateChain } from './certificate-expiry.ts';
 import { bytesOf, FileValue, type FileValueOptions } from './file-value.ts';
 import { namesIn, type NameRule } from './name-rule.ts';
+import { TLS_MINIMUMS } from './tls-strength.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const PEM_REMEDY = 'save it as PEM in UTF-8, not in UTF-16 or DER';
-
-/**
- * The weakest protocol and keys that a connection may use, whatever the defaults of the application's
- * Node are. OpenSSL's security level 2 rejects RSA keys below 2048 bits.
- */
-export const TLS_MINIMUMS = {
-  minVersion: 'TLSv1.2',
-  ciphers: `${DEFAULT_CIPHERS}:@SECLEVEL=2`,
-} as const;
 
 /** The certificate, private key and trusted CAs of one side of a connection. */
 export type TlsIdentity = CertificateChain & {

@@ -2,12 +2,16 @@
 // and uses them as documented.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { createSecureServer } from 'node:http2';
 import { delimiter, dirname, join } from 'node:path';
 import { NODE_VERSION_MIN } from '../../common/process/node-version.ts';
 import { packageVersion } from '../../common/process/version.ts';
+import { writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { leasePort, leasePorts } from '../support/network/port-lease.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { writeUsersFile } from '../support/processes/users.ts';
 import { codeBlock, PAGES } from '../support/documents/readme-commands.ts';
 import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
 import { reflect } from '../support/network/reflection.ts';
@@ -34,6 +38,7 @@ const raft = new Project();
 const oldNode = new Project();
 /** The client needs no `zlib.crc32c`, so it allows a Node that is too old for the other packages. */
 const clientNode = new Project();
+const otherRuntimes = new Project();
 const registry = new Registry();
 let secondAttempt: Output;
 
@@ -59,7 +64,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await registry[Symbol.asyncDispose]();
-  for (const project of [root, client, raft, oldNode, clientNode]) project.remove();
+  for (const project of [root, client, raft, oldNode, clientNode, otherRuntimes]) project.remove();
 });
 
 /** Returns a module that imports every entry point. */
@@ -370,6 +375,80 @@ describe('on a Node that is too old,', () => {
 it(`the program in the Raft library's README of ${LATEST_RELEASE.version} still works`, async () => {
   const page = join(await sourcesOf(LATEST_RELEASE.commit), RAFT_README);
   await followRaftReadme(raft, process.execPath, page);
+});
+
+describe('the client on other runtimes', () => {
+  const RUNTIMES = [
+    ['bun', 'run'],
+    ['deno', 'run', '--no-lock', '--allow-net', '--allow-env', '--allow-read'],
+  ];
+  const env = { DO_NOT_TRACK: '1', DENO_NO_UPDATE_CHECK: '1' };
+  const runOn = ([name = '', ...flags]: readonly string[], ...args: readonly string[]) =>
+    run(otherRuntimes.bin(name), [...flags, 'add.js', ...args], { cwd: client.folder, env });
+
+  beforeAll(async () => {
+    // Their scripts select the program for this platform.
+    otherRuntimes.write('package.json', '{ "allowScripts": { "bun": true, "deno": true } }');
+    await otherRuntimes.install('bun@1.5.0', 'deno@2.9.11');
+    client.write(
+      'add.js',
+      `import { connect } from 'atomicraft-client';
+      for (const url of process.argv.slice(2)) {
+        const client = connect({ url, timeoutMs: 60_000 });
+        console.log(await client.add('visits').then(({ value }) => String(value), String));
+        await client.close();
+      }`,
+    );
+  });
+
+  it('makes a call with TLS on Bun and on Deno', async () => {
+    const folder = join(client.folder, 'server-tls');
+    writeTlsFolder(folder, await chainOf(['member.test'], [{}, {}, { rsaBits: 2_048 }]));
+    await writeUsersFile(join(folder, 'users'), [{ name: 'shop', password: 'secret' }]);
+    const cluster = new ClusterProcess({
+      size: 1,
+      ports,
+      flags: [
+        `--tls_path=${folder}`,
+        '--tls_peer_names=member.test',
+        `--users_file=${folder}/users`,
+      ],
+    });
+    try {
+      await cluster.start();
+      const url = `atomicrafts://shop:secret@${cluster.conf}?ca=${folder}/ca.crt&serverNames=member.test`;
+      for (const [at, runtime] of RUNTIMES.entries()) {
+        expect(await runOn(runtime, url)).toEqual({ stdout: `${at + 1}\n`, stderr: '' });
+      }
+    } finally {
+      await cluster.stop();
+    }
+  });
+
+  it('rejects weak keys and signatures anywhere in the chain', async () => {
+    const weak = { rsaBits: 1_024 };
+    const chains = [
+      [{}, weak],
+      [{}, weak, {}],
+      [weak, {}],
+      [{}, { digest: 'SHA-1' }],
+    ];
+    using servers = new DisposableStack();
+    const urls: string[] = [];
+    for (const [at, links] of chains.entries()) {
+      const { ca, cert, key } = await chainOf(['localhost'], links);
+      client.write(`weak-${at}.crt`, ca);
+      // A member does not start with such a certificate.
+      const server = createSecureServer({ cert, key, ciphers: 'DEFAULT:@SECLEVEL=0' });
+      servers.defer(() => void server.close());
+      await once(server.listen(ports.at(at), '127.0.0.1'), 'listening');
+      urls.push(`atomicrafts://localhost:${ports.at(at)}?ca=weak-${at}.crt`);
+    }
+    for (const runtime of RUNTIMES) {
+      const lines = (await runOn(runtime, ...urls)).stdout.trim().split('\n');
+      expect(lines).toEqual(urls.map(() => expect.stringMatching(/too weak|not trusted/)));
+    }
+  });
 });
 
 // The rest of the tests use the client on the current Node.
