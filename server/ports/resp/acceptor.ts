@@ -21,11 +21,13 @@ export type AcceptorOptions = {
   readonly denied: (stream: Socket, reason: string, reply?: Reply) => void;
   /** Called before `admitted` for a plaintext connection in the mode `prefer`. */
   readonly unencrypted: (socket: Socket) => void;
+  /** Called when a client has begun its handshake. `start` makes the server respond. */
+  readonly schedule: (socket: Socket, start: () => void) => void;
 };
 
 /** Returns a function that applies the TLS rules of the gRPC counter service to a new connection. */
 export function createAcceptor(options: AcceptorOptions): (socket: Socket) => void {
-  const { tls, clock, timeoutMs, admitted, denied, unencrypted } = options;
+  const { tls, clock, timeoutMs, admitted, denied, unencrypted, schedule } = options;
   if (tls === undefined) {
     return (socket) => {
       admitted(socket, socket, PLAINTEXT_CALLER);
@@ -50,7 +52,9 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
       if (byte === TLS_HANDSHAKE) {
         // Otherwise a caller that leaves during the handshake keeps its slot until the timeout.
         socket.allowHalfOpen = false;
-        handshakes.accept(socket);
+        schedule(socket, () => {
+          handshakes.accept(socket);
+        });
       } else if (tls.mode === 'require') {
         denied(socket, 'it does not use TLS', TLS_REQUIRED);
       } else {
