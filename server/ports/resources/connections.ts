@@ -7,7 +7,7 @@ export const SOCKET_BUFFER_BYTES = 4_096;
 
 /**
  * The measured memory of a connection's own buffers and state, which `CallerMemory` omits. A TLS
- * connection starts with 48 KiB, and keeps the rest after one long pipeline.
+ * connection starts with 48 KiB, or 84 with HTTP/2, and keeps the rest after a pipeline or a page.
  */
 export const CONNECTION_BYTES = { http2: 96 * 1_024, tls: 128 * 1_024, tcp: 32 * 1_024 } as const;
 
@@ -135,6 +135,11 @@ export class Connections {
 
   countClients(): number {
     return this.#sockets.client.size;
+  }
+
+  /** Returns the memory that the clients of all ports leave of the allowance. */
+  spareBytes(): number {
+    return (this.#deps.memory.limitsOf(this).total - this.countClients()) * this.connectionBytes;
   }
 
   countReplaceable(): number {

@@ -31,6 +31,7 @@ type ConnectionsDependencies = ConnectionLimit & {
   readonly memory: ConnectionMemory;
   /** The port has no clients. */
   readonly isPublic: boolean;
+  readonly hasTls: boolean;
   /** Returns the limit that the file descriptors permit, given the number of open connections. */
   readonly affordable: (open: number) => number;
   readonly close: (socket: Socket, reason: string) => void;
@@ -54,7 +55,7 @@ export function grpcConnections(deps: ConnectionsDependencies): Connections {
       setting: lowest.connectionsSetting,
     };
   };
-  const connectionBytes = CONNECTION_BYTES.http2;
+  const connectionBytes = CONNECTION_BYTES[deps.hasTls ? 'tls' : 'http2'];
   const reservedClients = deps.isPublic ? 0 : RESERVED_CLIENTS;
   return new Connections({ memory, connectionBytes, reservedClients, limit, close });
 }

@@ -10,14 +10,19 @@ import { Account, NO_KEYSPACE, type CallerMemory } from '../../resources/caller-
 import type { Identity } from '../../access/identity.ts';
 import type { Users } from '../../access/users.ts';
 import { ConnectionLogins } from './connection-logins.ts';
+import { PageTurns } from './page-turns.ts';
+import type { ServedCall } from './served-call.ts';
+import type { TlsBuffers } from './tls-buffers.ts';
 
-/** How long the calls of a connection may continue after one of its identities was revoked. */
-const REVOKED_GRACE_MS = 10_000;
+/** How long the calls of a connection may continue after `retire`. */
+const RETIRED_GRACE_MS = 10_000;
 
 /** An accepted connection, before it speaks HTTP/2. */
 export type CallerConnection = CallerIdentity & {
   /** The TCP connection, which is below the TLS layer if there is one. */
   readonly socket: Socket;
+  /** Undefined without TLS, and for members. */
+  readonly tlsBuffers: TlsBuffers | undefined;
   /** Whether even its calls without credentials count as authenticated in `CallerMemory`. */
   readonly isAuthenticated: boolean;
   /** Called for each authorized call. Returns a status to reject it and close the connection. */
@@ -52,7 +57,9 @@ export class Http2Connection {
   readonly #addAccount: (kind: keyof CallerMemories, keyspace: string) => Account;
   /** The identities towards whose limits the connection counts, and the functions that end that. */
   readonly #identities = new Map<Identity, () => void>();
-  #isRevoked = false;
+  /** By keyspace, so that one user's unread pages do not delay those of another. */
+  #pageTurns: Map<string, PageTurns> | undefined;
+  #isRetired = false;
   #destroyAt: number | undefined;
   #isWidened = false;
 
@@ -102,8 +109,7 @@ export class Http2Connection {
       // The connection may have moved on to the user's next password. Streams end by themselves.
       const identities = this.#identities.keys();
       if (identities.some((each) => each.owner === identity.owner && !each.isRevoked)) return;
-      this.#isRevoked = true;
-      this.session.close();
+      this.retire();
     };
     this.#identities.set(identity, identity.addConnection(this, close));
     // Otherwise callers without credentials could get it closed because of its public calls.
@@ -115,12 +121,28 @@ export class Http2Connection {
     return this.#accounts[kind].get(keyspace) ?? this.#addAccount(kind, keyspace);
   }
 
+  pageTurnsOf({ keyspace }: ServedCall): PageTurns {
+    this.#pageTurns ??= new Map<string, PageTurns>();
+    return this.#pageTurns.getOrInsertComputed(keyspace, () => new PageTurns());
+  }
+
+  /** The memory that `retire` would free beyond that of any connection. */
+  get excessBytes(): number {
+    return this.#isRetired ? 0 : (this.caller.tlsBuffers?.excessBytes ?? 0);
+  }
+
+  /** Tells the caller to reconnect (GOAWAY), and gives its open calls some seconds to end. */
+  retire(): void {
+    this.#isRetired = true;
+    this.session.close();
+  }
+
   /** Finds the calls that wait for this caller, and cancels those that have waited too long. */
   checkProgress(now: number): void {
     for (const account of this.#allAccounts()) account.isStalled = false;
     for (const call of this.calls.items()) call.checkProgress(now);
     // A stream that needs no credentials, such as a health watch, would keep the connection open.
-    if (this.#isRevoked && now >= (this.#destroyAt ??= now + REVOKED_GRACE_MS)) this.destroy();
+    if (this.#isRetired && now >= (this.#destroyAt ??= now + RETIRED_GRACE_MS)) this.destroy();
   }
 
   /** The session alone would wait to flush its socket, which a caller that does not read prevents. */

@@ -60,6 +60,8 @@ export class ServedCall {
   unreadMs = 0;
   /** Whether the server waits for the rest of a request. */
   isReceiving = false;
+  /** Whether the caller has asked for a page, so that large responses are not urgent. */
+  hasPages = false;
   /** Receives the result of the handler, which a caller that does not read may never get. */
   onResult: ((result: CallStatus) => void) | undefined;
   /** Sends a status. Replaced once grpc-js serves the call, because it then owns the response. */
@@ -71,6 +73,9 @@ export class ServedCall {
   readonly #deps: ServedCallDependencies;
   #heldBytes = 0;
   #unsentBytes = 0;
+  #sentBytes = 0;
+  /** The callbacks of `whenSent`, in order, with the `#sentBytes` that each waits for. */
+  #afterSent: { readonly bytes: number; readonly callback: () => void }[] | undefined;
   #isClosed = false;
   #isExecuting = false;
   #waitingSteps = 0;
@@ -165,8 +170,18 @@ export class ServedCall {
 
   sent(bytes: number): void {
     this.#unsentBytes -= bytes;
+    this.#sentBytes += bytes;
     this.#waitingSince = undefined;
     this.release(bytes);
+    while ((this.#afterSent?.[0]?.bytes ?? Infinity) <= this.#sentBytes) {
+      this.#afterSent?.shift()?.callback();
+    }
+  }
+
+  /** Calls back once the responses so far have been sent. That may be never if the call ends. */
+  whenSent(callback: () => void): void {
+    if (this.#unsentBytes === 0) callback();
+    else (this.#afterSent ??= []).push({ bytes: this.#sentBytes + this.#unsentBytes, callback });
   }
 
   /** Records that a whole request has arrived. Responses that remain unread still stall the call. */

@@ -12,13 +12,14 @@ import { grpcConnections } from '../../../../../server/ports/grpc/listener/conne
 const MIB = 1 << 20;
 
 /** A gRPC port, a health port and a Redis port with TLS. The functions return how many connections were admitted. */
-function portsIn(limitBytes: number) {
+function portsIn(limitBytes: number, hasTls = false) {
   const memory = new ConnectionMemory(limitBytes);
   const common = {
     connectionsMax: 2_000,
     connectionsSetting: 'a flag',
     affordable: () => Infinity,
     memory,
+    hasTls,
     close: () => undefined,
     authenticationTimeoutMs: 1,
   };
@@ -53,6 +54,14 @@ it.each([
   [128 * MIB, 153, 103],
 ])('at a memory limit of %d, admits %d gRPC clients or %d Redis clients', (limit, grpc, redis) => {
   expect([portsIn(limit).grpc(2_100), portsIn(limit).redis(2_100)]).toEqual([grpc, redis]);
+});
+
+it.each([
+  [1_024 * MIB, 1_612],
+  [512 * MIB, 691],
+  [256 * MIB, 230],
+])('at a memory limit of %d, admits %d gRPC clients with TLS', (limit, clients) => {
+  expect(portsIn(limit, true).grpc(2_100)).toBe(clients);
 });
 
 it("takes one port's clients from the other's limit", () => {

@@ -17,6 +17,7 @@ function limitedTo(affordable: number) {
     affordable: () => budget.affordable,
     memory: new ConnectionMemory(0),
     isPublic: false,
+    hasTls: false,
     close: (socket) => socket.destroy(),
   });
   /** Opens connections and returns those that were admitted. */

@@ -1,0 +1,56 @@
+import type { ServedCall } from './served-call.ts';
+
+/** More than one, so that a slow reader behind a proxy does not delay the user's other callers. */
+const PAGES_MAX = 4;
+
+/** Starts a call for a page. It must call `responded` once the page or an error has been written. */
+export type PageStart = (responded: () => void) => void;
+
+/**
+ * Limits the pages that one caller has asked for and not yet read. A request of a few bytes yields
+ * 100 KiB, so the others wait as requests, which are small. The calls that wait take turns.
+ */
+export class PageTurns {
+  readonly #waiting = new Map<ServedCall, PageStart[]>();
+  readonly #running = new Set<{ readonly call: ServedCall }>();
+  #isStarting = false;
+
+  add(call: ServedCall, start: PageStart): void {
+    if (!call.isOpen) return;
+    this.#waiting.getOrInsert(call, []).push(start);
+    this.#startNext();
+  }
+
+  /** Drops the pages of a call whose stream has closed. */
+  remove(call: ServedCall): void {
+    this.#waiting.delete(call);
+    for (const page of this.#running) if (page.call === call) this.#running.delete(page);
+    this.#startNext();
+  }
+
+  #startNext(): void {
+    // A page that fails at once ends within its start.
+    if (this.#isStarting) return;
+    this.#isStarting = true;
+    for (const [call, starts] of this.#waiting) {
+      if (this.#running.size >= PAGES_MAX) break;
+      const start = starts.shift();
+      this.#waiting.delete(call);
+      if (starts.length > 0) this.#waiting.set(call, starts);
+      if (start !== undefined) this.#run(call, start);
+    }
+    this.#isStarting = false;
+  }
+
+  #run(call: ServedCall, start: PageStart): void {
+    const page = { call };
+    const end = (): void => {
+      this.#running.delete(page);
+      this.#startNext();
+    };
+    this.#running.add(page);
+    start(() => {
+      call.whenSent(end);
+    });
+  }
+}
