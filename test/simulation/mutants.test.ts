@@ -8,6 +8,7 @@ const FAST = [
   'does not check its log records',
   'applies a forwarded write twice',
   'does not remember settlements',
+  'counts an event again if it has other keys',
   'uses the voters of a reset before its lineage is durable',
 ];
 
