@@ -1,6 +1,6 @@
 // Executes operations on one keyspace, for the state machine and for the leader's drafts. A row is
 // one encoded operation (common/counters/rows.ts). An operation on a reservation has further rows,
-// its parts, and goes to reservations/. So has a draw (values/draw.ts). Any other row goes to
+// its parts, and goes to reservations/. So has a draw (draw.ts). Any other row goes to
 // key-operations.ts. Linked rows are undone together.
 import { supports } from '../../../common/counters/format.ts';
 import type { Key } from '../../../common/counters/operation.ts';
@@ -45,7 +45,7 @@ import type { Pausable } from './pausable.ts';
 import { UndoLog } from './table/undo-log.ts';
 import { beforeAdministration, raiseSequence } from './sequences/sequence-writes.ts';
 import { rateOf, reportDebt } from './values/bucket.ts';
-import { draw } from './values/draw.ts';
+import { draw } from './draw.ts';
 import { KEY_OPERATIONS, SOURCE_RULES, type KeyRules } from './key-operations.ts';
 import { HAS_NUMBER, type Kind } from './values/kind.ts';
 

@@ -1,21 +1,21 @@
 // Executes a draw (common/counters/draws.ts), one source at a time.
-import { shareOf } from '../../../../common/counters/draws.ts';
-import { INT64_MAX } from '../../../../common/counters/operation.ts';
-import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
+import { shareOf } from '../../../common/counters/draws.ts';
+import { INT64_MAX } from '../../../common/counters/operation.ts';
+import { OPERATIONS } from '../../../common/counters/operations/table.ts';
 import {
   CANCELLED,
   DONE,
   MEMORY_FULL,
   NOT_APPLIED,
   OVERFLOW,
-} from '../../../../common/counters/results.ts';
-import { RowReader } from '../../../../common/counters/row-reader.ts';
-import { readInt64 } from '../../../../common/counters/words.ts';
-import { reportPlain } from '../reservations/reservations.ts';
-import type { Results } from '../results.ts';
-import { NEVER } from '../table/record.ts';
-import type { UndoLog } from '../table/undo-log.ts';
-import type { CounterCursor } from './cursor.ts';
+} from '../../../common/counters/results.ts';
+import { RowReader } from '../../../common/counters/row-reader.ts';
+import { readInt64 } from '../../../common/counters/words.ts';
+import { reportPlain } from './reservations/reservations.ts';
+import type { Results } from './results.ts';
+import { NEVER } from './table/record.ts';
+import type { UndoLog } from './table/undo-log.ts';
+import type { CounterCursor } from './values/cursor.ts';
 
 const DRAW = OPERATIONS.draw.layout.field;
 const SOURCE = OPERATIONS.source.layout.field;
