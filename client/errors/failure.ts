@@ -18,7 +18,7 @@ const CODES_BY_REASON: Partial<Record<Failure['reason'], AtomicErrorCode>> = {
 };
 
 /** The errors with which a server of 0.8.0 rejects a later operation, or a later field of one. */
-const UNKNOWN_OPERATION = /^operations\[\d+\]: the (code|field bits) \d/;
+const UNKNOWN_OPERATION = /\boperations\[\d+\]: the (code|field bits) \d/;
 
 /** For a client without TLS whose server requires it. */
 export const TLS_REMEDY = "use a URL with atomicrafts:// and the cluster's CA";

@@ -72,8 +72,11 @@ func proxy(t *testing.T, intercept func() error) string {
 	})
 }
 
-// errOverloaded makes a relay reject a call as an overloaded member does.
-var errOverloaded = status.Error(codes.ResourceExhausted, "overloaded")
+// These make a relay reject a call as a member does, with its reason.
+var (
+	errOverloaded    = status.Error(codes.ResourceExhausted, "EBUSY")
+	errFormatDelayed = status.Error(codes.FailedPrecondition, "UPGRADE_PENDING")
+)
 
 // relay lets handle forward each call to the server, which then runs even if its caller has left.
 func relay(t *testing.T, handle func(method string, calls *atomicv1.SessionCallsRequest, forward func() error) error) string {
@@ -93,9 +96,9 @@ func relay(t *testing.T, handle func(method string, calls *atomicv1.SessionCalls
 				return backend.Invoke(ctx, method, &request, &response, grpc.Header(&header), grpc.Trailer(&trailer))
 			})
 		}
-		if errors.Is(err, errOverloaded) {
+		if errors.Is(err, errOverloaded) || errors.Is(err, errFormatDelayed) {
 			outcome := &atomicv1.OutcomeDetail{
-				Outcome: atomicv1.OutcomeDetail_OUTCOME_NOT_PROPOSED, Status: uint32(codes.ResourceExhausted), Reason: "EBUSY",
+				Outcome: atomicv1.OutcomeDetail_OUTCOME_NOT_PROPOSED, Status: uint32(status.Code(err)), Reason: status.Convert(err).Message(),
 			}
 			trailer = metadata.Pairs("atomic-outcome-bin", string(must(proto.Marshal(outcome))))
 		}

@@ -92,6 +92,7 @@ func TestSettlementAfterTheExpiry(t *testing.T) {
 		"not spent":      {false, false, 100, 0},
 		"above the kept": {true, true, 1200, 1200},
 		"below the kept": {true, true, 100, 1000},
+		"only the spent": {true, true, 1, 1000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := connect(t, address)
@@ -211,6 +212,27 @@ func TestLateChargeAddsWhatNoReportHasRecorded(t *testing.T) {
 			expectLog(t, reservation, c.log)
 		})
 	}
+}
+
+func TestDelayedFormatLeavesNoReportInDoubt(t *testing.T) {
+	t.Parallel()
+	var reports atomic.Int32
+	client := connect(t, relay(t, func(method string, calls *atomicv1.SessionCallsRequest, forward func() error) error {
+		if method != "SessionFollowUps" || calls.Calls[0].GetReportUsage() == nil {
+			return forward()
+		}
+		if reports.Add(1) == 1 {
+			return errLost
+		}
+		return errFormatDelayed
+	}))
+	reservation := reserve(t, client, shortTTL)
+	expect(t, reservation.Spend(2000), nil)
+	until(t, "the report is resent", func() bool { return reports.Load() > 1 })
+	untilExpired(t)
+	expect(t, reservation.Release(t.Context()), nil)
+	expect(t, must(client.Get(t.Context(), t.Name())), 2000)
+	expect(t, logged.about(reservation.ID), "")
 }
 
 func TestRenewalOutlastsTheTTLAndReportsALoss(t *testing.T) {

@@ -141,7 +141,7 @@ func (s *settlement) chargeLate() (isCharged bool, failure *Error) {
 			operation := &atomicv1.Operation{Request: &atomicv1.Operation_Add{Add: add}}
 			adds[i] = &call{operation: operation, load: load{1, 1, len(hold.Name) + overheadBytes}, onlyIn: &r.epoch}
 			r.lease.client.writes.submit(adds[i])
-		} else if s.amounts[i] != usage.totals[i] {
+		} else if s.isExplicit {
 			// Otherwise this is a release, whose holder has asked for the estimate to stay.
 			excess[i] = -rest
 		}

@@ -124,10 +124,14 @@ func (c *Client) report(parts []reportPart, numbers int, reported chan<- struct{
 		failure = wrongResponse()
 	}
 	for i, part := range parts {
-		if failure != nil {
-			part.fail(failure)
-		} else {
+		switch {
+		case failure == nil:
 			part.end(results[i], one.epoch)
+		case failure.Reason == "UPGRADE_PENDING":
+			// A group in an older format has recorded no attempt, not even one that has lost its reply.
+			part.end(atomicv1.ReportUsageResponse_RESULT_NOT_RECORDED, one.epoch)
+		default:
+			part.fail(failure)
 		}
 	}
 	return failure

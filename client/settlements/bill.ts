@@ -108,6 +108,8 @@ export class Bill {
   #owed: Amounts | undefined;
   /** What `release` settles without `spend` or a valid `settle`. */
   #substitute: Amounts = 0n;
+  /** Whether `#owed` comes from the holder's `settle`. */
+  #hasCost = false;
   #unwatchProcess: (() => void) | undefined;
   #unwatchExit: (() => void) | undefined;
   /** It stays once the group has answered, so a repeat is not sent: the ID may be in use again. */
@@ -202,6 +204,7 @@ export class Bill {
     this.#substitute = this.#terms.holds.map(({ amount }) => amount);
     const amounts = settledAmounts(this.#terms, given);
     this.#owed = amounts;
+    this.#hasCost ||= state === 'awaited';
     checkNames('options', options, OPTION_NAMES.call);
     checkCallOptions(options);
     const { timeoutMs = this.#deps.timeoutMs, signal } = options;
@@ -359,9 +362,6 @@ export class Bill {
   /** Returns false if the expiry has charged more than the settlement. */
   async #chargeLate(settlement: Settlement, usage: Usage): Promise<boolean> {
     const rest = unchargedAmounts(this.#terms, settlement.amounts, usage);
-    // A release with `keepOnExpiry` has asked for the estimate to stay.
-    const isExcess = (amount: bigint, at: number): boolean =>
-      amount < 0n && (settlement.amounts[at] ?? settlement.amounts[0]) !== usage.totals[at];
     const owing = this.#terms.holds
       .entries()
       .filter(([at]) => (rest[at] ?? 0n) > 0n)
@@ -383,8 +383,9 @@ export class Bill {
       const cause = 'a report has lost its result, and the client takes its totals as charged';
       this.#warn(settlement, `is in doubt, because ${cause}`);
     }
-    if (!rest.some(isExcess)) return true;
-    const excess = rest.map((amount, at) => (isExcess(amount, at) ? -amount : 0n)).join(', ');
+    // A release with `keepOnExpiry` has asked for the estimate to stay.
+    if (!this.#hasCost || rest.every((amount) => amount >= 0n)) return true;
+    const excess = rest.map((amount) => (amount < 0n ? -amount : 0n)).join(', ');
     this.#warn(
       settlement,
       `was exceeded: the expiry has charged ${excess} more, and nothing is refunded`,

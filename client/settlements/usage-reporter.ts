@@ -2,6 +2,7 @@ import { performance } from 'node:perf_hooks';
 import type { Failure } from '../../common/counters/failure.ts';
 import { HOLDS_MAX } from '../../common/counters/operations/reservation-rows.ts';
 import { REPORT_ROWS_MAX, reportOperations } from '../../common/counters/reservations.ts';
+import { NOT_RECORDED } from '../../common/counters/results.ts';
 import { encodeRows } from '../../common/counters/row-writer.ts';
 import { DIALECT } from '../api/arguments.ts';
 import { errorOf } from '../errors/failure.ts';
@@ -102,7 +103,9 @@ export class UsageReporter {
         resolve(undefined);
       },
       failed: (failure) => {
-        for (const usage of usages) usage.endReport(failure.outcome);
+        // A group in an older format has recorded no attempt, not even one that has lost its reply.
+        const result = errorOf(failure).code === 'upgradePending' ? NOT_RECORDED : failure.outcome;
+        for (const usage of usages) usage.endReport(result);
         resolve(failure);
       },
     });

@@ -199,6 +199,29 @@ class Expiry(MeteringTest):
             self.assertEqual(self.observer.get(self.key), 305)
             self.assertEqual(any("in doubt" in each for each in logs.output), fault is not bool)
 
+    def test_leaves_no_report_in_doubt_while_the_format_is_delayed(self) -> None:
+        failures = iter([Failed()])
+
+        def delayed(kinds: set[str], _request: Any, forward: Forward) -> Any:
+            if "report_usage" in kinds:
+                raise next(failures, Failed("UPGRADE_PENDING", status=9))
+            return forward()
+
+        self.relay.intercept = delayed
+        with self.assertLogs("atomicraft") as logs, self.reserve(ttl=MOMENT) as hold:
+            hold.spend(300)
+            until(lambda: logs.output)
+            self.until_ended()
+        self.assertEqual((self.observer.get(self.key), len(logs.output)), (300, 1))
+
+    def test_tells_a_settlement_below_a_kept_estimate(self) -> None:
+        hold = self.reserve(ttl=MOMENT, keep_on_expiry=True)
+        self.until_ended()
+        hold.spend(30)
+        with self.assertLogs("atomicraft") as logs:
+            self.assertFalse(hold.settle(30))
+        self.assertRegex(logs.output[0], r"exceeded.*\[70\] more")
+
     def test_charges_the_other_keys_if_one_fails(self) -> None:
         holds = [Hold(self.key, 1, max=1), Hold(other := new_key(), 1, max=1)]
         hold = self.client.reserve(holds, ttl=MOMENT)

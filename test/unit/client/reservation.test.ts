@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { performance } from 'node:perf_hooks';
 import { ElapsedClock } from '../../../client/elapsed-clock.ts';
 import { clientFailure } from '../../../client/errors/failure.ts';
 import { AtomicError } from '../../../client/index.ts';
@@ -136,6 +137,31 @@ describe('ending a reservation', () => {
     expect(await hold.settle(1)).toBe(false);
     await hold.release();
     expect([settled(), jest.getTimerCount(), signal.aborted]).toEqual([[], 0, true]);
+  });
+});
+
+describe('a late charge', () => {
+  it('adds all usage if the format is delayed, although a report has lost its reply', async () => {
+    using _clock = jest.spyOn(performance, 'now').mockImplementation(() => Date.now());
+    const { hold, settle } = reserved();
+    const reason = 'UPGRADE_PENDING';
+    settle.mockRejectedValueOnce({ outcome: 'unknown', code: 'precondition', reason, message: '' });
+    settle.mockResolvedValueOnce(false);
+    hold.spend([1, 2]);
+    await pass(TTL_MS);
+    expect(await hold.settle([1, 2])).toBe(true);
+    // The report, the settlement and the late charge.
+    expect(settle).toHaveBeenCalledTimes(3);
+    expect(warnings).toEqual([expect.stringContaining('do not record usage')]);
+  });
+
+  it('tells a caller who settles what was spent that the estimate was kept', async () => {
+    const { hold, settle } = reserved({ keepOnExpiry: true });
+    settle.mockResolvedValue(false);
+    await pass(TTL_MS);
+    hold.spend([1, 2]);
+    expect(await hold.settle([1, 2])).toBe(false);
+    expect(warnings).toEqual([expect.stringContaining('the expiry has charged 29, 38 more')]);
   });
 });
 

@@ -286,7 +286,7 @@ class Bill:
                 adds[at] = Call("operation", request, math.inf, is_write=True)
                 adds[at].is_cleanup = True
             # Otherwise this is a release, whose holder has asked for the estimate to stay.
-            elif amount != usage.totals[at]:
+            elif self._owed is not None:
                 excess[at] = -rest
         await self._add_each(adds, amounts)
         if usage.assumed != usage.recorded:

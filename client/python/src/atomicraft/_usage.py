@@ -60,7 +60,10 @@ class Usage:
         return self.assumed
 
     def fail_report(self, error: AtomicError) -> None:
-        if not error.may_be_applied:
+        # A group in an older format has recorded no attempt, not even one that has lost its reply.
+        if error.reason == "UPGRADE_PENDING":
+            self.end_report(pb.ReportUsageResponse.RESULT_NOT_RECORDED)
+        elif not error.may_be_applied:
             self.assumed = self._assumed_before_report
 
     def end_report(self, result: int) -> None:
