@@ -364,7 +364,8 @@ describe('status', () => {
       { kind: 'SyncStalled', message: 'check the disk', active: true },
       { kind: 'LogRegressed', peer: 'b:1:0:0', message: 'an older copy', active: false },
     ];
-    const status = { peerId, state: 'LEADER', unavailableVoters: [peerId], problems };
+    const peers = [peerId];
+    const status = { peerId, state: 'LEADER', peers, unavailableVoters: peers, problems };
     server.adminReplies.set('getStatus', () => ({
       response: GetStatusResponse.fromPartial(status),
     }));
@@ -404,6 +405,17 @@ describe('status', () => {
     const exit = await atomic('status', `${CONF},127.0.0.1:${PORT}:1`);
     server.adminReplies.delete('getStatus');
     expect(exit.stdout).toContain(cause);
+  });
+
+  it('does not take a group for new if only an empty server responds', async () => {
+    server.adminReplies.set('getStatus', () => ({
+      response: GetStatusResponse.fromPartial({ peerId: server.peerId, state: 'FOLLOWER' }),
+    }));
+    const alone = await atomic('status', CONF);
+    const inOutage = await atomic('status', `${CONF},127.0.0.1:${CLOSED_PORT}`);
+    server.adminReplies.delete('getStatus');
+    expect(alone.stdout).toMatch(/^Waiting to be added: /m);
+    expect(inOutage.stdout).toMatch(/^Unknown: /m);
   });
 
   it('exits with 3 when there is no leader', async () => {

@@ -103,14 +103,14 @@ function healthOfRows(
   leader: MemberStatus | undefined,
 ): Health {
   const statuses = rows.flatMap(({ status }) => status ?? []);
-  if (
-    statuses.length === 0 ||
-    (leader === undefined && rows.some(({ denied }) => denied === true))
-  ) {
-    return { level: 'bad', title: 'Unknown', text: 'Too few members have reported their status.' };
-  }
   const sources = leader === undefined ? statuses : [leader];
   const voting = new Set(sources.flatMap(({ peers }) => peers));
+  // An empty server knows no voters, so the servers that do not respond may have a group.
+  const mayMissGroup = voting.size === 0 && statuses.length < rows.length;
+  const mayMissLeader = leader === undefined && rows.some(({ denied }) => denied === true);
+  if (statuses.length === 0 || mayMissGroup || mayMissLeader) {
+    return { level: 'bad', title: 'Unknown', text: 'Too few members have reported their status.' };
+  }
   const others = new Set(sources.flatMap((one) => [...one.outgoingPeers, ...one.learners]));
   // An address in --conf that does not respond need not be a member's.
   const members = rows
