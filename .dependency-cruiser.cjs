@@ -347,7 +347,7 @@ module.exports = {
         PROCESS,
         '^operator/(api|resources|observation)/',
         '^operator/recovery/(plan/lossless-alternatives|recovery-object|phases/step-of)\\.ts$',
-        '^operator/controller/(api-client|api-error|clock|event-recorder|merge-patch|kubernetes-(object|time))\\.ts$',
+        '^operator/controller/(api-client|api-error|clock|event-recorder|lease|merge-patch|kubernetes-(object|time))\\.ts$',
       ],
       packages: [
         '@kubernetes/client-node',

@@ -113,7 +113,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 35
+          title: Schema revision 36
           type: object
           description: A replicated group of atomic counters.
           properties:
@@ -415,7 +415,7 @@ spec:
                             - Ignored
                         zones:
                           default: Preferred
-                          description: "Required: the numbers of members in any two zones differ by at most one, and nodes without a zone label are not used. Preferred: the same, where possible. Ignored: SpreadDegraded does not report a shared zone either."
+                          description: "Required: the numbers of members in any two zones differ by at most one, and nodes without a zone label are not used. Preferred: the same, where possible. Ignored: a shared zone is not reported as a problem either."
                           type: string
                           enum:
                             - Preferred
@@ -4569,6 +4569,10 @@ spec:
                     - Require
                     - Prefer
                     - Disable
+                tlsValidUntil:
+                  description: When the certificate that all members present, or its CA, expires.
+                  format: date-time
+                  type: string
                 selector:
                   description: Label selector of the pods.
                   type: string
@@ -4803,6 +4807,10 @@ spec:
                 restore:
                   type: object
                   properties:
+                    state:
+                      description: Restoring, Restored, Adopted, or the cause of a failure.
+                      type: string
+                      maxLength: 64
                     check:
                       type: object
                       properties:
@@ -5096,6 +5104,61 @@ spec:
                   required:
                     - step
                     - since
+                operators:
+                  description: The installations of the operator that compete for this cluster.
+                  x-kubernetes-list-type: atomic
+                  maxItems: 8
+                  type: array
+                  items:
+                    type: string
+                    maxLength: 320
+                hasServiceMonitor:
+                  description: True if the operator has created a ServiceMonitor.
+                  type: boolean
+                problems:
+                  description: What is wrong with the cluster, most urgent first. Absent if nothing is.
+                  x-kubernetes-list-type: atomic
+                  maxItems: 64
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      kind:
+                        type: string
+                        maxLength: 64
+                        description: Kind of the problem, such as DiskFull.
+                      subject:
+                        description: The pod, user or object that it concerns.
+                        type: string
+                        maxLength: 320
+                      severity:
+                        type: string
+                        enum:
+                          - critical
+                          - warning
+                          - info
+                        description: info while the problem is normal, or may still end by itself.
+                      message:
+                        type: string
+                        maxLength: 4096
+                        description: What is wrong.
+                      remedy:
+                        type: string
+                        maxLength: 1024
+                        description: What an administrator can do.
+                      since:
+                        type: string
+                        description: When the problem began.
+                        format: date-time
+                      resolved:
+                        description: True if a server has resolved it within the last 15 minutes.
+                        type: boolean
+                    required:
+                      - kind
+                      - severity
+                      - message
+                      - remedy
+                      - since
                 conditions:
                   description: Standard Kubernetes conditions.
                   x-kubernetes-list-type: map
@@ -5196,7 +5259,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 35
+          title: Schema revision 36
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5804,7 +5867,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 35
+          title: Schema revision 36
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -227,6 +227,7 @@ function controllersOf(
     });
   const clusters = new ClusterReconciler({
     ...components,
+    installation: `${options.leaseNamespace}/${options.leaseName}`,
     operatorNamespace: options.podNamespace ?? options.leaseNamespace,
     image: options.image,
     maxConcurrentRolls: options.maxConcurrentRolls,

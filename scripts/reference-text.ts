@@ -9,7 +9,12 @@ import {
   atomicClusterDefinition,
   atomicClusterRecoveryDefinition,
 } from './crds/crd.ts';
-import { DETAIL_STALL_RULES } from '../operator/api/conditions/detail-stall-rules.ts';
+import { RESTORE_STATES } from '../operator/api/cluster/restore-states.ts';
+import {
+  PROBLEMS,
+  STALL_TIMES,
+  type ProblemRule,
+} from '../operator/api/conditions/problem-kinds.ts';
 import { NOT_ALLOWED } from '../operator/api/cluster/pod-template/schema.ts';
 import { isStableStatus, type Kind } from './crds/stable-api.ts';
 import {
@@ -53,10 +58,46 @@ type Conditions = Readonly<
 /** Renders the AtomicCluster reference: fields, columns, conditions and reasons. */
 export function clusterReference(): string {
   return referenceText(atomicClusterDefinition() as Definition, CONDITIONS, [
-    'The status [omits conditions](../concepts/operator.md#status) that do not apply.',
-    '',
+    ...problemText(),
     ...stallText(),
+    '## States of a restore',
+    '',
+    ...table(
+      ['`status.restore.state`', 'Meaning'],
+      Object.entries(RESTORE_STATES).map(([state, meaning]) => [`\`${state}\``, meaning]),
+    ),
+    '',
   ]);
+}
+
+function problemText(): readonly string[] {
+  const rows = Object.entries(PROBLEMS).map(([kind, rule]) => [
+    `\`${kind}\``,
+    rule.severity,
+    rule.meaning,
+    rule.blocksReady === undefined ? '' : `\`${rule.blocksReady}\``,
+    stallCell(rule),
+    rule.remedy,
+  ]);
+  return [
+    '## Problems',
+    '',
+    '`status.problems` lists these kinds. A problem has the severity `info`, and does not stall, while it may still end by itself.',
+    'Every other one causes a warning event with its kind as the reason. The gauge `atomic_cluster_problems` has all of them.',
+    '',
+    'A problem that blocks `Ready` stalls at the latest when the [deadline](#deadlines-for-stalled) of that reason passes.',
+    '',
+    ...table(
+      ['Kind', 'Severity', 'Meaning', 'Blocks `Ready` as', 'Sets `Stalled`', 'Remedy'],
+      rows,
+    ),
+    '',
+  ];
+}
+
+function stallCell({ stalls, setting }: ProblemRule): string {
+  if (stalls !== undefined) return `as \`${stalls.reason}\`, ${STALL_TIMES[stalls.when]}`;
+  return setting === undefined ? '' : `in a healthy group, ${stallCells(setting.rule)[0] ?? ''}`;
 }
 
 function stallText(): readonly string[] {
@@ -65,14 +106,15 @@ function stallText(): readonly string[] {
     `\`${reason}\``,
     ...stallCells(rule),
   ]);
-  const delays = Object.entries(AFTER_SPEC_CHANGE).flatMap(([reason, delay]) =>
-    delay === 'atOnce' ? [] : [[`\`${reason}\``, `\`${delay.field}\``]],
-  );
+  const delays = Object.entries(AFTER_SPEC_CHANGE).map(([reason, { field }]) => [
+    `\`${reason}\``,
+    `\`${field}\``,
+  ]);
   return [
     '## Deadlines for Stalled',
     '',
     'A cluster that is `Stalled` is never `Ready`, but may be `Available`. The operator reports',
-    'a [known cause](#stalled) if it finds one, and else follows this table. No deadline runs while `spec.paused` is set.',
+    'a [problem](#problems) if it finds one, and else follows this table. No deadline runs while `spec.paused` is set.',
     '',
     ...table(['Reason of `Ready`', '`Stalled`', 'What to do'], rules),
     '',
@@ -91,23 +133,7 @@ function stallText(): readonly string[] {
     '',
     ...table(['Reason of `Stalled`', 'Reported again after'], delays),
     '',
-    'A healthy group also becomes `Stalled` if one of these settings does not take effect. It stays `Ready` until then.',
-    '`SequencesReady` counts only while a rule of the spec is unprotected. No other reason sets `Stalled` by itself.',
-    '',
-    ...table(['Condition', 'Reasons', '`Stalled`', 'What to do'], detailRows()),
-    '',
   ];
-}
-
-function detailRows(): readonly (readonly string[])[] {
-  return Object.entries(DETAIL_STALL_RULES).flatMap(([type, rules]) => {
-    const stalling = Object.entries<StallRule>(rules).filter(([, { when }]) => when !== 'never');
-    return [...Map.groupBy(stalling, ([, rule]) => rule)].map(([rule, entries]) => [
-      `\`${type}\``,
-      entries.map(([reason]) => `\`${reason}\``).join(', '),
-      ...stallCells(rule),
-    ]);
-  });
 }
 
 function stallCells(rule: StallRule): readonly string[] {

@@ -34,20 +34,6 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no leader and cannot serve reads or writes.
-      - alert: AtomicClusterQuorumLost
-        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="Degraded", reason="MajorityMissing"}) == 1
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost its quorum and cannot recover automatically.'
-      - alert: AtomicRecoveryNeedsAction
-        expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="RecoveryRequired", status="True", reason=~"Incomplete|PlanReady|ReadOnly"}) == 1
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} needs action from an administrator ({{ $labels.reason }}).
       - alert: AtomicClusterToleranceZero
         expr: |
           max by (namespace, atomicraft_dev_cluster, group) (last_over_time(raft_fault_tolerance{atomicraft_dev_cluster!=""}[3m])) == 0
@@ -66,14 +52,14 @@ groups:
           severity: critical
         annotations:
           summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had different counter values at the same log index.
-      # The alerts on detected problems use the members' metrics and the operator's conditions. Stopping a
+      # The alerts on detected problems use the members' metrics and the operator's problems. Stopping a
       # member does not repair its disk, so its last report on the disk counts while its scrapes fail.
       - alert: AtomicHistoryConflict
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
             atomic_problems{kind="HistoryConflict", state="active"}
             or last_over_time(atomic_problems{kind="HistoryConflict", state="active"}[1d]) and on (job, instance) up == 0
-            or atomic_cluster_condition{type="DataIntact", reason="HistoryConflict"}
+            or atomic_cluster_problems{kind=~"HistoryConflict|HistoryDiverged", state="active"}
           ) > 0
         for: 0m
         labels:
@@ -93,7 +79,6 @@ groups:
             atomic_problems{kind=~"StateCorrupt|StorageCorrupt", state="active"}
             or last_over_time(atomic_problems{kind=~"StateCorrupt|StorageCorrupt", state="active"}[1d]) and on (job, instance) up == 0
             or atomic_cluster_problems{kind=~"StateCorrupt|StorageCorrupt", state="active"}
-            or atomic_cluster_condition{type="DataIntact", reason=~"StateCorrupt|StorageCorrupt"}
           ) > 0
         for: 5m
         labels:
@@ -106,7 +91,6 @@ groups:
             atomic_problems{kind="LogRegressed", state="active"}
             or last_over_time(atomic_problems{kind="LogRegressed", state="active"}[1d]) and on (job, instance) up == 0
             or atomic_cluster_problems{kind="LogRegressed", state="active"}
-            or atomic_cluster_condition{type="DataIntact", reason="LogRegressed"}
           ) > 0
         for: 5m
         labels:
@@ -152,7 +136,6 @@ groups:
             atomic_problems{kind="DiskFull", state="active"}
             or last_over_time(atomic_problems{kind="DiskFull", state="active"}[1d]) and on (job, instance) up == 0
             or atomic_cluster_problems{kind="DiskFull", state="active"}
-            or atomic_cluster_condition{type="StorageReady", reason="DiskFull"}
           ) > 0
         for: 1m
         labels:
@@ -202,7 +185,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} rejects calls ({{ $labels.kind }}){{ if eq $labels.kind "MemoryFull" }}. Delete keys, or raise spec.pod.resources.limits.memory or the limit that the condition OutOfResources names{{ end }}.
+          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} rejects calls ({{ $labels.kind }}){{ if eq $labels.kind "MemoryFull" }}. Delete keys, or raise spec.pod.resources.limits.memory or the limit that kubectl atomic status names{{ end }}.
       - alert: AtomicCallsSlow
         expr: |
           max by (namespace, atomicraft_dev_cluster, kind) (
@@ -366,47 +349,12 @@ groups:
           severity: warning
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has not been ready for an hour.
-      - alert: AtomicClusterSpreadDegraded
-        expr: max by (namespace, atomicraft_dev_cluster, reason) (last_over_time(atomic_cluster_condition{type="SpreadDegraded", status="True"}[3m])) == 1
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are not spread over enough nodes ({{ $labels.reason }}).
-      - alert: AtomicMemberOutOfResources
-        expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="OutOfResources", reason=~"OOMKilled|Evicted|Preempted"}) == 1
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} was terminated for lack of resources ({{ $labels.reason }}).
-      - alert: AtomicClaimTerminating
-        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="StorageReady", status="False", reason="Terminating"}) == 1
-        for: 2m
-        labels:
-          severity: critical
-        annotations:
-          summary: A PersistentVolumeClaim of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is being deleted, and its data is lost when its pod stops. Replace the members one at a time.
-      - alert: AtomicStorageNotReady
-        expr: max by (namespace, atomicraft_dev_cluster, reason) (last_over_time(atomic_cluster_condition{type="StorageReady", status="False", reason!="Terminating"}[3m])) == 1
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: A volume of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not ready ({{ $labels.reason }}).
-      - alert: AtomicTLSNotReady
-        expr: max by (namespace, atomicraft_dev_cluster, reason) (last_over_time(atomic_cluster_condition{type="TLSReady", status="False"}[3m])) == 1
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.reason }}).
       # The share of the lifetime keeps short-lived certificates that are renewed in time from firing.
       - alert: AtomicCertificateExpiring
         expr: |
           count by (namespace, atomicraft_dev_cluster) (
             atomic_tls_expiry_timestamp_seconds - time() < clamp_max(atomic_tls_lifetime_seconds / 10, 3 * 86400)
-            or atomic_cluster_condition{type="TLSReady", reason="CertificateExpired"}
+            or atomic_cluster_problems{kind="CertificateExpired"}
           )
         for: 1m
         labels:
@@ -417,7 +365,7 @@ groups:
         expr: |
           count by (namespace, atomicraft_dev_cluster) (
             atomic_tls_expiry_timestamp_seconds - time() < clamp_max(atomic_tls_lifetime_seconds / 4, 21 * 86400)
-            or atomic_cluster_condition{type="TLSReady", reason="CertificateExpiring"}
+            or atomic_cluster_problems{kind="CertificateExpiring"}
           )
         for: 5m
         labels:
@@ -431,21 +379,6 @@ groups:
           severity: warning
         annotations:
           summary: The users of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may differ from the spec ({{ $labels.reason }}).
-      - alert: AtomicClusterNotMonitored
-        expr: max by (namespace, atomicraft_dev_cluster, reason) (last_over_time(atomic_cluster_condition{type="Monitored", status="False"}[3m])) == 1
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: The ServiceMonitor of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could not be created ({{ $labels.reason }}).
-      # It omits the reason, whose changes would restart the timer.
-      - alert: AtomicBackupFailing
-        expr: max by (namespace, atomicraft_dev_cluster) (last_over_time(atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid|DestinationOwned|DestinationShared"}[3m])) == 1
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: The backups of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are failing or overdue.
       # A Job is due at half a step. The members' metrics show the delay even if the operator is down.
       - alert: AtomicSequenceRunningOut
         expr: min by (namespace, atomicraft_dev_cluster, keyspace, prefix) (atomic_sequence_remaining / atomic_sequence_step and ignoring (keyspace, prefix) last_over_time(raft_is_leader[90s]) == 1) < 0.5
@@ -469,6 +402,71 @@ groups:
           severity: warning
         annotations:
           summary: A sequence of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could repeat numbers after a data loss, or the Jobs that reserve its numbers fail.
+      # Generated by `npm run generate` from the table of problems. Do not edit.
+      - alert: AtomicClusterQuorumLost
+        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_problems{kind=~"QuorumLost", state="active"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost its quorum and cannot recover automatically.'
+      - alert: AtomicRecoveryNeedsAction
+        expr: max by (namespace, atomicraft_dev_cluster, kind) (atomic_cluster_problems{kind=~"RecoveryIncomplete|RecoveryPlanReady|RecoveryReadOnly", state="active"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} needs action from an administrator ({{ $labels.kind }}).'
+      - alert: AtomicClusterSpreadDegraded
+        expr: max by (namespace, atomicraft_dev_cluster, kind) (last_over_time(atomic_cluster_problems{kind=~"SpreadUnsatisfied|SpreadUnschedulable|OneNode|OneZone", state="active"}[3m])) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are not spread over enough nodes ({{ $labels.kind }}).'
+      - alert: AtomicMemberOutOfResources
+        expr: max by (namespace, atomicraft_dev_cluster, kind) (atomic_cluster_problems{kind=~"OOMKilled|Evicted|Preempted", state="active"}) == 1
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} was terminated for lack of resources ({{ $labels.kind }}).'
+      - alert: AtomicClaimTerminating
+        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_problems{kind=~"LastCopyDeleted|ClaimDeleted", state="active"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A PersistentVolumeClaim of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is being deleted, and its data is lost when its pod stops. Replace the members one at a time.'
+      - alert: AtomicStorageNotReady
+        expr: max by (namespace, atomicraft_dev_cluster, kind) (last_over_time(atomic_cluster_problems{kind=~"DiskFull|VolumeLost|VolumePending|ExpansionRejected|VolumeOutdated|VolumeInaccessible|SyncStalled", state="active"}[3m])) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A volume of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not ready ({{ $labels.kind }}).'
+      - alert: AtomicTLSNotReady
+        expr: max by (namespace, atomicraft_dev_cluster, kind) (last_over_time(atomic_cluster_problems{kind=~"CertificateExpired|CertificateInvalid|CertificateMissing|AwaitingTrust|PublicCertificateInvalid|CertificateNotLoaded", state="active"}[3m])) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.kind }}).'
+      - alert: AtomicClusterNotMonitored
+        expr: max by (namespace, atomicraft_dev_cluster, kind) (last_over_time(atomic_cluster_problems{kind=~"ServiceMonitorCRDMissing|ServiceMonitorForeignObject|ServiceMonitorRejected", state="active"}[3m])) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The ServiceMonitor of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could not be created ({{ $labels.kind }}).'
+      - alert: AtomicBackupFailing
+        expr: max by (namespace, atomicraft_dev_cluster) (last_over_time(atomic_cluster_problems{kind=~"BackupSettingsInvalid|BackupDestinationOwned|BackupDestinationShared|BackupFailed|BackupOverdue", state="active"}[3m])) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backups of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are failing or overdue.'
+      # End of the generated alerts.
   - name: atomicraft-operator
     rules:
       - alert: AtomicOperatorDown

@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Retention } from '../../common/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { FINAL_STATES } from '../api/atomic-cluster-recovery.ts';
-import { conditionOf, isHibernating } from '../api/conditions/condition.ts';
+import { conditionOf } from '../api/conditions/condition.ts';
+import { DATA_LOSS, isHibernating, recordedProblem } from '../api/conditions/recorded-problems.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { locationRejection, locationText } from '../resources/backup-location.ts';
 import { isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
@@ -85,10 +86,9 @@ export function keepOf(backup: AtomicBackupObject, view: ClusterBackups): Retent
   return { ...retentionOf(policy), onDemandNames: onDemandNamesOf(view, policy) };
 }
 
-/** Returns the reason of the DataIntact condition if it is False. */
+/** Returns the kind of a problem because of which the cluster may have lost data. */
 export function integrityProblemOf({ status }: ValidCluster): string | undefined {
-  const intact = conditionOf(status, 'DataIntact');
-  return intact?.status === 'False' ? intact.reason : undefined;
+  return recordedProblem(status, ...DATA_LOSS)?.kind;
 }
 
 function hasUnfinishedRecovery({ recoveries = [] }: ClusterBackups): boolean {

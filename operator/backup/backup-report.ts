@@ -1,5 +1,5 @@
-// Computes `status.backup` and the BackedUp condition of a cluster.
-import { isHibernating } from '../api/conditions/condition.ts';
+// Computes `status.backup`, and finds what is wrong with the backups of a cluster.
+import { isHibernating } from '../api/conditions/recorded-problems.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import type { BackupSummary } from '../api/cluster/backup-spec.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
@@ -26,7 +26,7 @@ const SHARED =
   '(docs/guides/backup.md#shared-destinations)';
 
 type LastComplete = BackupSummary['lastComplete'];
-type BackupHealth = Pick<BackupReport, 'reason' | 'message'>;
+type BackupHealth = NonNullable<BackupReport['problem']>;
 
 export function backupReport(all: ClusterBackups): BackupReport {
   const { spec, status } = all.cluster;
@@ -42,7 +42,7 @@ export function backupReport(all: ClusterBackups): BackupReport {
     ...(isActive && { nextScheduleTime: timestamp(new Date(schedule.next(view.nowMs))) }),
   };
   return {
-    ...healthOf(view, schedule, lastComplete),
+    problem: healthOf(view, schedule, lastComplete),
     summary: Object.keys(summary).length === 0 ? undefined : summary,
   };
 }
@@ -51,13 +51,13 @@ function healthOf(
   view: ClusterBackups,
   schedule: ParsedSchedule | undefined,
   last: LastComplete,
-): BackupHealth {
+): BackupHealth | undefined {
   const policy = view.cluster.spec.backup;
-  if (policy === undefined) return { reason: 'Disabled', message: 'spec.backup is not set' };
-  if (schedule?.ok === false) return { reason: 'ScheduleInvalid', message: schedule.message };
+  if (policy === undefined) return undefined;
+  if (schedule?.ok === false) return { kind: 'BackupSettingsInvalid', message: schedule.message };
   const rejection = locationRejection(policy.destination);
   if (rejection !== undefined) {
-    return { reason: 'DestinationInvalid', message: `spec.backup.destination: ${rejection}` };
+    return { kind: 'BackupSettingsInvalid', message: `spec.backup.destination: ${rejection}` };
   }
   const newest =
     last === undefined
@@ -65,8 +65,8 @@ function healthOf(
       : `the newest complete backup is ${last.name}, from ${last.startedAt}${warningsOf(view)}`;
   const problem = problemOf(view, schedule, last);
   if (problem !== undefined) return { ...problem, message: `${problem.message}; ${newest}` };
-  if (last !== undefined) return { reason: 'Complete', message: newest };
-  return { reason: 'NoBackup', message: `${newest}: ${delayOf(view)}` };
+  if (last === undefined) return { kind: 'NoBackup', message: `${newest}: ${delayOf(view)}` };
+  return warningsOf(view) === '' ? undefined : { kind: 'BackupWarning', message: newest };
 }
 
 function noBackupText({ backups }: ClusterBackups): string {
@@ -94,13 +94,13 @@ function problemOf(
   last: LastComplete,
 ): BackupHealth | undefined {
   const failure = failureOf(view, last);
-  if (failure?.reason === 'DestinationOwned') return failure;
+  if (failure?.kind === 'BackupDestinationOwned') return failure;
   if (failure === undefined && lastInDestination(view)?.destinationShared === true) {
-    return { reason: 'DestinationShared', message: SHARED };
+    return { kind: 'BackupDestinationShared', message: SHARED };
   }
   if (schedule !== undefined && isSuspended(view)) {
     const field = isHibernating(view.cluster) ? 'spec.hibernate' : 'spec.backup.suspend';
-    return { reason: 'Suspended', message: `${field} suspends the schedule` };
+    return { kind: 'BackupSuspended', message: `${field} suspends the schedule` };
   }
   return failure ?? (schedule && overdueOf(view, schedule, last));
 }
@@ -113,7 +113,7 @@ function overdueOf(
   const dueMs = schedule.next(coveredUntilMs(view, last));
   if (view.nowMs < dueMs + OVERDUE_MS) return undefined;
   const due = timestamp(new Date(dueMs));
-  return { reason: 'Overdue', message: `a backup was due at ${due}: ${delayOf(view)}` };
+  return { kind: 'BackupOverdue', message: `a backup was due at ${due}: ${delayOf(view)}` };
 }
 
 function isSuspended({ cluster }: ClusterBackups): boolean {
@@ -135,7 +135,10 @@ function failureOf(view: ClusterBackups, last: LastComplete): BackupHealth | und
 function healthAfterFailure(backup: AtomicBackupObject): BackupHealth {
   const { reason, message: cause = '' } = completionOf(backup) ?? {};
   const message = `the backup ${backup.metadata.name} failed: ${cause}`;
-  return { reason: reason === 'DestinationOwned' ? reason : 'Failed', message };
+  return {
+    kind: reason === 'DestinationOwned' ? 'BackupDestinationOwned' : 'BackupFailed',
+    message,
+  };
 }
 
 function coveredUntilMs({ cluster }: ClusterBackups, last: LastComplete): number {

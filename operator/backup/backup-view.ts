@@ -4,6 +4,7 @@ import type { AtomicClusterSpec } from '../api/cluster/cluster-spec.ts';
 import type { AtomicClusterStatus } from '../api/cluster/cluster-status.ts';
 import type { BackupSummary } from '../api/cluster/backup-spec.ts';
 import { conditionOf } from '../api/conditions/condition.ts';
+import { recordedProblem, RECOVERY } from '../api/conditions/recorded-problems.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
 import { isStoredIn } from '../resources/backup-location.ts';
 import { belongsTo } from './backup-object.ts';
@@ -56,7 +57,7 @@ export function lastInDestination(view: ClusterBackups): CompleteBackup | undefi
 
 /** Returns whether a recovery has not enabled writes yet, so that it can still be rolled back. */
 export function isProvisional({ status }: ValidCluster): boolean {
-  const isRecovering = conditionOf(status, 'RecoveryRequired')?.status === 'True';
+  const isRecovering = recordedProblem(status, ...RECOVERY) !== undefined;
   return isRecovering && conditionOf(status, 'Available')?.status !== 'True';
 }
 

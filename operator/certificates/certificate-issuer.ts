@@ -26,6 +26,8 @@ import { memberCertificate } from './member-certificate.ts';
 
 /** The operator cannot watch Secrets. It reads them at this interval, or more often for a short lifetime. */
 const RECHECK_MS_MAX = 60_000;
+/** The key of a deleted CA is only in this process, so a deletion is looked for more often. */
+const DELETION_CHECK_MS = 10_000;
 const CHECKS_PER_LIFETIME = 30;
 /** With this share of a certificate's lifetime left, a user's faulty Secret no longer delays a new CA. */
 const URGENT_SHARE = 1 / 4;
@@ -57,6 +59,7 @@ type Usable = TlsParts & { readonly untilMs: number };
  */
 export class CertificateIssuer {
   #last: { readonly goal: string; readonly atMs: number } | undefined;
+  #seenAtMs = -Infinity;
   /** What the last attempt has left to do. */
   #pending: string | undefined;
 
@@ -80,8 +83,10 @@ export class CertificateIssuer {
       RECHECK_MS_MAX,
       lifetimesOf(goal.tls).certificateMs / CHECKS_PER_LIFETIME,
     );
-    if (this.#last?.goal === goalText && nowMs - this.#last.atMs < pauseMs) return false;
+    const isCurrent = this.#last?.goal === goalText && nowMs - this.#last.atMs < pauseMs;
+    if (isCurrent && !(await this.#isDeleted(nowMs, deps))) return false;
     this.#last = undefined;
+    this.#seenAtMs = nowMs;
     const hasChanged = await this.#issue(goal, mounts, deps);
     this.#last = { goal: goalText, atMs: nowMs };
     return hasChanged;
@@ -91,7 +96,7 @@ export class CertificateIssuer {
   explain(view: CertificateView, isPaused: boolean): CertificateView {
     const failure = this.#last
       ? undefined
-      : 'the operator cannot write its Secrets; see the condition Stalled';
+      : 'the operator cannot write its Secrets; see the other problems';
     const note = isPaused
       ? 'spec.paused keeps the operator from issuing certificates'
       : (failure ?? this.#pending);
@@ -102,7 +107,18 @@ export class CertificateIssuer {
       };
     }
     const next = note ?? "the operator renews the members' certificate";
-    return { ...view, message: `${view.message}; ${next}` };
+    return {
+      ...view,
+      message: `${view.message}; ${next}`,
+      isChanging: this.#pending !== undefined,
+    };
+  }
+
+  async #isDeleted(nowMs: number, { api, cluster }: SecretDependencies): Promise<boolean> {
+    if (nowMs - this.#seenAtMs < DELETION_CHECK_MS) return false;
+    this.#seenAtMs = nowMs;
+    const key = { namespace: cluster.namespace, name: issuedAuthoritySecretName(cluster.name) };
+    return (await api.get(SECRETS, key)) === undefined;
   }
 
   async #issue(goal: IssuingGoal, mounts: Mounts, deps: SecretDependencies): Promise<boolean> {

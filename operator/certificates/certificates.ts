@@ -2,7 +2,7 @@ import { atomicClusterSpecSchema } from '../api/cluster/cluster-spec.ts';
 import { issuedAuthoritySecretName, type ClusterName } from '../api/names.ts';
 import type { TlsSpec } from '../api/cluster/tls.ts';
 import type { Writing } from '../cluster/objects/write-attempts.ts';
-import type { Plan } from '../cluster/plan/action.ts';
+import type { Outcome, Plan } from '../cluster/plan/action.ts';
 import { isRestart } from '../cluster/plan/new-pods.ts';
 import type { Observed } from '../observation/observed.ts';
 import { isMounted, type CertificateView } from '../observation/pods/pod-tls.ts';
@@ -94,9 +94,8 @@ export class Certificates {
   }
 
   /** Postpones the restart of a pod until the certificate's Secret has just been read. */
-  confirm(next: Plan, { spec }: Observed): Plan {
-    const { action, ...rest } = next;
-    const mayAct = spec.tls === undefined || !isRestart(action) || this.#certificate.confirm();
-    return mayAct ? next : { ...rest, requeueAfterMs: CONFIRM_REQUEUE_MS };
+  confirm(next: Plan, { spec }: Observed): Outcome {
+    const mayAct = spec.tls === undefined || !isRestart(next.action) || this.#certificate.confirm();
+    return mayAct ? next : { ...next, isPostponed: true, requeueAfterMs: CONFIRM_REQUEUE_MS };
   }
 }

@@ -18,6 +18,7 @@ import {
   type CertificateView,
 } from '../observation/pods/pod-tls.ts';
 import type { Replicas } from '../observation/group/replicas.ts';
+import { timestamp } from '../controller/kubernetes-time.ts';
 import type { ClientTrust } from '../users/user-secret.ts';
 
 /** Minimum interval between checks of the Secret and the members' certificates. */
@@ -254,7 +255,7 @@ export class ClusterCertificate {
       views.push({ reason: 'ClientsMayReject', message });
     }
     const { reason } = views.find((one) => one.reason !== 'CertificateActive') ?? view;
-    return { reason, message: views.map(({ message }) => message).join('; ') };
+    return { ...view, reason, message: views.map(({ message }) => message).join('; ') };
   }
 
   #isSettled(): boolean {
@@ -350,7 +351,7 @@ function compareCertificates(identity: TlsIdentity, members: readonly Member[]):
     return { reason: 'Switching', message: `not using TLS yet: ${namesOf(plain)}` };
   }
   const { certificate } = identity;
-  // Other conditions report unresponsive members.
+  // Other checks report unresponsive members.
   const others = members.filter(
     ({ shown = certificate }) => shown.fingerprint256 !== certificate.fingerprint256,
   );
@@ -366,8 +367,11 @@ function validityOf(identity: TlsIdentity, name: string): CertificateView {
   const what = limit === identity.certificate ? name : `${name}'s CA`;
   const message = `${what} is valid until ${limit.validTo}`;
   const warningMs = Math.min(EXPIRING_MS_MAX, lifetimeMs(limit) * EXPIRING_SHARE);
-  if (expiryMs(limit) - Date.now() >= warningMs) return { reason: 'CertificateActive', message };
+  const validUntil = timestamp(limit.validToDate);
+  if (expiryMs(limit) - Date.now() >= warningMs)
+    return { reason: 'CertificateActive', message, validUntil };
   return {
+    validUntil,
     reason: 'CertificateExpiring',
     message: `${message}: renew it before then, or no client can connect over TLS`,
   };

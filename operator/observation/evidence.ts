@@ -15,7 +15,7 @@ import { isBudgetMiscounted } from './disruption-budget.ts';
 import { tlsOutage, lacksUsableCertificate } from './pods/pod-tls.ts';
 import { isUpdateWithoutNode, updateNodeWaitMs } from './pods/node-wait.ts';
 import { isAtRest } from './pods/placement.ts';
-import { isMajorityReady } from './group/reachability.ts';
+import { isMajorityReady, mayDenyIngress } from './group/reachability.ts';
 import { isInConflict } from './group/problems.ts';
 import { isTemplatePending, missingPods } from './template/template-state.ts';
 
@@ -23,6 +23,9 @@ import { isTemplatePending, missingPods } from './template/template-state.ts';
 const GAP_MAX_MS = 15_000;
 /** Requeue delay while no server runs and nothing changes. It bounds how soon a Secret is read again. */
 export const BACK_OFF_MS = 30_000;
+
+/** How long a lack of quota or room must last, because Kubernetes frees both after a delay. */
+export const QUOTA_DELAY_MS = 10_000;
 
 /** Keys of facts that the planner acts on only after they have held for some time. */
 export const diskLostFact = (ordinal: number, incarnation: string): string =>
@@ -96,12 +99,14 @@ function groupFacts(observed: Observed): readonly string[] {
     if (isStoppedByUpdate(observed)) return fewVoters(observed);
     return [
       'noLeader',
+      ...(mayDenyIngress(observed) ? ['silent'] : []),
       ...(areAllResponding(observed) && !isMajorityReady(observed) ? ['noLeaderOfAll'] : []),
       ...fewVoters(observed),
     ];
   }
   return [
     ...(fence !== undefined && group.fence > fence ? ['fenceLost'] : []),
+    ...(group.fence === fence ? ['fenceHeld'] : []),
     ...fewVoters(observed),
   ];
 }

@@ -11,7 +11,7 @@ import { groupView, memberReport } from './group/group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, serverContainerOf, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './group/lineage.ts';
-import { smallestBudgetBytes } from './template/memory-budget.ts';
+import { budgetBytesOf, smallestBudgetBytes } from './template/memory-budget.ts';
 import { releaseRejection, skipsRelease } from './template/skipped-release.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
 import { hasPortableVolume } from './node-fit.ts';
@@ -111,6 +111,7 @@ export async function observe(
     fence,
     ...desired,
     skipsRelease: skips,
+    isTlsModeUnknown: tlsChoice.isUnknown === true,
     transport: transportOf(objects, desired.template.spec),
     offersTls: spec.tls !== undefined && offersTls(objects, desired.template.spec),
     memoryBudgetBytes: smallestBudgetBytes(objects, desired.template.spec),
@@ -235,6 +236,7 @@ function podViews(
         ...evictionStateOf(pod, objects.budget),
         hasPortableVolume: hasPortableVolume(objects, pod.metadata.name),
         image: serverContainerOf(pod.spec)?.image,
+        allowedBudgetBytes: budgetBytesOf(pod.spec),
         corruption,
         invalidReport,
         callFailure: failures.get(ip),

@@ -4,7 +4,7 @@ import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterSpec } from '../api/cluster/cluster-spec.ts';
 import type { AtomicClusterStatus, Termination } from '../api/cluster/cluster-status.ts';
 import type { BackupSummary } from '../api/cluster/backup-spec.ts';
-import type { ReasonOf } from '../api/conditions/condition-reasons.ts';
+import type { ClusterProblemKind } from '../api/conditions/problem-kinds.ts';
 import type { UserStatus } from '../api/cluster/users.ts';
 import type { Transport } from '../resources/tls.ts';
 import type { CertificateView } from './pods/pod-tls.ts';
@@ -40,6 +40,8 @@ export type Observed = {
   readonly skipsRelease?: boolean;
   /** Set if someone has changed what the StatefulSet's pods run. */
   readonly templateEdit?: TemplateEdit | undefined;
+  /** True if the cluster continues with volumes whose TLS mode nothing shows (see tls-choice.ts). */
+  readonly isTlsModeUnknown?: boolean;
   /** What the members' gRPC ports accept. Default: plaintext. */
   readonly transport?: Transport;
   /** True if the spec has TLS and every member accepts it, so that clients can be told to use it. */
@@ -61,6 +63,8 @@ export type Observed = {
   readonly budget?: BudgetView | undefined;
   /** The group as reported by a quorum-confirmed leader; undefined if there is none. */
   readonly group: GroupView | undefined;
+  /** Names this installation of the operator, by the namespace and name of its Lease. */
+  readonly installation?: string;
   /** The fence that this operator has claimed; undefined until it has claimed one. */
   readonly fence: number | undefined;
   /** Why Kubernetes recently rejected expanding a volume to the desired size. */
@@ -71,7 +75,7 @@ export type Observed = {
   readonly certificate?: CertificateView | undefined;
   /** State of the users of the spec, once they are applied. It affects only the status. */
   readonly users?: UsersView | undefined;
-  /** State of the backups. The plan sees it only through the recorded status. */
+  /** State of the backups. */
   readonly backup?: BackupReport | undefined;
   /** Why `status.sequences` could not be brought up to date. */
   readonly sequenceError?: string | undefined;
@@ -136,10 +140,9 @@ export type PodRejection = {
   readonly isClaimTemplateOutdated?: boolean;
 };
 
-/** The reason and message of the BackedUp condition, and `status.backup`. */
+/** `status.backup`, and what is wrong with the backups. */
 export type BackupReport = {
-  readonly reason: Exclude<ReasonOf<'BackedUp'>, 'Unknown'> | 'Disabled';
-  readonly message: string;
+  readonly problem: { readonly kind: ClusterProblemKind; readonly message: string } | undefined;
   readonly summary: BackupSummary | undefined;
 };
 
@@ -188,6 +191,8 @@ export type PodView = {
   readonly image?: string | undefined;
   /** The value of the server's `--sequences` flag, as written in the pod's spec. */
   readonly rules?: string | undefined;
+  /** The memory budget that a server would derive from the pod's present spec. */
+  readonly allowedBudgetBytes?: number;
   /** The zone of that node; undefined if it has none, or if the operator cannot find it out. */
   readonly zone?: string | undefined;
   /** True if the pod shares its node with another member, and could run on a node without one. */
@@ -300,6 +305,8 @@ export type ClaimView = {
   readonly capacityBytes: number | undefined;
   /** Describes what the volume expansion is waiting for. */
   readonly growth: string | undefined;
+  /** True if the storage driver or the node has reported that it cannot expand the volume. */
+  readonly hasFailedToGrow?: boolean;
 };
 
 export type GroupView = {

@@ -31,12 +31,12 @@ export function progressOf(observed: Observed, stall = 'Progressing'): Progress 
   };
 }
 
-/** Returns `status.progress` of a healthy group that waits for the conditions of these types. */
+/** Returns `status.progress` of a healthy group that waits for these settings. */
 export function settingsProgressOf(
   { status, generation, now }: Observed,
-  types: readonly string[],
+  settings: readonly string[],
 ): Progress {
-  const step = hashOf([generation, types]);
+  const step = hashOf([generation, settings]);
   return status.progress?.step === step
     ? status.progress
     : { step, since: timestamp(new Date(now)) };

@@ -21,6 +21,8 @@ export type OperatorDependencies = {
   readonly clock: Clock;
   /** Unique ID of this operator process; never reused. */
   readonly instance: string;
+  /** The namespace and name of the Lease, which all instances of one installation share. */
+  readonly installation: string;
   /** Namespace of the operator's pods, which NetworkPolicies must allow. */
   readonly operatorNamespace: string;
   /** Server image to use when the spec names none. */

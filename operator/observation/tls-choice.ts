@@ -29,6 +29,8 @@ export type TlsChoice = {
   readonly record: TlsMode | undefined;
   /** The cause and the remedy if the spec's mode is refused. */
   readonly rejection?: string;
+  /** True if the cluster must not start until its spec has a mode. */
+  readonly isUnknown?: boolean;
 };
 
 /** Returns the TLS settings that a cluster should have now. @throws ApiError */
@@ -41,6 +43,7 @@ export async function chooseTls(objects: ClusterObjects, api: Api): Promise<TlsC
   const mode = tls?.mode ?? recorded ?? (await inheritedMode(objects, claims, api));
   // A record in the status would override the claims, or outlast their deletion.
   const isOpen = claims.some((claim) => !isOwn(claim, objects));
+  if (mode === undefined) return { settings: undefined, record: undefined, isUnknown: !isOpen };
   return { settings: settingsOf(tls, mode), record: isOpen ? undefined : mode };
 }
 
@@ -71,26 +74,30 @@ function settingsOf(tls: TlsSpec | undefined, mode: TlsMode): TlsSpec | undefine
   return mode === 'Disable' ? undefined : { ...tls, mode };
 }
 
-/** Returns the mode of a cluster that has no template, and no mode in its spec or its status. */
+/**
+ * Returns the mode of a cluster that has no template, and no mode in its spec or its status.
+ * It is undefined if only claims without a record are left, which may have served with TLS.
+ */
 async function inheritedMode(
   objects: ClusterObjects,
   claims: readonly ClaimObject[],
   api: Api,
-): Promise<TlsMode> {
-  const { metadata, status } = objects.cluster;
+): Promise<TlsMode | undefined> {
+  const { metadata, status = {} } = objects.cluster;
   const records = claims
     .map((claim) => claim.metadata.annotations ?? {})
     .filter((one) => one[ANNOTATIONS.quarantinedAt] === undefined)
     .map((one) => TLS_MODES.find((mode) => mode === one[ANNOTATIONS.tlsMode]));
   const recorded = strictestMode(records);
   if (recorded !== undefined) return recorded;
-  const history = claims[0] ?? status?.clusterID ?? status?.lineage ?? status?.version;
-  if (history === undefined) return 'Require';
-  // Up to version 0.7.0, the operator recorded no mode, and the default was plaintext.
+  const hasGroup = (status.clusterID ?? status.lineage) !== undefined;
+  if (claims.length === 0 && !hasGroup && status.version === undefined) return 'Require';
   const name = issuedAuthoritySecretName(metadata.name);
   const { namespace = '' } = metadata;
   const authority = await api.get<SecretObject>(SECRETS, { namespace, name });
-  return authority?.type === USERS_SECRET_TYPE ? 'Require' : 'Disable';
+  if (authority?.type === USERS_SECRET_TYPE) return 'Require';
+  // Up to version 0.7.0, the status recorded no mode, and the default was plaintext.
+  return hasGroup || claims.length === 0 ? 'Disable' : undefined;
 }
 
 /** Returns the claims with a group that the cluster continues, or may continue after an adoption. */

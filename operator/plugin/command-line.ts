@@ -1,6 +1,5 @@
 import { Command, CommanderError } from 'commander';
 import type { ConnectionFlags } from './kube/connection.ts';
-import { explain, type ExplainFlags } from './commands/explain.ts';
 import { describeFailure, UsageError } from './io/failure.ts';
 import type { PluginDependencies, OpenContext } from './io/dependencies.ts';
 import { showStatus, type StatusFlags } from './commands/status.ts';
@@ -93,11 +92,12 @@ export function createProgram({ terminal, connect, version }: ProgramDependencie
 function addClusterCommands(program: Command, context: OpenContext): void {
   program
     .command('status')
+    .alias('explain')
     .argument('[NAME]', 'cluster to show (default: all clusters in the namespace)')
     .option('-A, --all-namespaces', 'list the clusters in all namespaces')
     .option('-w, --watch', 'keep watching; without a terminal, print only changes')
     .addOption(outputOption())
-    .description('Show the leader, members, current operation and unhealthy conditions.')
+    .description('Show the leader, members, current operation, and each problem with its remedy.')
     .addHelpText('after', STATUS_HELP)
     .action((name: string | undefined, flags: StatusFlags) => {
       if (name !== undefined && flags.allNamespaces === true) {
@@ -105,11 +105,6 @@ function addClusterCommands(program: Command, context: OpenContext): void {
       }
       return showStatus(name, flags, context('read'));
     });
-  program
-    .command('explain <NAME>')
-    .addOption(outputOption())
-    .description('Explain what a cluster is waiting for, since when, and what you can do.')
-    .action((name: string, flags: ExplainFlags) => explain(name, flags, context('read')));
   program
     .command('plan', { hidden: true })
     .helpOption(false)

@@ -7,8 +7,8 @@ context and the namespace to standard error. Ctrl-C and --timeout end only the c
 restore or recovery continues.
 
 Permissions, besides read access to atomicclusters, pods, persistentvolumeclaims and events:
-  status, explain   get on pods/proxy for the members' live state, and list on pods in all
-                    namespaces to check that the operator runs
+  status            get on pods/proxy for the members' live state; list on pods in all namespaces
+                    and get on the operator's Lease to check that the operator works
   report            get on pods/log and pods/proxy, also in the operator's namespace; list on pods
                     in all namespaces or in --operator-namespace; list on services, statefulsets,
                     jobs, poddisruptionbudgets, networkpolicies, atomicbackups,
@@ -27,10 +27,11 @@ Exit codes: 0 success, 1 failure, 2 invalid arguments.`;
 
 export const STATUS_HELP = `
 The leader, the log indexes and the errors of pods come directly from the members and from
-Kubernetes, so status and explain work while the operator is down. The rest is what the operator
-has recorded. Both commands warn if no operator pod is ready, or if the operator has not observed
-the latest spec; in JSON, the warning is the field stale. With several operators, they do not check
-which one manages the cluster.`;
+Kubernetes, so status works while the operator is down. The rest is what the operator has recorded.
+The first line warns if no operator pod is ready, if the operator has lost its Lease, or if it has
+not observed the latest spec; in JSON, the warning is the field stale. With several operators, the
+command does not check which one manages the cluster. A cluster that is not ready also shows its
+latest events. explain is an alias of this command.`;
 
 export const REPORT_HELP = `
 The archive has the cluster's objects and events; the members' status, metrics and recent logs; the

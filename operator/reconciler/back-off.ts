@@ -2,12 +2,13 @@
 // watch event, or is a deadline that passes, or concerns an object that is not watched, such as a
 // Secret. So the operator reconciles such a cluster rarely, but always in time for its deadlines.
 import { durationMs } from '../api/fields/duration.ts';
-import type { Plan } from '../cluster/plan/action.ts';
+import type { Outcome } from '../cluster/plan/action.ts';
 import { plan } from '../cluster/plan/plan.ts';
 import { BACK_OFF_MS } from '../observation/evidence.ts';
 import { statusOf } from '../cluster/status/status.ts';
 import type { Observed } from '../observation/observed.ts';
 import { isFinal } from '../recovery/phases/step-of.ts';
+import { diagnose } from '../cluster/diagnose/diagnose.ts';
 
 /** How long nothing must have changed. This outlasts the short waits, such as that to retry a Job. */
 const QUIET_MS = 40_000;
@@ -33,9 +34,10 @@ export class BackOff {
   }
 
   /** Returns the delay in milliseconds. It is at least `next.requeueAfterMs`. */
-  delayMs(observed: Observed, next: Plan, state: WatchedState): number {
+  delayMs(observed: Observed, next: Outcome, state: WatchedState): number {
     const { version, hasRunningServer, nowMs } = state;
-    const isBusy = hasRunningServer || next.action !== undefined || isRecovering(observed);
+    const hasActed = next.action !== undefined && next.isPostponed !== true;
+    const isBusy = hasRunningServer || hasActed || isRecovering(observed);
     if (isBusy || version !== this.#version) this.#changedAtMs = nowMs;
     this.#version = version;
     const isQuiet = nowMs - this.#changedAtMs >= QUIET_MS;
@@ -68,8 +70,12 @@ function outcomeAfter(observed: Observed, delayMs: number): string {
   );
   const now = new Date(Date.parse(observed.now) + delayMs).toISOString();
   const later = { ...observed, facts, now };
-  const next = plan(later);
-  const reasons = statusOf(later, next).conditions.map(({ status, reason }) => [status, reason]);
+  const problems = diagnose(later);
+  const next = plan(later, problems);
+  const reasons = statusOf(later, next, problems).conditions.map(({ status, reason }) => [
+    status,
+    reason,
+  ]);
   const graceMs = durationMs(observed.spec.disasterRecovery.quorumLossGracePeriod);
   const isRecoveryDue = (facts.get('noLeader')?.heldMs ?? 0) >= graceMs;
   return JSON.stringify([next.action, reasons, isRecoveryDue]);

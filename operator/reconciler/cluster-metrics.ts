@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Gauge, type Registry } from '@prometheus-io/client';
 import { atomicClusterSpecSchema } from '../api/cluster/cluster-spec.ts';
-import { conditionOf } from '../api/conditions/condition.ts';
+import { recordedProblems } from '../api/conditions/recorded-problems.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import type { Worker } from '../controller/manager.ts';
 import type { WatchedNamespaces } from '../controller/watched-namespaces.ts';
@@ -40,17 +40,13 @@ const STATUS_GAUGES: readonly ClusterGauge[] = [
   },
   {
     name: 'atomic_cluster_problems',
-    help: '1 for each kind of problem that a member reports as active or as recently resolved.',
-    labelNames: ['kind', 'state'],
-    samples: ({ status }) => {
-      // The status of a cluster that cannot be observed keeps the members' old problems.
-      if (conditionOf(status, 'Available')?.status === 'Unknown') return [];
-      const problems = status?.members?.flatMap((member) => member.problems ?? []) ?? [];
-      return problems.map(({ kind, active }) => ({
-        labels: { kind, state: active ? 'active' : 'resolved' },
+    help: '1 for each kind in status.problems. The state is active, or resolved in the last 15 minutes.',
+    labelNames: ['kind', 'state', 'severity'],
+    samples: ({ status }) =>
+      recordedProblems(status).map(({ kind, resolved, severity }) => ({
+        labels: { kind, state: resolved === true ? 'resolved' : 'active', severity },
         value: 1,
-      }));
-    },
+      })),
   },
   {
     name: 'atomic_cluster_desired_members',

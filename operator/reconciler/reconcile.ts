@@ -1,9 +1,11 @@
 import type { hashPassword } from '../../common/security/users-file.ts';
+import { backupReport } from '../backup/backup-report.ts';
 import type { CertificateResult } from '../certificates/certificates.ts';
 import { awaitsNetworkPolicy } from '../cluster/execute/action-executor.ts';
 import { maintain } from '../cluster/objects/maintain.ts';
 import { belongsToFormerCluster, TerminatingObject } from '../cluster/objects/ownership.ts';
 import type { Writing } from '../cluster/objects/write-attempts.ts';
+import { diagnose } from '../cluster/diagnose/diagnose.ts';
 import type { Plan } from '../cluster/plan/action.ts';
 import {
   recordFirstTlsMode,
@@ -106,7 +108,7 @@ export class ClusterReconciler {
   }
 
   async #steps(memory: ClusterMemory, run: Run): Promise<ReconcileResult> {
-    const { api, stores, clock, cluster, objects, signal } = run;
+    const { api, stores, clock, cluster, objects, signal, installation } = run;
     const { backOff } = memory;
     const key = keyText(cluster.metadata);
     const version = stores.versionOf(cluster);
@@ -120,8 +122,8 @@ export class ClusterReconciler {
     );
 
     // Observe. The sequences come before any step that can wait, because they stop without ranges.
-    const diagnosed = await observeCluster(certificate, memory, run);
-    const observation = await memory.sequences.reconcile(diagnosed, { ...run, nowMs: clock.now() });
+    const seen = await observeCluster(certificate, memory, run);
+    const observation = await memory.sequences.reconcile(seen, { ...run, nowMs: clock.now() });
     await endLingeringPods(stores.pods.byIndex(key), { api, observation, signal });
     const facts = memory.facts.record(observedFacts(observation), clock.now(), backOff.pauseMs);
     const isActive = !observation.deleting && !observation.spec.paused;
@@ -131,10 +133,23 @@ export class ClusterReconciler {
       ? await memory.recoveries.reconcile({ ...run, observation, facts, recoveries })
       : { view: viewOf(currentOf(recoveries)), requeueAfterMs: undefined };
     const restore = await observeRestore(observation, objects, api);
-    const observed = { ...observation, facts, recovery: recovery.view, restore };
+    const backup = backupReport({
+      cluster: { metadata: cluster.metadata, spec: observation.spec, status: observation.status },
+      backups: stores.backupsOf(key),
+      nowMs: Date.parse(observation.now),
+    });
+    const observed = {
+      ...observation,
+      facts,
+      recovery: recovery.view,
+      restore,
+      backup,
+      installation,
+    };
 
-    // Plan at most one action, and write.
-    const plan = this.#rollSlots.plan(key, observed);
+    // Diagnose, plan at most one action, and act.
+    const problems = diagnose(observed);
+    const plan = this.#rollSlots.plan(key, observed, problems);
     signal.throwIfAborted();
     const { next, users } = isActive
       ? await write({ observed, certificate, plan }, memory, run)
@@ -143,7 +158,12 @@ export class ClusterReconciler {
     // Report, and choose when to reconcile again.
     memory.secrets.report(run);
     const status = memory.secrets.withRenewals(observed.name, observed.status);
-    await updateStatus({ ...observed, status, users, monitored: memory.monitor.view }, next, run);
+    await updateStatus(
+      { ...observed, status, users, monitored: memory.monitor.view },
+      next,
+      problems,
+      run,
+    );
     const requeueAfterMs = Math.min(
       next.requeueAfterMs,
       recovery.requeueAfterMs ?? Infinity,

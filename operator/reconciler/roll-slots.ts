@@ -2,6 +2,9 @@ import type { Plan } from '../cluster/plan/action.ts';
 import type { Observed } from '../observation/observed.ts';
 import { plan } from '../cluster/plan/plan.ts';
 import { REQUEUE_IDLE_MS } from '../cluster/plan/waiting.ts';
+import { diagnose } from '../cluster/diagnose/diagnose.ts';
+import type { Finding } from '../cluster/diagnose/finding.ts';
+import { stallingProblem } from '../cluster/status/stall.ts';
 
 /** Members report when an update is over, so without a limit they could keep a slot forever. */
 const HOLD_MAX_MS = 3_600_000;
@@ -26,15 +29,12 @@ export class RollSlots {
   /**
    * Returns the plan for the cluster with this key. It omits the new template until a slot is free.
    */
-  plan(key: string, observed: Observed): Plan {
+  plan(key: string, observed: Observed, problems: readonly Finding[] = diagnose(observed)): Plan {
     const isInherited = this.#isInherited(key, observed);
-    const next = plan(observed);
+    const next = plan(observed, problems);
     const nowMs = Date.parse(observed.now);
-    if (isOver(observed, next)) this.#holders.delete(key);
-    // A holder whose spec is invalid or whose reconciliation fails is not planned at all.
-    for (const [holder, sinceMs] of this.#holders) {
-      if (nowMs - sinceMs >= HOLD_MAX_MS) this.#holders.delete(holder);
-    }
+    if (isOver(observed, next, problems)) this.#holders.delete(key);
+    this.#expire(nowMs);
     const begins = next.operation?.type === 'Roll' && next.action?.type === 'applyTemplate';
     // A cluster that skips a release is down until it has its template.
     if (!begins || !isInherited || observed.skipsRelease === true || this.#holders.has(key))
@@ -42,6 +42,13 @@ export class RollSlots {
     if (this.#holders.size >= this.#max) return this.#without(observed);
     this.#holders.set(key, nowMs);
     return next;
+  }
+
+  /** A holder whose spec is invalid or whose reconciliation fails is not planned at all. */
+  #expire(nowMs: number): void {
+    for (const [holder, sinceMs] of this.#holders) {
+      if (nowMs - sinceMs >= HOLD_MAX_MS) this.#holders.delete(holder);
+    }
   }
 
   forget(key: string): void {
@@ -75,9 +82,10 @@ export class RollSlots {
 }
 
 /** Returns whether the slot can be freed: the update is complete, or cannot continue on its own. */
-function isOver(observed: Observed, { stalled }: Plan): boolean {
+function isOver(observed: Observed, next: Plan, problems: readonly Finding[]): boolean {
+  if (stallingProblem(observed, next, problems) !== undefined) return true;
   const { group, spec, deleting } = observed;
-  if (stalled !== undefined || spec.paused || spec.hibernate || deleting) return true;
+  if (spec.paused || spec.hibernate || deleting) return true;
   const isHealthy = group?.voters.every(({ participating }) => participating) === true;
   return isHealthy && !isRolling(observed);
 }

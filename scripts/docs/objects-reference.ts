@@ -43,7 +43,7 @@ const JOBS: Readonly<Record<names.JobKind, readonly [work: string, reportedIn: s
   backup: ['Takes and verifies a backup', 'The AtomicBackup'],
   restore: [
     'Checks the destination of a new cluster, and prepares its first volume',
-    'The condition `Restored`',
+    '`status.restore`',
   ],
   recovery: [
     'Verifies a backup for a recovery, and copies it to the members',

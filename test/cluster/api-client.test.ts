@@ -9,7 +9,7 @@ import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recov
 import { ApiClient, type WatchEvent } from '../../operator/controller/api-client.ts';
 import { EVENTS } from '../../operator/controller/event-recorder.ts';
 import { pathOf } from '../../operator/controller/kubernetes-object.ts';
-import { LEASES } from '../../operator/controller/leader-election.ts';
+import { LEASES } from '../../operator/controller/lease.ts';
 import * as types from '../../operator/resources/resource-types.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { BareApiServer } from './support/bare-api-server.ts';

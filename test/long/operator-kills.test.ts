@@ -30,7 +30,7 @@ const startEmpty =
   (bootstrap: object): Steps[number] =>
   async (run) => {
     await run.create(1, { backup, bootstrap });
-    await run.untilRestoredIs('DestinationEmpty');
+    await run.untilRestoredIs('Empty');
   };
 
 async function stallThenRestore(run: KillRun): Promise<void> {
@@ -47,7 +47,7 @@ async function abandonRestore(run: KillRun): Promise<void> {
   await run.create(1, { backup, bootstrap: RESTORE_IF_PRESENT });
   const uid = await run.untilRestoredIs('Corrupt');
   await run.changeSpec({ bootstrap: { ignoreBackupsFor: uid } });
-  await run.untilRestoredIs('NotRequested');
+  await run.untilRestoredIs('Ignored');
 }
 
 /** Stages that only prepare the next stage. The operator is not killed during them. */

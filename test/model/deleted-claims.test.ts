@@ -1,9 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import { conditionOf } from '../../operator/api/conditions/condition.ts';
 import { plan } from '../../operator/cluster/plan/plan.ts';
 import { budget } from '../support/budget.ts';
 import { edit } from './correction.ts';
 import { Schedule } from './schedule.ts';
+import {
+  DELETED_CLAIMS,
+  recordedProblem,
+} from '../../operator/api/conditions/recorded-problems.ts';
 
 const SEEDS = budget({ short: 2, long: 30 });
 
@@ -60,9 +63,7 @@ describe.each(Object.entries(CHANGES))('with %s', (_, change) => {
       // A scale-down may keep the one member whose claim stays.
       if (world.group.voters().size === replicas) {
         expect(doomed.filter(({ lost }) => lost)).toEqual([]);
-        expect(conditionOf(world.objects.cluster?.status, 'StorageReady')?.reason).toBe(
-          'Terminating',
-        );
+        expect(recordedProblem(world.objects.cluster?.status, ...DELETED_CLAIMS)).toBeDefined();
         expect(schedule.stalled?.reason).toBe('ClaimDeleted');
       }
       if ('version' in change) edit(schedule, () => ({ version: 'v2' }));

@@ -26,6 +26,9 @@ import { DEFAULT_CLASS, hashOf, type Objects, type PodObject, type World } from 
 import { Rejected, wipe, type Server } from './raft-group.ts';
 import { realPod } from './real-pod.ts';
 import { newClaimSize } from '../../operator/observation/pods/claim-state.ts';
+import { diagnose } from '../../operator/cluster/diagnose/diagnose.ts';
+import type { Finding } from '../../operator/cluster/diagnose/finding.ts';
+import { knownStall as stallOf } from '../../operator/cluster/status/conditions.ts';
 
 /** Thrown to simulate the termination of the operator's process. */
 export class Killed extends Error {
@@ -41,7 +44,7 @@ export type ModelOperatorOptions = {
   readonly world: World;
   readonly checker: SafetyChecker;
   readonly name: string;
-  readonly plan: (observed: Observed) => Plan;
+  readonly plan: (observed: Observed, problems: readonly Finding[]) => Plan;
   /** Called after each external side effect. May throw Killed. */
   readonly called: (what: string) => void;
   readonly trace: (line: string) => void;
@@ -97,7 +100,8 @@ export class ModelOperator {
   #lastStatus: { readonly status: Observed['status']; readonly text: string } | undefined;
   /** Pods that only this operator cannot reach. */
   readonly unreachablePods = new Set<string>();
-  last: Plan | undefined;
+  last: (Plan & { readonly stalled: ReturnType<typeof stallOf> }) | undefined;
+  #problems: readonly Finding[] = [];
 
   constructor(options: ModelOperatorOptions) {
     this.#options = options;
@@ -145,8 +149,10 @@ export class ModelOperator {
       ...observation,
       facts: this.#facts.record(observedFacts(observation), nowMs, this.#backOff.pauseMs),
     };
-    const next = plan(observed);
-    this.last = next;
+    const problems = diagnose(observed);
+    const next = plan(observed, problems);
+    this.#problems = problems;
+    this.last = { ...next, stalled: stallOf(observed, next, problems) };
     this.#backOff.delayMs(observed, next, { version, hasRunningServer, nowMs });
     this.#pause = { untilMs: nowMs + this.#backOff.pauseMs, version };
     this.#act(observed, next);
@@ -450,7 +456,7 @@ export class ModelOperator {
   #updateStatus(observed: Observed, next: Plan): void {
     const { world } = this.#options;
     const { cluster } = world.objects;
-    const computed = statusOf(observed, next);
+    const computed = statusOf(observed, next, this.#problems);
     const conditions = computed.conditions.map((one) => ({
       ...one,
       lastTransitionTime: '',
@@ -462,7 +468,7 @@ export class ModelOperator {
     const known = this.#cache.cluster;
     const same = cluster?.uid === known?.uid && cluster?.resourceVersion === known?.resourceVersion;
     if (!same) throw new Stale('status');
-    const contradiction = contradictionIn(conditions);
+    const contradiction = contradictionIn(status);
     if (contradiction !== undefined) this.#options.checker.violations.push(contradiction);
     world.patchCluster({ status });
     this.#options.called('status');

@@ -5,6 +5,7 @@ import { SimulationRandom } from '../simulation/random.ts';
 import { SafetyChecker } from './safety-checker.ts';
 import { hashOf, revisionOf, World, type Objects, type WorldOptions } from './kubernetes.ts';
 import { Killed, ModelOperator, summary } from './model-operator.ts';
+import type { Stall } from '../../operator/cluster/status/stall.ts';
 
 const KINDS: readonly (keyof Objects)[] = ['cluster', 'set', 'pods', 'claims', 'nodes'];
 /** Maximum number of steps to converge to the spec after the last fault. */
@@ -229,7 +230,7 @@ export class Schedule {
     return this.checker.disaster || this.checker.isLost() || this.#isHopeless(image);
   }
 
-  #unjustified({ reason, message }: NonNullable<Plan['stalled']>): string | undefined {
+  #unjustified({ reason, message }: Stall): string | undefined {
     const { world } = this;
     const { cluster } = world.objects;
     const image = cluster?.spec.version ?? '';

@@ -7,6 +7,7 @@ import { FakeClock } from '../support/kubernetes/fake-clock.ts';
 import { FakeKubernetes } from '../support/operator/fake-kubernetes.ts';
 import { RunningOperator } from '../support/operator/running-operator.ts';
 import { stepUntilSettled } from '../support/operator/settling.ts';
+import { RECOVERY } from '../../operator/api/conditions/recorded-problems.ts';
 
 const SECONDS = 1_000;
 const MINUTES = 60 * SECONDS;
@@ -105,7 +106,7 @@ it('rolls back a template that finds no node at its deadline, and reports no los
   kubernetes.replacePods('c0-0');
   const reason = () => kubernetes.cluster(0)?.status?.failedTemplateReason;
   await expectAfter(727 * SECONDS, () => reason() !== undefined);
-  expect(kubernetes.condition('RecoveryRequired')).toBeUndefined();
+  expect(kubernetes.problem(...RECOVERY)).toBe('');
   expect(reason()).toContain('docs/guides/pods.md#moving-to-another-node-pool');
 });
 

@@ -32,11 +32,8 @@ it('reports a backup whose writes are missing, and records the decision with ano
   await rig.createReady();
   await rig.poll();
   await succeed(STORED);
-  expect(rig.kubernetes.condition('DataIntact')).toMatchObject({
-    status: 'False',
-    message: expect.stringContaining(`--from-backup ${STORED}`),
-  });
-  expect(rig.kubernetes.condition('DataIntact')?.message).toMatch(
+  expect(rig.kubernetes.problem('HistoryConflict')).toContain(`--from-backup ${STORED}`);
+  expect(rig.kubernetes.problem('HistoryConflict')).toMatch(
     /Stop the applications that write.*Both histories have a backup/,
   );
   expect(rig.kubernetes.condition('Stalled')).toMatchObject({
@@ -55,7 +52,7 @@ it('reports a backup whose writes are missing, and records the decision with ano
   await succeed();
   await rig.until('00:06');
   expect(rig.jobs.active).toEqual([]);
-  expect(rig.kubernetes.condition('DataIntact')?.status).toBe('True');
+  expect(rig.kubernetes.problem('HistoryConflict')).toBe('');
   await rig.request('decided');
   expect(flagOf(rig.jobs.only, '--keep')).toBe('7');
 });

@@ -16,6 +16,7 @@ import {
 import { flagOf, variableOf, type BackupJob } from '../support/operator/fake-backup-jobs.ts';
 import { recoveries } from '../support/operator/lost-majority.ts';
 import { PluginRun, type PluginResult } from '../support/operator/plugin-run.ts';
+import { recordedProblem, RECOVERY } from '../../operator/api/conditions/recorded-problems.ts';
 
 const CLAIM = { namespace: 'demo', name: 'data-c0-2' };
 const FROM_LATEST = 'kubectl atomic recover plan c0 --from-backup latest';
@@ -57,7 +58,11 @@ async function paste(
 }
 
 const NO_WAIT = { flags: ['--no-wait'] };
-const required = () => run.kubernetes.condition('RecoveryRequired')?.message;
+const required = () => {
+  const { status } = run.kubernetes.cluster(0) ?? {};
+  const recovery = recordedProblem(status, ...RECOVERY.filter((kind) => kind !== 'QuorumLost'));
+  return recovery?.message ?? recordedProblem(status, 'QuorumLost')?.remedy;
+};
 const sources = () => world.disks.map(({ group }) => group?.source);
 const backedUpWith = (name: string) => world.backups.map((job) => variableOf(job, name));
 const readOnly = async () => paste(await paste(FROM_LATEST), 'approve');
@@ -278,7 +283,7 @@ describe('a cluster that has lost data', () => {
     world.restoreNamespace();
     await pass(40);
     await complete(await paste(required()));
-    expect(run.kubernetes.condition('Restored')).toBeUndefined();
+    expect(run.kubernetes.cluster(0)?.status?.restore?.state).toBeUndefined();
   });
 
   it('is offered the newest backup without the policy, also after a rollback', async () => {
@@ -346,7 +351,7 @@ describe('a restored namespace', () => {
   it('asks for an approval with empty volumes, and reports no failed backup', async () => {
     await restore([0, 1, 2]);
     expect(run.kubernetes.condition('Stalled')?.message).toContain('needs an approval');
-    expect(run.kubernetes.condition('BackedUp')?.message).toMatch(/^the destination may hold/);
+    expect(run.kubernetes.problem('NoBackup')).toMatch(/^the destination may hold/);
   });
 
   it('names its sequences in the plan and at the reopening', async () => {
@@ -392,7 +397,7 @@ describe('RestoreIfPresent in a restored namespace', () => {
       });
       await pass(60);
       await expectRecovered();
-      expect(run.kubernetes.condition('Restored')).toBeUndefined();
+      expect(run.kubernetes.cluster(0)?.status?.restore?.state).toBeUndefined();
       expect(world.disks[0]?.raises).toEqual(raises);
       expect(backedUpWith('ATOMIC_PENDING_RAISES')).toEqual([JSON.stringify(raises)]);
     },

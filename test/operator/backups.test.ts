@@ -9,6 +9,7 @@ import { FAILURE_REASONS } from '../../common/backup/job-result.ts';
 import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
 import { BackupRig, BUCKET } from '../support/operator/backup-rig.ts';
 import { flagOf } from '../support/operator/fake-backup-jobs.ts';
+import { BACKUP_PROBLEMS } from '../support/operator/problems.ts';
 
 const MINUTES = 60_000;
 const C0 = { namespace: 'demo', name: 'c0' };
@@ -49,7 +50,7 @@ describe('a backup on demand', () => {
     expect(status.conditions).toMatchObject([{ type: 'Complete', status: 'True' }]);
     expect(rig.state('first')).toContain('warning: an old backup could not be deleted');
     expect(rig.kubernetes.cluster(0)?.status?.backup?.lastComplete).toMatchObject(result);
-    expect(rig.backedUp()).toMatch(/^True\/Complete: .*first/);
+    expect(rig.backedUp()).toMatch(/^Complete: .*first/);
     expect(rig.kubernetes.events('BackupComplete').at(-1)).toMatchObject({
       regarding: { name: 'first' },
     });
@@ -117,7 +118,7 @@ describe('a backup on demand', () => {
       await rig.request('second');
       rig.jobs.fail({ reason: 'AccessDenied', message: 'wrong key' });
       await rig.poll();
-      expect(rig.backedUp()).toMatch(/^False\/Failed/);
+      expect(rig.backedUp()).toMatch(/^BackupFailed/);
     },
   );
 
@@ -127,9 +128,9 @@ describe('a backup on demand', () => {
     rig.jobs.succeed();
     const stores = new ClusterStores({ clusterWide: false });
     const cluster = rig.kubernetes.cluster(0);
-    const conflict = { type: 'DataIntact', status: 'False', reason: 'HistoryConflict' } as const;
-    const conditions = [{ ...conflict, message: '', lastTransitionTime: '' }];
-    stores.clusters.set({ metadata: C0, ...cluster, status: { ...cluster?.status, conditions } });
+    const conflict = { kind: 'HistoryConflict', severity: 'critical' } as const;
+    const problems = [{ ...conflict, message: '', remedy: '', since: '' }];
+    stores.clusters.set({ metadata: C0, ...cluster, status: { ...cluster?.status, problems } });
     stores.backups.replace(rig.api.peekAll(ATOMIC_BACKUP));
     await reconcileOnce(stores);
     expect(rig.state('first')).toMatch(/^Complete.*warning: .*HistoryConflict.*may lack/);
@@ -192,7 +193,7 @@ describe('a backup that cannot start', () => {
     await rig.request('member', { destination: { volume: { claimName: 'data-c0-0' } } });
     expect(rig.state('none')).toMatch(/^Failed\/DestinationInvalid: .*set spec.backup.destination/);
     expect(rig.state('member')).toMatch(/^Failed\/DestinationInvalid: .*use another claim/);
-    expect(rig.kubernetes.condition('BackedUp')).toBeUndefined();
+    expect(rig.kubernetes.problem(...BACKUP_PROBLEMS)).toBe('');
   });
 
   it('fails if Kubernetes rejects its Job, but not after a server error', async () => {
@@ -273,9 +274,12 @@ describe('a backup whose Job fails', () => {
       expect(rig.backup('first')?.status?.location).toBeUndefined();
       const ofCluster = reason === 'DestinationOwned' ? reason : 'Failed';
       expect(rig.backedUp()).toContain(
-        `False/${ofCluster}: the backup first failed: cause: remedy`,
+        `Backup${ofCluster}: the backup first failed: cause: remedy`,
       );
-      expect(rig.kubernetes.events('BackupFailed')).toMatchObject([{ type: 'Warning' }]);
+      const events = rig.kubernetes.events('BackupFailed');
+      expect(events.filter(({ regarding }) => regarding?.name === 'first')).toMatchObject([
+        { type: 'Warning' },
+      ]);
       expect(rig.kubernetes.settled()).toBe(1);
     },
   );
@@ -351,6 +355,6 @@ describe('a backup whose Job fails', () => {
     await rig.poll();
     rig.api.remove(ATOMIC_BACKUP, { ...C0, name: 'second' });
     await rig.poll();
-    expect(rig.backedUp()).toMatch(/^True\/Complete: .*second/);
+    expect(rig.backedUp()).toMatch(/^Complete: .*second/);
   });
 });

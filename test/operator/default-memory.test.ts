@@ -109,7 +109,11 @@ describe('a new cluster', () => {
     const claim = { metadata, spec: { volumeName: 'retained' }, status: { phase: 'Bound' } };
     api.put(CLAIMS, claim, 'user');
     const annotations = { [ANNOTATIONS.adoptClusterId]: 'earlier' };
-    api.put(ATOMIC_CLUSTER, { metadata: { ...CLUSTER, annotations }, spec: {} }, 'user');
+    api.put(
+      ATOMIC_CLUSTER,
+      { metadata: { ...CLUSTER, annotations }, spec: { tls: { mode: 'Disable' } } },
+      'user',
+    );
     await run.until(() => statefulSet() !== undefined);
     expect(resources()).toEqual(UNLIMITED);
   });
@@ -183,8 +187,8 @@ describe('a cluster with the default', () => {
     await apply(spec);
     const full = { kind: 'MemoryFull', peer: '', active: true, message: 'the budget is used up' };
     run.kubernetes.members.problems.set('c0-0', [full]);
-    await run.until(() => run.kubernetes.condition('OutOfResources')?.status === 'True');
-    expect(run.kubernetes.condition('OutOfResources')?.message).toContain(remedy);
+    await run.until(() => run.kubernetes.problem('MemoryFull') !== '');
+    expect(run.kubernetes.problem('MemoryFull')).toContain(remedy);
   });
 });
 

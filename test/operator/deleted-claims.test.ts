@@ -33,10 +33,7 @@ it('postpones hibernation and evictions, and still takes a backup', async () => 
   expect(err).toContain('The operator postpones hibernation');
   await clock.advance(60_000);
   expect(kubernetes.cluster(0)?.status?.readyReplicas).toBe(3);
-  expect(kubernetes.condition('StorageReady')).toMatchObject({
-    status: 'False',
-    message: expect.stringContaining('replace these members one at a time'),
-  });
+  expect(kubernetes.problem('LastCopyDeleted')).toContain('replace these members one at a time');
   const budget = kubernetes.api.peek<Resource<V1PodDisruptionBudget>>(DISRUPTION_BUDGETS, {
     namespace,
     name: 'c0',

@@ -27,7 +27,7 @@ describe('the first backup', () => {
     async (policy) => {
       await rig.createReady(policy);
       await rig.poll();
-      expect(rig.backedUp()).toMatch(/^False\/NoBackup: .*c0-first-\w+ is not finished/);
+      expect(rig.backedUp()).toMatch(/^NoBackup: .*c0-first-\w+ is not finished/);
       expect(flagOf(rig.jobs.only, '--keep')).toBeUndefined();
       await succeed();
       await rig.until('00:11');
@@ -109,13 +109,13 @@ describe('a running cluster', () => {
     expect(variableOf(rig.jobs.only, 'ATOMIC_OWNER')).toBe('demo/c0');
     rig.jobs.fail({ reason: 'DestinationOwned', message: 'the choices' });
     await rig.poll();
-    expect(rig.backedUp()).toMatch(/^False\/DestinationOwned: .*the choices/);
-    expect(rig.kubernetes.events('DestinationOwned')).toMatchObject([{ type: 'Warning' }]);
+    expect(rig.backedUp()).toMatch(/^BackupDestinationOwned: .*the choices/);
+    expect(rig.kubernetes.events('BackupDestinationOwned')).toMatchObject([{ type: 'Warning' }]);
     rig.configure({ takeOverFrom: 'shop/c0@0123abcd' });
     await rig.poll();
     expect(variableOf(rig.jobs.only, 'ATOMIC_TAKE_OVER_FROM')).toBe('shop/c0@0123abcd');
     await succeed();
-    expect(rig.backedUp()).toMatch(/^True/);
+    expect(rig.backedUp()).toMatch(/^Complete/);
   });
 
   it('reports a shared destination until a backup there finds no other writer', async () => {
@@ -126,10 +126,10 @@ describe('a running cluster', () => {
     await succeed({ destinationShared: true, warnings: ['move s3://rival'] });
     await rig.request('elsewhere', { destination: { s3: { url: 's3://other' } } });
     await succeed();
-    expect(rig.backedUp()).toMatch(/^False\/DestinationShared.*warning: move s3:\/\/rival/);
-    expect(rig.kubernetes.events('DestinationShared')).toMatchObject([{ type: 'Warning' }]);
+    expect(rig.backedUp()).toMatch(/^BackupDestinationShared.*warning: move s3:\/\/rival/);
+    expect(rig.kubernetes.events('BackupDestinationShared')).toMatchObject([{ type: 'Warning' }]);
     await rig.request('alone');
     await succeed();
-    expect(rig.backedUp()).toMatch(/^True/);
+    expect(rig.backedUp()).toMatch(/^Complete/);
   });
 });

@@ -162,7 +162,7 @@ describe('an operator with many clusters', () => {
 
   describe('with monitoring enabled', () => {
     const enabled = { monitoring: { serviceMonitor: 'Enabled' } } as const;
-    const condition = () => kubernetes.condition('Monitored');
+    const isRecorded = () => kubernetes.cluster(0)?.status?.hasServiceMonitor;
     const monitors = () => kubernetes.api.peekAll(SERVICE_MONITORS);
 
     it('keeps the labels of the ServiceMonitor as the spec has them', async () => {
@@ -177,21 +177,21 @@ describe('an operator with many clusters', () => {
       kubernetes.applyClusters(1, enabled);
       await clock.advance(10 * SECONDS);
       expect(monitors()).toHaveLength(1);
-      expect(condition()).toMatchObject({ status: 'True', reason: 'Created' });
+      expect(isRecorded()).toBe(true);
       kubernetes.api.remove(SERVICE_MONITORS, { namespace: 'demo', name: 'c0' });
       await clock.advance(6 * MINUTES);
       expect(monitors()).toHaveLength(1);
       kubernetes.applyClusters(1, {});
       await clock.advance(10 * SECONDS);
       expect(monitors()).toEqual([]);
-      expect(condition()).toBeUndefined();
+      expect(isRecorded()).toBeUndefined();
     });
 
     it('keeps serving, stalls and emits one event when the ServiceMonitor CRD is missing', async () => {
       kubernetes.servesServiceMonitors = false;
       kubernetes.applyClusters(1, enabled);
       await clock.advance(14 * MINUTES);
-      expect(condition()).toMatchObject({ status: 'False', reason: 'CRDMissing' });
+      expect(kubernetes.problem('ServiceMonitorCRDMissing')).toContain('Prometheus operator');
       expect(kubernetes.settled()).toBe(1);
       await clock.advance(16 * MINUTES);
       expect(kubernetes.condition('Stalled')?.message).toContain('install the Prometheus operator');
@@ -228,7 +228,7 @@ describe('an operator with many clusters', () => {
       expect(sizes()).toEqual([size, size, size]);
       expect(claimSize()).toBe(size);
       expect(pods()).toEqual(before);
-      expect(kubernetes.condition('StorageReady')?.status).toBe('True');
+      expect(kubernetes.problem('VolumeOutdated')).toBe('');
     });
 
     it('reports a rejected expansion, retries rarely, and still scales', async () => {
@@ -240,7 +240,7 @@ describe('an operator with many clusters', () => {
           ({ type, body }) => type === CLAIMS && JSON.stringify(body).includes(size),
         );
       expect(asked()).toHaveLength(1);
-      expect(kubernetes.condition('StorageReady')?.reason).toBe('ExpansionRejected');
+      expect(kubernetes.problem('ExpansionRejected')).toContain('must support resize');
       expect(kubernetes.condition('Stalled')?.message).toContain('must support resize');
       kubernetes.applyClusters(1, { replicas: 1, storage: { size } });
       await clock.advance(MINUTES);

@@ -4,7 +4,7 @@ import { beforeAll, expect, it } from '@jest/globals';
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../operator/api/atomic-backup.ts';
 import { TLS_MODES } from '../../operator/api/cluster/tls.ts';
 import { isFinal } from '../../operator/recovery/phases/step-of.ts';
-import { JOBS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
+import { JOBS, PODS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
 import type { StatefulSetObject } from '../../operator/observation/kubernetes-objects.ts';
 import { budget } from '../support/budget.ts';
 import {
@@ -22,6 +22,8 @@ import { listed, ORDERS } from '../support/operator/sequence-rules.ts';
 import { TlsRun } from '../support/operator/tls-run.ts';
 import { releasedOperator } from '../support/releases/released-operator.ts';
 import { LATEST_RELEASE } from '../support/releases/releases.ts';
+import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
+import { ANNOTATIONS } from '../../operator/api/names.ts';
 
 /** The upgrade follows each write of a Job, and each n-th of the other writes. */
 const STRIDE = budget({ short: 8, long: 1 });
@@ -181,6 +183,66 @@ it.each([
     }
   },
 );
+
+async function passWithPods(run: RestoreRun, seconds: number): Promise<void> {
+  for (let second = 0; second < seconds; second++) {
+    await run.step();
+    run.kubernetes.runControllers();
+  }
+}
+
+/** Upgrades the operator of a stalled cluster, which must stay stalled and keep its pods. */
+async function upgradeWhileStalled(run: RestoreRun, reason: 'HistoryConflict' | 'RolloutFailed') {
+  const { kubernetes } = run;
+  const state = () => ({
+    pods: kubernetes.api.peekAll(PODS).map(({ metadata }) => metadata.uid),
+    reason: kubernetes.condition('Stalled')?.reason,
+    since: kubernetes.condition('Stalled')?.lastTransitionTime,
+    conflict: kubernetes.cluster(0)?.status?.historyConflict,
+  });
+  const before = state();
+  expect([before.reason, kubernetes.problem(reason)]).toEqual([reason, '']);
+  // A stalled operator makes few requests, and this one ends it.
+  run.killAfter = 0;
+  await passWithPods(run, 90);
+  expect([run.kills, state()]).toEqual([1, before]);
+  expect(kubernetes.problem(reason)).not.toBe('');
+  const types = kubernetes.cluster(0)?.status?.conditions?.map(({ type }) => type);
+  expect(types).toEqual(['Ready', 'Available', 'Reconciling', 'Stalled', 'UsersReady']);
+}
+
+it('an upgraded operator keeps a history conflict until it is accepted', async () => {
+  await using run = new RestoreRun(released);
+  const { kubernetes } = run;
+  kubernetes.applyClusters(1);
+  await run.untilReady();
+  const conflict = { kind: 'HistoryConflict', peer: '', active: true, message: 'it differs' };
+  kubernetes.members.problems.set('c0-1', [conflict]);
+  await pass(run, 10);
+  kubernetes.members.problems.clear();
+  await upgradeWhileStalled(run, 'HistoryConflict');
+  const id = kubernetes.cluster(0)?.status?.historyConflict?.id;
+  const metadata = { annotations: { [ANNOTATIONS.acceptHistory]: id } };
+  await kubernetes.api.patch(ATOMIC_CLUSTER, RESTORED_CLUSTER, { body: { metadata } });
+  await run.untilReady();
+});
+
+it('an upgraded operator does not try a failed rollout again', async () => {
+  await using run = new RestoreRun(released);
+  const { kubernetes } = run;
+  kubernetes.enableRevisions();
+  kubernetes.applyClusters(1);
+  await run.untilReady();
+  kubernetes.failScheduling('0/3 nodes are available: 3 Insufficient memory');
+  kubernetes.applyClusters(1, { version: '1.1.0' });
+  while (kubernetes.cluster(0)?.status?.failedTemplate === undefined) await passWithPods(run, 1);
+  kubernetes.failScheduling(undefined);
+  kubernetes.replacePods('c0-2');
+  await passWithPods(run, 30);
+  await upgradeWhileStalled(run, 'RolloutFailed');
+  kubernetes.applyClusters(1);
+  await run.untilReady();
+});
 
 // The hash of a template depends on the order of its keys. The API server sorts them by name.
 const TOLERATION = { effect: 'NoExecute', key: 'pool', operator: 'Exists', tolerationSeconds: 60 };

@@ -263,10 +263,7 @@ describe('a foreign ServiceMonitor', () => {
     await clock.advance(60 * SECOND_MS);
     expect(kubernetes.condition('Stalled')?.reason).toBe('ForeignObject');
     expect(kubernetes.condition('Available')?.status).toBe('True');
-    expect(kubernetes.condition('Monitored')).toMatchObject({
-      status: 'False',
-      reason: 'ForeignObject',
-    });
+    expect(kubernetes.problem('ServiceMonitorForeignObject')).not.toBe('');
     kubernetes.applyClusters(1, {});
     await settle();
     kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER);

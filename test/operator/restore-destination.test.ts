@@ -25,7 +25,7 @@ beforeEach(() => {
 
 afterEach(() => run[Symbol.asyncDispose]());
 
-const restored = () => run.kubernetes.condition('Restored');
+const restored = () => run.restored();
 const stalled = () => run.kubernetes.condition('Stalled');
 const uid = () => run.kubernetes.cluster(0)?.metadata.uid ?? '';
 const lineage = () => run.kubernetes.cluster(0)?.status?.lineage?.id;
@@ -56,7 +56,7 @@ describe('a new cluster with an empty destination', () => {
   it.each([{}, { policy, raises: raisesBy(5) }] as const)('starts empty with %j', async (spec) => {
     apply(spec);
     await run.untilReady();
-    expect(restored()).toMatchObject({ status: 'False', reason: 'DestinationEmpty' });
+    expect(restored()).toMatchObject({ state: 'Empty' });
     expect([writesOf('create', 'Job'), writesOf('delete', 'PersistentVolumeClaim')]).toEqual([
       1, 0,
     ]);
@@ -73,7 +73,7 @@ describe('a new cluster with an empty destination', () => {
     apply(spec);
     await run.untilStalled();
     for (let second = 0; second < 40; second++) {
-      expect(restored()?.reason).toBe(reason);
+      expect(restored().state).toBe(reason);
       expect(stalled()?.message).toMatch(/the cause.*To restore.*To start empty/);
       await run.step();
     }
@@ -106,7 +106,7 @@ describe('a new cluster whose destination holds backups', () => {
     apply({ ignoreBackupsFor: 'the-earlier-uid' });
     await run.untilStalled();
     await wait(40);
-    expect(restored()?.reason).toBe('BackupsExist');
+    expect(restored().state).toBe('BackupsExist');
     expect(stalled()?.reason).toBe('DestinationCheckFailed');
     expect(stalled()?.message).toContain(`RestoreIfPresent`);
     expect(stalled()?.message).toContain('spec.sequences');
@@ -123,7 +123,7 @@ describe('a new cluster whose destination holds backups', () => {
     await wait(10);
     expect(lineage()).toBe(`restored-as-${uid()}`);
     expect(JSON.parse(run.jobs.raised)).toEqual(raisesBy(5));
-    expect(restored()?.message).toMatch(/^restored 7 counters .*; raised 2 of them$/);
+    expect(restored().message).toMatch(/^restored 7 counters .*; raised 2 of them$/);
   });
 
   const isRecorded = () => run.kubernetes.cluster(0)?.status?.restore?.source !== undefined;
@@ -148,7 +148,7 @@ describe('a new cluster whose destination holds backups', () => {
       apply({ policy, raises: raisesBy(9) });
     });
     expect(JSON.parse(run.jobs.raised)).toEqual(raisesBy(9));
-    expect(restored()?.status).toBe('True');
+    expect(restored().state).toBe('Restored');
   });
 
   it('does not stall on its own raised backup if a restoreFrom is staged again', async () => {
@@ -168,7 +168,7 @@ describe('a new cluster whose destination holds backups', () => {
     [
       'ignores the backups',
       () => ({ backup, bootstrap: { policy, ignoreBackupsFor: uid() } }),
-      'NotRequested',
+      'Ignored',
     ],
     ['has no destination', () => ({}), undefined],
   ] as const)('starts on a new volume once its spec %s', async (_, spec, reason) => {
@@ -176,14 +176,14 @@ describe('a new cluster whose destination holds backups', () => {
       run.kubernetes.applyClusters(1, { replicas: 1, ...spec() });
     });
     expect(lineage()).not.toContain('restored');
-    expect(restored()?.reason).toBe(reason);
+    expect(restored().state).toBe(reason);
     expect(run.kubernetes.cluster(0)?.status?.restore?.source).toBeUndefined();
   });
 
   it('follows a restoreFrom that selects the newest of them', async () => {
     apply({ restoreFrom: { location: inBucket('counters/earlier') }, raises: raisesBy(5) });
     await run.untilReady();
-    expect(restored()?.message).toContain('raised 2');
+    expect(restored().message).toContain('raised 2');
   });
 
   it('stalls if restoreFrom is a folder above the destination', async () => {
@@ -191,7 +191,7 @@ describe('a new cluster whose destination holds backups', () => {
     const destination = inBucket('counters/new');
     apply({ restoreFrom: { location: inBucket('counters') } }, { backup: { destination } });
     await run.untilStalled();
-    expect(restored()?.reason).toBe('BackupsExist');
+    expect(restored().state).toBe('BackupsExist');
   });
 
   it.each(['counters/earlier/older', 'counters/earl', 'unrelated'])(
@@ -224,10 +224,7 @@ describe('a new cluster whose destination has another owner', () => {
     await run.untilStalled();
     expect(jobText()).toContain('{"name":"ATOMIC_OWNER","value":"demo/c0"}');
     await wait(40);
-    expect([stalled()?.reason, restored()?.reason]).toEqual([
-      'DestinationOwned',
-      'DestinationOwned',
-    ]);
+    expect([stalled()?.reason, restored().state]).toEqual(['DestinationOwned', 'DestinationOwned']);
     expect(stalled()?.message).toMatch(/the choices(?!.*ignoreBackupsFor)/);
     expect(run.kubernetes.events('DestinationOwned')).toHaveLength(1);
     expect(statefulSet()).toBeUndefined();
@@ -272,7 +269,7 @@ describe.each(['empty', 'restored'])('a group that has started %s', (start) => {
   });
 
   it('is not affected by edits, hibernation or the loss of its status', async () => {
-    const before = restored()?.reason;
+    const before = restored().state;
     for (const bootstrap of [
       {},
       { ignoreBackupsFor: uid() },
@@ -283,7 +280,7 @@ describe.each(['empty', 'restored'])('a group that has started %s', (start) => {
       removeWithPods(STATEFUL_SETS);
       apply(bootstrap);
       await run.untilReady();
-      expect(restored()?.reason).toBe(before);
+      expect(restored().state).toBe(before);
     }
     loseStatus();
     await run.untilReady();
@@ -296,7 +293,7 @@ describe.each(['empty', 'restored'])('a group that has started %s', (start) => {
     loseStatus();
     await run.untilStalled();
     await wait(40);
-    expect(restored()?.reason).toBe('BackupsExist');
+    expect(restored().state).toBe('BackupsExist');
     expect(run.kubernetes.members.disk(RESTORED_CLUSTER, 0).group).toBeUndefined();
   });
 

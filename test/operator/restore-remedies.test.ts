@@ -9,6 +9,7 @@ import {
 } from '../support/operator/backup-recovery-world.ts';
 import { copiedDisk, exitWith, RESTORED_CLUSTER } from '../support/operator/fake-restore-jobs.ts';
 import { RestoreRun } from '../support/operator/restore-run.ts';
+import { restoreState } from '../support/operator/problems.ts';
 
 const location = { s3: { url: SOURCE } };
 const SINGLE = { replicas: 1 };
@@ -52,7 +53,7 @@ function loseStatusAndVolume(): void {
 
 async function expectStart(reason = 'Restored'): Promise<void> {
   await run.untilReady();
-  expect(run.kubernetes.condition('Restored')?.reason).toBe(reason);
+  expect(restoreState(run.kubernetes.cluster(0)?.status)).toBe(reason);
 }
 
 it('restores once the claims of an earlier cluster are deleted', async () => {
@@ -134,5 +135,5 @@ it('starts empty if a restored namespace has only corrupt backups', async () => 
   const ignoreBackupsFor = run.kubernetes.cluster(0)?.metadata.uid ?? '';
   await untilNamed(`ignoreBackupsFor: ${ignoreBackupsFor}`);
   applyPolicy({ ignoreBackupsFor });
-  await expectStart('NotRequested');
+  await expectStart('Ignored');
 });

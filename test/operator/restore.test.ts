@@ -22,7 +22,7 @@ beforeEach(() => {
 
 afterEach(() => run[Symbol.asyncDispose]());
 
-const restored = () => run.kubernetes.condition('Restored');
+const restored = () => run.restored();
 const statefulSet = () => run.kubernetes.api.peek(STATEFUL_SETS, RESTORED_CLUSTER);
 const jobsCreated = (): number =>
   run.kubernetes.api.writes.filter(({ verb, type }) => verb === 'create' && type.kind === 'Job')
@@ -56,7 +56,7 @@ describe('a restore from a location', () => {
       restore: { source: 's3://backups/counters/newest', index: 42, counters: 7 },
     });
     expect(restored()).toMatchObject({
-      status: 'True',
+      state: 'Restored',
       message: 'restored 7 counters up to log index 42 from s3://backups/counters/newest',
     });
     expect(run.kubernetes.events('Restored')).toHaveLength(1);
@@ -76,7 +76,10 @@ describe('a restore from a location', () => {
     await run.untilStalled();
     const jobsBefore = jobsCreated();
     for (let second = 0; second < 70; second++) {
-      expect(restored()).toMatchObject({ reason, message: expect.stringContaining('the cause') });
+      expect(restored()).toMatchObject({
+        state: reason,
+        message: expect.stringContaining('the cause'),
+      });
       expect(run.kubernetes.condition('Stalled')?.reason).toBe('RestoreFailed');
       await run.step();
     }
@@ -85,7 +88,7 @@ describe('a restore from a location', () => {
     expect(jobsCreated() - jobsBefore).toBeLessThanOrEqual(3);
     run.jobs.fault = undefined;
     await run.untilReady();
-    expect(restored()?.status).toBe('True');
+    expect(restored().state).toBe('Restored');
   });
 
   it.each([
@@ -109,7 +112,7 @@ describe('a restore from a location', () => {
     run.jobs.fault = exitWith({ ok: false, reason: 'StorageUnavailable', ...cause });
     run.create({ location });
     await run.untilStalled();
-    expect(restored()?.message).toContain('Increase spec.storage.size');
+    expect(restored().message).toContain('Increase spec.storage.size');
   });
 
   it('replaces its Job when the spec is corrected', async () => {
@@ -128,7 +131,7 @@ describe('a restore from a location', () => {
     run.create({ location });
     await run.untilStalled();
     expect(restored()).toMatchObject({
-      reason: 'TargetNotEmpty',
+      state: 'TargetNotEmpty',
       message: expect.stringContaining('delete the claim data-c0-0'),
     });
     expect(statefulSet()).toBeUndefined();
@@ -144,7 +147,7 @@ describe('a restore from an AtomicBackup', () => {
   it('uses the location of a complete backup', async () => {
     run.create({ backupName: 'nightly' });
     await run.untilStalled();
-    expect(restored()?.message).toContain('nightly does not exist');
+    expect(restored().message).toContain('nightly does not exist');
     putBackup({ phase: 'Complete', location: { volume: { claimName: 'backups', path: 'a/b' } } });
     await run.untilReady();
     expect([...run.jobs.staged]).toEqual([['data-c0-0', '/backup/a/b/newest']]);
@@ -155,7 +158,7 @@ describe('a restore from an AtomicBackup', () => {
     putBackup({ phase, location });
     run.create({ backupName: 'nightly' });
     await run.untilStalled();
-    expect(restored()?.message).toContain(`nightly is ${phase}`);
+    expect(restored().message).toContain(`nightly is ${phase}`);
     expect(jobsCreated()).toBe(0);
   });
 });
@@ -172,7 +175,7 @@ describe('a restored cluster', () => {
     for (const { metadata } of api.peekAll(PODS)) api.remove(PODS, metadata);
     loseStatus();
     await run.untilReady();
-    expect(restored()?.status).toBe('True');
+    expect(restored().state).toBe('Restored');
     expect(jobsCreated()).toBe(1);
   });
 
@@ -181,7 +184,7 @@ describe('a restored cluster', () => {
     loseStatus();
     await run.untilStalled();
     await wait(20);
-    expect(restored()).toMatchObject({ status: 'False', reason: 'Failed' });
+    expect(restored()).toMatchObject({ state: 'Failed' });
     expect(run.kubernetes.members.disk(RESTORED_CLUSTER, 0).group).toBeUndefined();
     expect(jobsCreated()).toBe(1);
   });
@@ -198,7 +201,7 @@ describe('a restored cluster', () => {
       const body = { metadata: { annotations } };
       await run.kubernetes.api.patch(ATOMIC_CLUSTER, RESTORED_CLUSTER, { body });
       await run.untilReady();
-      expect(restored()?.reason).toBe('Adopted');
+      expect(restored().state).toBe('Adopted');
       expect(jobsCreated()).toBe(1);
     },
   );
@@ -214,7 +217,7 @@ describe('a restore from copied volumes', () => {
     expect(run.kubernetes.api.writes.filter(({ key }) => key?.name.startsWith('data-old'))).toEqual(
       [],
     );
-    expect(restored()?.message).toMatch(
+    expect(restored().message).toMatch(
       /index 11 from the volume data-old-1; warning: data-old-2 cannot be used/,
     );
   });
@@ -299,7 +302,7 @@ describe('a restore from copied volumes', () => {
     run.create({ volumes: {} });
     await run.untilStalled();
     expect(restored()).toMatchObject({
-      reason: 'StaleVolumes',
+      state: 'StaleVolumes',
       message: expect.stringContaining('atomic.before-*'),
     });
   });
@@ -307,9 +310,9 @@ describe('a restore from copied volumes', () => {
   it('changes nothing until enough volumes have been copied', async () => {
     run.create({ volumes: {} });
     await run.untilStalled();
-    expect(restored()?.message).toContain('there are no claims data-c0-N');
+    expect(restored().message).toContain('there are no claims data-c0-N');
     run.copyVolumes('c0', [copiedDisk(0)]);
-    await run.until(() => restored()?.reason === 'StaleVolumes');
+    await run.until(() => restored().state === 'StaleVolumes');
     expect([...run.jobs.written]).toEqual([]);
     run.copyVolumes('c0', [copiedDisk(0), copiedDisk(1, NEWER)]);
     await run.untilReady();

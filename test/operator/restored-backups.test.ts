@@ -41,7 +41,7 @@ describe('an AtomicBackup that is restored with its namespace', () => {
       await rig.poll();
       await restore('old', withStatus ? rig.backup('old')?.status : undefined);
       expect(rig.state('old')).toContain(state);
-      // GitOps tools look for Stalled and Reconciling, and the alert for a failure in BackedUp.
+      // GitOps tools look for Stalled and Reconciling, and the alert for the problem BackupFailed.
       expect(rig.backup('old')?.status?.conditions?.map(({ type }) => type)).toEqual(['Complete']);
       expect(rig.backedUp()).not.toContain('Failed');
       expect(rig.api.peekAll(JOBS)).toEqual([]);

@@ -109,7 +109,7 @@ describe('a schedule', () => {
     rig.configure({ schedule, ...policy }, spec);
     await downUntil('05:00');
     expect(rig.phases()).toEqual({});
-    expect(rig.backedUp()).toContain(`False/Suspended: ${field}`);
+    expect(rig.backedUp()).toContain(`BackupSuspended: ${field}`);
     expect(rig.kubernetes.cluster(0)?.status?.backup?.nextScheduleTime).toBeUndefined();
   });
 
@@ -121,7 +121,7 @@ describe('a schedule', () => {
       await rig.request('manual');
       await endAt(['00:03']);
       expect(rig.phases()).toEqual({ manual: 'Complete' });
-      expect(rig.backedUp()).toMatch(/^False\/ScheduleInvalid: the schedule .* cannot be used/);
+      expect(rig.backedUp()).toMatch(/^BackupSettingsInvalid: the schedule .* cannot be used/);
       expect(rig.kubernetes.condition('Stalled')?.reason).toBe('SettingNotApplied');
       expect(rig.kubernetes.condition('Available')?.status).toBe('True');
     },
@@ -132,9 +132,9 @@ describe('a schedule', () => {
     await endAt(['00:02']);
     rig.configure({ schedule }, { paused: true });
     await downUntil('01:03');
-    expect(rig.backedUp()).toMatch(/^True\/Complete/);
+    expect(rig.backedUp()).toMatch(/^Complete/);
     await rig.until('01:05');
-    expect(rig.backedUp()).toMatch(/^False\/Overdue: .* at 2026-01-01T00:04:00Z: .*is paused/);
+    expect(rig.backedUp()).toMatch(/^BackupOverdue: .* at 2026-01-01T00:04:00Z: .*is paused/);
   });
 });
 
@@ -215,7 +215,7 @@ describe('retention', () => {
     await endAt(['00:02']);
     await endAt(['00:04', '00:06', '00:08', '00:10'], 'fail');
     expect(Object.keys(rig.phases())).toEqual(['0002', '0006', '0008', '0010'].map(at));
-    expect(rig.backedUp()).toMatch(/^False\/Failed: .*0010 failed: wrong key; .*0002/);
+    expect(rig.backedUp()).toMatch(/^BackupFailed: .*0010 failed: wrong key; .*0002/);
   });
 
   it.each([
@@ -246,12 +246,21 @@ describe('retention', () => {
 
 describe('after a loss', () => {
   const requested = { metadata: { ...C0, name: 'requested' }, status: { destination: BUCKET } };
-  const readOnly = { RecoveryRequired: 'True', Available: 'False' } as const;
+  const readOnly = { problem: 'RecoveryReadOnly', available: 'False' } as const;
 
   /** Returns the view of a cluster whose last backup is of the lineage `x`. */
-  function viewOf(id: string, states: Readonly<Record<string, 'True' | 'False'>>): ClusterBackups {
-    const rest = { reason: '', message: '', lastTransitionTime: '' };
-    const conditions = Object.entries(states).map(([type, status]) => ({ type, status, ...rest }));
+  function viewOf(
+    id: string,
+    {
+      problem,
+      available = 'True',
+    }: { readonly problem?: string; readonly available?: 'True' | 'False' },
+  ): ClusterBackups {
+    const conditions = [
+      { type: 'Available', status: available, reason: '', message: '', lastTransitionTime: '' },
+    ];
+    const rest = { severity: 'critical', message: '', remedy: '', since: '' } as const;
+    const problems = problem === undefined ? [] : [{ kind: problem, ...rest }];
     const location = { s3: { url: 's3://bucket/daily/id/name' } };
     const lastComplete = {
       name: 'b',
@@ -262,16 +271,16 @@ describe('after a loss', () => {
       lineage: 'x',
     };
     const group = { clusterID: 'id', leader: 'c0-0', lineage: { id, sequence: 0 } };
-    const status = { ...group, conditions, backup: { lastComplete } };
+    const status = { ...group, conditions, problems, backup: { lastComplete } };
     const spec = atomicClusterSpecSchema.parse({ backup: { destination: BUCKET } });
     return { cluster: { metadata: C0, spec, status }, backups: [], nowMs: 0 };
   }
 
   it.each([
-    ['runs for an intact cluster', 'x', { DataIntact: 'True' }, 7],
-    ['pauses while data may be lost', 'x', { DataIntact: 'False' }, undefined],
+    ['runs for an intact cluster', 'x', {}, 7],
+    ['pauses while data may be lost', 'x', { problem: 'StateCorrupt' }, undefined],
     ['pauses while a recovery is read-only', 'x', readOnly, undefined],
-    ['pauses until the new lineage has a backup', 'x.1', { Available: 'True' }, undefined],
+    ['pauses until the new lineage has a backup', 'x.1', {}, undefined],
   ] as const)('retention %s', (...[, id, states, keep]) => {
     expect(keepOf(requested, viewOf(id, states))?.count).toBe(keep);
   });
@@ -285,8 +294,8 @@ describe('after a loss', () => {
   });
 
   it.each([
-    ['members rejoin', { RecoveryRequired: 'True', Available: 'True' }],
-    ['the leader is read-only without a recovery', { Available: 'False' }],
+    ['members rejoin', { problem: 'RecoveryRunning' }],
+    ['the leader is read-only without a recovery', { available: 'False' }],
   ] as const)('a scheduled backup starts while %s', (_, states) => {
     const started = admit(scheduledBackup({ metadata: C0 }, 0), viewOf('x', states));
     expect(started).toMatchObject({ phase: 'Running', fields: { lineage: 'x' } });

@@ -69,7 +69,7 @@ describe('the plan for a cluster with rules', () => {
     const { out } = await run.run('status', 'c0');
     expect(out).toContain('Sequence shop/orders: Open, protected');
     expect(out).toContain('Sequence shop/invoices: Pending, not protected yet');
-    expect(out).toContain('SequencesReady (Pending): shop/invoices');
+    expect(out).toMatch(/SequenceUnprotected .*: shop\/invoices: unprotected/);
     await loseMajority();
     expect((await run.follow(['recover', 'plan', 'c0'])).out).toMatch(
       /^ {2}sequences +protected: shop\/orders; the numbers of other counters may repeat$/m,

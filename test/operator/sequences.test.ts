@@ -380,7 +380,7 @@ describe('a cluster whose members have all restarted', () => {
     if (group !== undefined) group.index--;
     restartAll();
     await expectNewRange();
-    expect(condition('DataIntact')).toMatch(/^False\/HistoryConflict/);
+    expect(rig.kubernetes.problem('HistoryConflict')).toContain('acknowledged writes may be lost');
   });
 
   it.each([false, true])(
@@ -431,7 +431,7 @@ describe('the acceptance of a history conflict', () => {
     await grant();
     rig.kubernetes.members.sequenceFailure = new Error('it is busy');
     await accept();
-    expect(condition('DataIntact')).toMatch(/^False\/HistoryConflict/);
+    expect(rig.kubernetes.problem('HistoryConflict')).toContain('acknowledged writes may be lost');
     rig.kubernetes.members.sequenceFailure = undefined;
     await pass();
     expect(status()?.historyConflict?.acceptedAt).toBeDefined();

@@ -13,6 +13,7 @@ import { SimulationRandom } from '../simulation/random.ts';
 import { BackupRig } from '../support/operator/backup-rig.ts';
 import { FakeRestoreJobs } from '../support/operator/fake-restore-jobs.ts';
 import { listed, ORDERS } from '../support/operator/sequence-rules.ts';
+import { RECOVERY } from '../../operator/api/conditions/recorded-problems.ts';
 
 const KEY = { namespace: 'demo', name: 'c0' };
 const MEMBERS = ['c0-0', 'c0-1', 'c0-2'];
@@ -303,7 +304,7 @@ describe('a cluster that hibernates in order to skip the required release', () =
       reason: 'SpecInvalid',
       message: expect.stringContaining('keep the previous limit'),
     });
-    expect(rig.kubernetes.condition('RecoveryRequired')?.status).not.toBe('True');
+    expect(rig.kubernetes.problem(...RECOVERY)).toBe('');
     await wake({ version: LATER }, LATER);
   });
 

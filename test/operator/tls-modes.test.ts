@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
 import { TLS_MODES, type TlsMode } from '../../operator/api/cluster/tls.ts';
-import { ANNOTATIONS } from '../../operator/api/names.ts';
+import { issuedAuthoritySecretName, ANNOTATIONS } from '../../operator/api/names.ts';
 import { CLAIMS, PODS, SECRETS, STATEFUL_SETS } from '../../operator/resources/resource-types.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import { budget } from '../support/budget.ts';
@@ -187,7 +187,7 @@ it('refuses Disable while a member requires TLS, and changes nothing', async () 
   );
   expectMode('Require');
   expect([podUids(), run.credentials()]).toEqual(before);
-  expect(run.kubernetes.condition('TLSReady')?.status).toBe('True');
+  expect(run.kubernetes.cluster(0)?.status?.tlsValidUntil).toBeDefined();
 });
 
 describe('an adoption', () => {
@@ -226,16 +226,47 @@ describe('an adoption', () => {
     expectMode('Disable');
   });
 
+  async function deleteWithoutRecord(was: TlsMode): Promise<string> {
+    await run.apply(specOf(was));
+    const id = await run.delete();
+    for (const at of [0, 1, 2]) await annotateClaim(at, mode(null));
+    return id;
+  }
+
+  it('without a record infers Require from the CA', async () => {
+    await run.adopt(await deleteWithoutRecord('Require'));
+    expectMode('Require');
+  });
+
   it.each(['Disable', 'Require'] as const)(
-    'without a record infers %s from the CA',
-    async (was) => {
-      await run.apply(specOf(was));
-      const id = await run.delete();
-      for (const at of [0, 1, 2]) await annotateClaim(at, mode(null));
-      await run.adopt(id);
-      expectMode(was);
+    'without a record or a CA starts no pod until the spec says %s',
+    async (chosen) => {
+      const id = await deleteWithoutRecord('Disable');
+      run.edit({});
+      await run.until(() => run.kubernetes.condition('Stalled')?.reason === 'ForeignDisks');
+      const metadata = { annotations: { [ANNOTATIONS.adoptClusterId]: id } };
+      await run.kubernetes.api.patch(ATOMIC_CLUSTER, CLUSTER, { body: { metadata } });
+      await run.pass(30);
+      expect(run.kubernetes.condition('Stalled')).toMatchObject({
+        reason: 'ActionRequired',
+        message: expect.stringContaining('set spec.tls.mode'),
+      });
+      expect([run.pods(), status().tlsMode, run.hasIssuedCa()]).toEqual([[], undefined, false]);
+      await run.apply(specOf(chosen));
+      expectMode(chosen);
     },
   );
+});
+
+it('restores a deleted CA within 20 seconds, whenever it was last read', async () => {
+  await run.apply({});
+  const name = issuedAuthoritySecretName(CLUSTER.name);
+  const before = run.kubernetes.secret(name);
+  for (let deletion = 0; deletion < 3; deletion++) {
+    run.kubernetes.api.remove(SECRETS, { ...CLUSTER, name });
+    await run.pass(20);
+    expect(run.kubernetes.secret(name)).toEqual(before);
+  }
 });
 
 const seeds = Array.from({ length: budget({ short: 6, long: 100 }) }, (_, index) => index + 1);

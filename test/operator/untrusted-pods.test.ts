@@ -187,7 +187,7 @@ describe('an invalid disk report during a recovery', () => {
     for (const pod of ['c0-1', 'c0-2']) kubernetes.members.silent.add(pod);
     await clock.advance(40 * SECOND_MS);
     expect(kubernetes.condition('Stalled')?.message).toMatch(/^pod c0-0: .*voter c0-60/);
-    expect(kubernetes.condition('Degraded')?.reason).toBe('MajorityMissing');
+    expect(kubernetes.problem('QuorumLost')).not.toBe('');
     expect(members()).toEqual(THREE_MEMBERS);
   });
 });

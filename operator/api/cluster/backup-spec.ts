@@ -333,6 +333,7 @@ const destinationCheckSchema = z
 /** Schema of `status.restore` of an AtomicCluster. */
 export const restoreStatusSchema = z
   .object({
+    state: optionalText(64, 'Restoring, Restored, Adopted, or the cause of a failure.'),
     check: destinationCheckSchema.optional(),
     sourceClaim: optionalText(
       253,

@@ -389,7 +389,7 @@ export const atomicClusterSpecSchema = z
                 description:
                   'Required: the numbers of members in any two zones differ by at most one, and ' +
                   'nodes without a zone label are not used. Preferred: the same, where possible. ' +
-                  'Ignored: SpreadDegraded does not report a shared zone either.',
+                  'Ignored: a shared zone is not reported as a problem either.',
               }),
           })
           .prefault({})

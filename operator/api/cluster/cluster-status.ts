@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { SEVERITIES } from '../conditions/problem-kinds.ts';
 import { backupSummarySchema, restoreStatusSchema } from './backup-spec.ts';
 import { sequencesStatusSchema } from './sequences.ts';
 import { TLS_MODES } from './tls.ts';
@@ -67,6 +68,21 @@ const memberSchema = z.object({
     })
     .optional()
     .meta({ description: 'The last time that the server was terminated for lack of resources.' }),
+});
+
+const problemSchema = z.object({
+  kind: z.string().max(64).meta({ description: 'Kind of the problem, such as DiskFull.' }),
+  subject: optionalText(320, 'The pod, user or object that it concerns.'),
+  severity: z
+    .enum(SEVERITIES)
+    .meta({ description: 'info while the problem is normal, or may still end by itself.' }),
+  message: z.string().max(4096).meta({ description: 'What is wrong.' }),
+  remedy: z.string().max(1024).meta({ description: 'What an administrator can do.' }),
+  since: z.string().meta({ description: 'When the problem began.', format: 'date-time' }),
+  resolved: z
+    .boolean()
+    .optional()
+    .meta({ description: 'True if a server has resolved it within the last 15 minutes.' }),
 });
 
 const historyConflictSchema = z.object({
@@ -186,6 +202,9 @@ export const atomicClusterStatusSchema = z
           'The TLS mode that the members have, or will start with. During a change, it is the ' +
           'less strict of the two modes.',
       }),
+    tlsValidUntil: optionalTime(
+      'When the certificate that all members present, or its CA, expires.',
+    ),
     selector: optionalText(1024, 'Label selector of the pods.'),
     endpoint: optionalText(320, 'Address that clients connect to.'),
     respEndpoint: optionalText(
@@ -269,11 +288,24 @@ export const atomicClusterStatusSchema = z
       })
       .optional()
       .meta({ description: 'Progress of a cluster that does not match its spec yet.' }),
+    operators: z.array(z.string().max(320)).max(8).optional().meta({
+      description: 'The installations of the operator that compete for this cluster.',
+      'x-kubernetes-list-type': 'atomic',
+    }),
+    hasServiceMonitor: z
+      .boolean()
+      .optional()
+      .meta({ description: 'True if the operator has created a ServiceMonitor.' }),
+    problems: z.array(problemSchema).max(64).optional().meta({
+      description: 'What is wrong with the cluster, most urgent first. Absent if nothing is.',
+      'x-kubernetes-list-type': 'atomic',
+    }),
     conditions: conditionsSchema(32),
   })
   .meta({ description: 'Observed state of the cluster.' });
 
 export type AtomicClusterStatus = z.output<typeof atomicClusterStatusSchema>;
+export type ClusterProblem = z.output<typeof problemSchema>;
 export type HistoryConflict = z.output<typeof historyConflictSchema>;
 export type MemberState = z.output<typeof memberSchema>;
 export type Termination = NonNullable<MemberState['lastTermination']>;

@@ -1,7 +1,6 @@
-/**
- * All conditions of an AtomicCluster with their reasons and meanings. This is the single source for
- * the status, events, metrics and the reference documentation.
- */
+const AS_THE_PROBLEM = 'See the problem of this name.';
+
+/** The conditions of an AtomicCluster with their reasons and meanings. They summarize its problems. */
 export const CONDITIONS = {
   Ready: {
     meaning:
@@ -17,10 +16,10 @@ export const CONDITIONS = {
       Growing: 'Volumes are being expanded.',
       Repairing: 'Every voter is healthy, but another pod or object does not match the spec yet.',
       MembersMissing: 'Some members are not ready or not participating; the message says why.',
-      HistoryConflict: 'The group may have lost acknowledged writes; see the DataIntact condition.',
+      HistoryConflict: 'The group may have lost acknowledged writes.',
       DiskFull: 'The disk of a member is full: increase spec.storage.size.',
       ReadOnly: 'The leader is in read-only mode.',
-      TLSNotReady: 'The certificate cannot be used; see the TLSReady condition.',
+      TLSNotReady: 'The certificate cannot be used.',
       SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node.',
       SequencesClosed:
         'A sequence waits for its first range after a start or a loss. Once a sequence has had ' +
@@ -56,29 +55,6 @@ export const CONDITIONS = {
       Unknown: 'The operator could not observe the cluster.',
     },
   },
-  Degraded: {
-    meaning:
-      'A voter is missing or cannot serve, or the group tolerates fewer failures than its desired ' +
-      'size allows.',
-    reasons: {
-      AllMembersParticipate: 'Every voter is participating.',
-      MembersMissing: 'Some voters are not participating.',
-      MajorityMissing:
-        'A majority of the voters has been unavailable for longer than the grace period; see ' +
-        'the RecoveryRequired condition.',
-      LinkBroken: 'Followers cannot connect to each other, which lowers the fault tolerance.',
-      LeaderUnreachable: 'Every voter is participating, but some cannot forward calls.',
-      CertificateExpired:
-        "The members' certificate has expired, so they cannot reconnect to each other.",
-      TooFewVoters: 'Every voter is participating, but there are fewer than desired.',
-      ToleranceZero:
-        'A group of one or two voters tolerates no failure by design; the status is False.',
-      NoLeader: 'No leader is confirmed by a quorum.',
-      Creating: 'The group does not exist yet.',
-      Hibernated: 'spec.hibernate has stopped the pods.',
-      Unknown: 'The operator could not observe the cluster.',
-    },
-  },
   Reconciling: {
     meaning: 'The operator is making a change or waiting for it to take effect (kstatus).',
     reasons: {
@@ -99,186 +75,35 @@ export const CONDITIONS = {
       Progressing: 'Reconciliation is not blocked.',
       ActionRequired:
         'The next step is left to an administrator: delete a pod under OnDelete, decide about a lost ' +
-        'disk under onMemberDiskLoss: Manual, resolve a read-only recovery, end read-only mode, or ' +
+        'disk under onMemberDiskLoss: Manual, resolve a read-only recovery, end read-only mode, set the TLS mode of adopted volumes, or ' +
         'upgrade members whose release the operator does not support.',
       ProgressDeadlineExceeded:
         'The cluster does not match its spec, and has completed no step within its deadline.',
       SettingNotApplied: 'The cluster serves, but its backup schedule or destination is invalid.',
-      SpecInvalid:
-        'The operator rejects a field, which the message names; the pods keep their template.',
       SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node and cannot be moved.',
-      ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
-      CopiedVolumes:
-        'The volumes were copied from another namespace or filled by hand, so no server can ' +
-        'start from them: use spec.bootstrap.restoreFrom.',
-      DestinationCheckFailed:
-        'The cluster is new, and spec.backup.destination holds backups or cannot be read; the ' +
-        'message names the choices.',
-      DestinationOwned:
-        'The cluster is new, and spec.backup.destination belongs to a cluster with another ' +
-        'namespace or name; the message names the choices.',
-      RestoreFailed: 'The restore cannot continue; see the Restored condition.',
-      LineageInconsistent: 'Members belong to different clusters or lineages.',
-      HistoryConflict:
-        'The group lacks entries that were committed; the operator keeps all disks until an ' +
-        'administrator chooses a history.',
-      RolloutFailed:
-        'The new template failed and was rolled back; the message gives the cause. A change of ' +
-        'spec.updateStrategy tries it again.',
-      StatefulSetEdited:
-        'Someone has edited the pod template of the StatefulSet. With an edited image, the operator updates no pod.',
-      SecretLost:
-        'A Secret with credentials of the running members was deleted and cannot be restored.',
       ClaimDeleted: "A voter's claim is being deleted; the message says how to keep the data.",
-      MembersUnreachable:
-        'The operator has got no status from a ready majority for longer than the grace period. ' +
-        'The cluster probably serves, so the operator creates no recovery.',
-      VolumeInaccessible:
-        'A volume is read-only or denies access to its server; the message names the owner that it needs.',
-      PodFailing:
-        'A pod has failed to start or to become ready for longer than the canary deadline, or has ' +
-        'found no node with room in ten minutes; the message quotes Kubernetes.',
-      InvalidReport:
-        "A member's report is outside the limits or names a voter that cannot be one of the " +
-        "cluster's pods; the operator treats that member as unresponsive.",
-      QuorumLost:
-        'A majority has been unavailable for longer than the grace period; an administrator ' +
-        'must decide how to recover.',
-      CertificateExpired:
-        "The members' certificate has expired, so the operator restarts and replaces no member.",
-      TLSNotReady:
-        'A restarted pod could not rejoin with the certificate in the Secret, so the operator ' +
-        'restarts no working member.',
-      OperatorConflict: 'Another operator has claimed this cluster.',
-      ForeignObject: 'An object with a name that the cluster needs has another owner.',
+      TLSNotReady: 'A restarted pod could not rejoin with the certificate in the Secret.',
       Rejected: 'Kubernetes rejected an object that the spec requires.',
+      SpecInvalid: AS_THE_PROBLEM,
+      ForeignDisks: AS_THE_PROBLEM,
+      CopiedVolumes: AS_THE_PROBLEM,
+      DestinationCheckFailed: AS_THE_PROBLEM,
+      DestinationOwned: AS_THE_PROBLEM,
+      RestoreFailed: AS_THE_PROBLEM,
+      LineageInconsistent: AS_THE_PROBLEM,
+      HistoryConflict: AS_THE_PROBLEM,
+      RolloutFailed: AS_THE_PROBLEM,
+      StatefulSetEdited: AS_THE_PROBLEM,
+      SecretLost: AS_THE_PROBLEM,
+      MembersUnreachable: AS_THE_PROBLEM,
+      VolumeInaccessible: AS_THE_PROBLEM,
+      PodFailing: AS_THE_PROBLEM,
+      InvalidReport: AS_THE_PROBLEM,
+      QuorumLost: AS_THE_PROBLEM,
+      CertificateExpired: AS_THE_PROBLEM,
+      OperatorConflict: AS_THE_PROBLEM,
+      ForeignObject: AS_THE_PROBLEM,
       Unknown: 'The operator could not observe the cluster.',
-    },
-  },
-  RecoveryRequired: {
-    meaning:
-      'A majority has been unavailable for longer than the grace period, or a recovery is ' +
-      'unfinished: restore members, or approve or abort the recovery.',
-    reasons: {
-      MajorityLost: 'A majority is lost and no recovery is in progress.',
-      Planning:
-        'An AtomicClusterRecovery is inspecting the disks or a backup; the message names it.',
-      Incomplete:
-        'There is no plan yet because a disk or the backup could not be read; the message gives the remedy.',
-      PlanReady: 'A plan is waiting for approval; the message names it.',
-      Running: 'An approved recovery is in progress; the message gives its name and state.',
-      ReadOnly: 'The group is read-only until an administrator chooses Reopen or RollBack.',
-      Unknown: 'The operator could not observe the cluster.',
-    },
-  },
-  DataIntact: {
-    meaning:
-      'No corruption and no loss of committed entries is known, and all observed disks belong ' +
-      'to the same cluster and lineage.',
-    reasons: {
-      NoProblem: 'No responding member reports a problem with its data.',
-      Repaired: 'A member was repaired in the last 15 minutes; the status is True.',
-      HistoryConflict:
-        'The leader lacks the entry at the watermark, the writes of a backup, or entries that a ' +
-        'member knows to be committed. Any disk may be the only intact one.',
-      StateCorrupt: "The counters in a member's memory do not match their hash.",
-      StorageCorrupt: 'A snapshot, log or metadata file of a member is corrupt.',
-      LogRegressed: "A member's log lacks entries that it had acknowledged.",
-      MultipleLineages: 'Disks of different clusters or lineages were observed.',
-      ClientAhead:
-        'In the last 15 minutes, a client claimed to have seen a commit that the group lacks. ' +
-        'The claim is not verified, so the status is Unknown.',
-      Unknown: 'No member could be observed.',
-    },
-  },
-  StorageReady: {
-    meaning: 'Every member has a usable volume of the desired size and class, with free space.',
-    reasons: {
-      Bound: 'All volumes are bound.',
-      Pending: 'Some volumes are not bound yet.',
-      Growing:
-        'Volumes are being expanded or are waiting for expansion; the message gives details.',
-      OtherClass: 'Members on another storage class are being replaced, one at a time.',
-      ExpansionRejected:
-        'Kubernetes rejected a volume expansion: the storage class must allow it and the ' +
-        'quota must suffice.',
-      DiskFull: 'The disk of a member is full: increase spec.storage.size.',
-      Terminating:
-        "A voter's claim is being deleted, and its volume is destroyed as soon as the pod stops.",
-      Lost: 'A volume, or the node that it is bound to, is gone.',
-      Inaccessible: 'A volume is read-only or denies access to its server. It is not replaced.',
-      Corrupt: 'A server cannot start from its disk.',
-      SyncStalled: 'A disk sync of a member has been in progress for too long.',
-      Unknown: 'No volume could be observed.',
-    },
-  },
-  OutOfResources: {
-    meaning:
-      'A member was terminated for lack of resources within the last hour, and its pod template ' +
-      'has not changed since; or a member rejected connections or dropped log lines within the ' +
-      'last 15 minutes; or calls fail or are slow now for lack of a resource. ' +
-      'The message lists all of these, with the remedies.',
-    reasons: {
-      OOMKilled: 'A container ran out of memory.',
-      Evicted: 'The kubelet evicted a pod.',
-      Preempted: 'A pod with a higher priority displaced a pod.',
-      ConnectionLimit:
-        'Client connections were rejected to keep file descriptors for storage and peers.',
-      LogLinesDropped: 'Log lines could not be written.',
-      MemoryFull: 'Writes fail because the memory budget or a keyspace is full.',
-      SequenceStopped: 'A sequence has no numbers left; see SequencesReady.',
-      Overloaded: 'Calls are rejected because too many are in flight.',
-      SlowScripts: 'The scripts of a keyspace delay other calls.',
-      SlowProcessor: 'A member is busy, or gets too little CPU time.',
-      SlowDisk: 'A member syncs its log slowly.',
-      SlowLeader: 'The leader responds slowly, while the followers reach each other quickly.',
-      SlowPeers: 'Calls wait long for other members or for the network.',
-      Unknown: 'The operator could not observe the cluster.',
-    },
-  },
-  SpreadDegraded: {
-    meaning:
-      'The failure of a single node or zone would break the quorum, or a required spread is ' +
-      'not satisfied. The message says how many node or zone failures the cluster tolerates.',
-    reasons: {
-      Spread: 'No node or known zone runs so many voters that its failure would break the quorum.',
-      SingleZone:
-        'One zone runs most voters, but there is no other zone, or spread.zones is Ignored; the ' +
-        'status is False.',
-      ToleranceZero: 'A group of one or two voters tolerates no failure, wherever they run.',
-      OneNode: 'One node runs so many voters that its failure would break the quorum.',
-      OneZone: 'One zone runs so many voters that its failure would break the quorum.',
-      SharedNode: 'spread.hosts: Required is not applied, because voters share a node.',
-      Unschedulable: 'A pod stays Pending because no node satisfies the required spread.',
-      Unknown: 'The voters are not known, because there is no leader.',
-    },
-  },
-  TLSReady: {
-    meaning:
-      'Members use TLS with the certificate that the operator issues, or that of spec.tls.secretName.',
-    reasons: {
-      CertificateActive:
-        'Every member presents the certificate; the message gives its expiry time.',
-      CertificateExpiring:
-        'The certificate or its CA has less than 21 days and a quarter of its lifetime left; the ' +
-        'status is still True.',
-      ClientsMayReject:
-        'The members accept the certificate, but it lacks the host name of the client Service or ' +
-        'something that strict clients require; the status is still True.',
-      PublicCertificateInvalid:
-        'The Secret in publicSecretName is missing or unusable. Members keep serving, and keep ' +
-        'the public certificate that they have loaded. Once every member mounts the Secret, ' +
-        'rolling updates pause, because a restarted pod would have none.',
-      CertificateExpired:
-        "The members' certificate or its CA has expired, and the Secret has no usable one.",
-      SecretMissing: 'The Secret does not exist; members that run without TLS continue to do so.',
-      CertificateInvalid:
-        'The certificate cannot be used; the message gives the cause. Members keep their ' +
-        'current certificate.',
-      AwaitingTrust: 'Members do not accept the new certificate yet, as after a change of the CA.',
-      Switching: 'Some members do not use TLS yet, so the others accept both TLS and plaintext.',
-      Renewing: 'Some members still present a different certificate from the one in the Secret.',
-      Unknown: 'The operator has not checked the certificates yet.',
     },
   },
   UsersReady: {
@@ -297,63 +122,6 @@ export const CONDITIONS = {
         "The memory limits of the keyspaces exceed a member's memory budget. All other changes " +
         'of the users are applied.',
       Unknown: 'The operator is paused, or could not write the Secrets that all users share.',
-    },
-  },
-  Monitored: {
-    meaning: 'A ServiceMonitor configures Prometheus to scrape the members.',
-    reasons: {
-      Created: 'The ServiceMonitor exists and is up to date.',
-      CRDMissing:
-        'The ServiceMonitor CRD does not exist: the Prometheus operator is not installed.',
-      ForeignObject: 'A ServiceMonitor with this name has another owner.',
-      Rejected: 'Kubernetes rejected the ServiceMonitor.',
-      Unknown: 'The operator has not checked the ServiceMonitor yet.',
-    },
-  },
-  Restored: {
-    meaning: 'The group has started with the data of a backup or of copied volumes.',
-    reasons: {
-      Restored: 'The message gives the source, its log index and any warnings.',
-      NotRequested: 'spec.bootstrap.ignoreBackupsFor skipped the check of the destination.',
-      DestinationEmpty: 'spec.backup.destination held no backups, so the cluster starts empty.',
-      BackupsExist:
-        'spec.backup.destination holds backups that the new cluster would not continue.',
-      DestinationOwned:
-        'spec.backup.destination belongs to a cluster with another namespace or name.',
-      Restoring:
-        'The check of the destination or the restore is in progress; the message gives the step.',
-      Adopted: 'The cluster continues with existing volumes, so nothing was restored.',
-      AccessDenied: 'The credentials are missing or wrong, or lack a permission.',
-      NotFound: 'The bucket, the backup or the copied volumes do not exist.',
-      StorageUnavailable: 'The storage cannot be reached, is full or returns errors.',
-      Corrupt: 'The backup is incomplete, truncated or altered.',
-      TargetNotEmpty: "The cluster's volumes hold other data, which is never overwritten.",
-      Ambiguous: 'The destination holds unrelated or diverged backups, so none is the newest.',
-      StaleVolumes: 'The readable copied volumes may lack acknowledged writes.',
-      MixedVolumes: 'The copied volumes belong to different clusters or lineages.',
-      CannotStart: 'The pod of a Job cannot start; the message quotes Kubernetes.',
-      Failed: 'The restore failed for another reason, which the message gives.',
-      Unknown: 'The operator could not observe the cluster.',
-    },
-  },
-  BackedUp: {
-    meaning:
-      'A backup is complete, no later one has failed, and the schedule is being met. A failed ' +
-      'backup does not affect Ready, but invalid settings set Stalled.',
-    reasons: {
-      Complete: 'status.backup.lastComplete describes the newest backup.',
-      NoBackup: 'No backup is complete yet, and none is overdue.',
-      Suspended: 'spec.backup.suspend or spec.hibernate suspends the schedule.',
-      ScheduleInvalid: 'The schedule or its time zone cannot be used; the message gives the cause.',
-      DestinationInvalid: 'The destination cannot be used; the message gives the cause.',
-      DestinationOwned:
-        'spec.backup.destination belongs to a cluster with another namespace or name.',
-      DestinationShared:
-        'Another cluster with this namespace and name writes to the destination. The reason ' +
-        'remains while conflicting backups of that cluster are there.',
-      Failed: 'The last backup to spec.backup.destination failed; the message gives the cause.',
-      Overdue: 'No backup has completed within an hour of a scheduled time.',
-      Unknown: 'The operator could not observe the cluster.',
     },
   },
   SequencesReady: {

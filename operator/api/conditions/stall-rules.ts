@@ -21,15 +21,19 @@ export const DEADLINE_MINUTES = {
   margin: 10,
 } as const;
 
-/** `remedy` is omitted if the condition's message already gives one. */
+/** `remedy` is undefined if the condition's message already gives one. */
 export type StallRule =
   | { readonly when: 'never' }
   | { readonly when: 'atOnce'; readonly reason: StallReason }
-  | { readonly when: 'overdue'; readonly deadline: 'step' | 'retry'; readonly remedy?: string };
+  | {
+      readonly when: 'overdue';
+      readonly deadline: 'step' | 'retry';
+      readonly remedy: string | undefined;
+    };
 
-export const NEVER = { when: 'never' } as const;
+const NEVER = { when: 'never' } as const;
 export const atOnce = (reason: StallReason): StallRule => ({ when: 'atOnce', reason });
-export const overdue = (remedy: string, deadline: 'step' | 'retry' = 'step'): StallRule => ({
+export const overdue = (remedy?: string, deadline: 'step' | 'retry' = 'step'): StallRule => ({
   when: 'overdue',
   deadline,
   remedy,
@@ -39,10 +43,7 @@ const CHECK_PODS =
   'check the events and logs of the pods, that their nodes are Ready, and that no NetworkPolicy ' +
   'separates the pods from each other or from the operator';
 
-/**
- * The rule for each reason of Ready, unless the planner has found a more specific cause.
- * `DETAIL_STALL_RULES` covers the other conditions.
- */
+/** The rule for each reason of Ready, unless a problem stalls the cluster first. */
 export const STALL_RULES: Readonly<Record<ReasonOf<'Ready'>, StallRule>> = {
   Running: NEVER,
   SequencesLow: NEVER,
@@ -55,7 +56,7 @@ export const STALL_RULES: Readonly<Record<ReasonOf<'Ready'>, StallRule>> = {
   SpreadUnsatisfied: atOnce('SpreadUnsatisfied'),
   ReadOnly: atOnce('ActionRequired'),
 
-  DiskFull: { when: 'overdue', deadline: 'retry' },
+  DiskFull: overdue(undefined, 'retry'),
   Creating: overdue(
     `check that the PersistentVolumeClaims are Bound; ${CHECK_PODS}; ${INGRESS_REMEDY}`,
   ),
@@ -71,7 +72,7 @@ export const STALL_RULES: Readonly<Record<ReasonOf<'Ready'>, StallRule>> = {
   ),
   MembersMissing: overdue(CHECK_PODS),
   NoLeader: overdue(CHECK_PODS),
-  MembersUnreachable: { when: 'overdue', deadline: 'step' },
+  MembersUnreachable: overdue(),
   TLSNotReady: overdue('check the Secret with the certificate, and whatever issues it'),
   SequencesClosed: overdue('check the range Job, spec.backup.destination and its Secret'),
   Recovering: overdue('check the status and the events of the AtomicClusterRecovery'),
@@ -93,33 +94,10 @@ const GRACE_PERIOD: Setting = {
 };
 
 /**
- * When each reason may be reported after the spec has changed. `atOnce` is only for a cause that
- * the operator checks against the new spec. A cause that it sees in the pods may be left over from
- * the previous spec, so the new one first gets time to take effect.
+ * How long after a change of the spec these reasons are withheld. The operator sees their causes in
+ * the pods, where they may be left over from the previous spec.
  */
-export const AFTER_SPEC_CHANGE: Readonly<Record<StallReason, 'atOnce' | Setting>> = {
-  SpecInvalid: 'atOnce',
-  SettingNotApplied: 'atOnce',
-  SpreadUnsatisfied: 'atOnce',
-  ForeignDisks: 'atOnce',
-  CopiedVolumes: 'atOnce',
-  DestinationCheckFailed: 'atOnce',
-  DestinationOwned: 'atOnce',
-  RestoreFailed: 'atOnce',
-  LineageInconsistent: 'atOnce',
-  HistoryConflict: 'atOnce',
-  RolloutFailed: 'atOnce',
-  StatefulSetEdited: 'atOnce',
-  ClaimDeleted: 'atOnce',
-  SecretLost: 'atOnce',
-  CertificateExpired: 'atOnce',
-  TLSNotReady: 'atOnce',
-  OperatorConflict: 'atOnce',
-  ForeignObject: 'atOnce',
-  Rejected: 'atOnce',
-  ActionRequired: 'atOnce',
-  // A change of the spec counts as progress, so this deadline has started again.
-  ProgressDeadlineExceeded: 'atOnce',
+export const AFTER_SPEC_CHANGE: Readonly<Partial<Record<StallReason, Setting>>> = {
   PodFailing: CANARY_DEADLINE,
   VolumeInaccessible: CANARY_DEADLINE,
   InvalidReport: CANARY_DEADLINE,

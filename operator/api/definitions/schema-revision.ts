@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 35,
-  hash: '5d5f934a9143a650c3558799675e89e0400555e38f5817437ab807d04290cfee',
+  revision: 36,
+  hash: 'd9e8c038cad27af8a939977d647116307314e21e346969a065d86f9c299dc3de',
 };

@@ -9,19 +9,15 @@ import {
 } from '../../resources/resource-types.ts';
 import { ForeignObject } from '../objects/ownership.ts';
 import type { PodDiagnosis } from '../objects/pod-diagnosis.ts';
-import {
-  REJECTION_REMEDY,
-  WRITE_RETRY_MS,
-  type WriteFailures,
-  type Writing,
-} from '../objects/write-attempts.ts';
-import type { Action, Plan } from '../plan/action.ts';
+import { WRITE_RETRY_MS, type WriteFailures, type Writing } from '../objects/write-attempts.ts';
+import type { Action, Outcome, Plan } from '../plan/action.ts';
 import { leadsToNewPods, stopsPods } from '../plan/new-pods.ts';
 import { isMembershipAction } from '../plan/membership-action.ts';
 import { gate } from '../plan/waiting.ts';
 import { eventMessageOf, logFieldsOf, recordAction } from './action-event.ts';
 import { isBudgetOpen, mayIgnoreBudget } from './closed-budget.ts';
 import { execute } from './execute.ts';
+import { finding } from '../diagnose/finding.ts';
 
 const RETRY_MS = 1_000;
 /** Delay before a rejected volume expansion is retried; the storage class or quota may change. */
@@ -72,17 +68,17 @@ export class ActionExecutor {
     this.#expansion = undefined;
   }
 
-  /** Executes the plan's action. A failure is reported in the returned plan and retried later. */
-  async act(next: Plan, inputs: Inputs, run: Writing): Promise<Plan> {
-    const { action, ...waiting } = next;
+  /** Executes the plan's action. A failure is reported in the outcome and retried later. */
+  async act(next: Plan, inputs: Inputs, run: Writing): Promise<Outcome> {
+    const { action } = next;
     if (await this.#awaitsBudget(action, inputs.observed, run)) {
       const message = 'waiting until the disruption budget allows no eviction';
-      return { ...waiting, ...gate(next.operation?.type ?? 'Repair', message) };
+      return { ...next, ...gate(next.operation?.type ?? 'Repair', message), isPostponed: true };
     }
     if (action === undefined) return next;
     const { api, instance, cluster, objects, owner, replicas, attempts, logger } = run;
     if (awaitsFailedWrite(action, inputs, attempts.failures))
-      return { requeueAfterMs: WRITE_RETRY_MS };
+      return { ...next, isPostponed: true, requeueAfterMs: WRITE_RETRY_MS };
     logger.info(action.type, { ...logFieldsOf(action), operation: next.operation?.type });
     const fenceClaimed = (fence: number) => (this.#fence = fence);
     const resourceVersions = {
@@ -114,11 +110,11 @@ export class ActionExecutor {
     return !mayIgnoreBudget(action, observed, clock.now() - this.#closingSinceMs);
   }
 
-  #failed(next: Plan & { action: Action }, error: Error, seen: Observation, run: Writing): Plan {
+  #failed(next: Plan & { action: Action }, error: Error, seen: Observation, run: Writing): Outcome {
     const { action } = next;
     if (error instanceof ForeignObject) {
       run.attempts.failed(`StatefulSet ${seen.name}`, error);
-      return { requeueAfterMs: WRITE_RETRY_MS };
+      return { ...next, isPostponed: true, requeueAfterMs: WRITE_RETRY_MS };
     }
     // Keep a rejected action from being planned again at once, which would block later steps.
     if (error instanceof ApiError && error.isRejection) {
@@ -131,7 +127,11 @@ export class ActionExecutor {
     }
     run.logger.warn(`${action.type} failed`, { error: error.message });
     recordAction(action, 'Warning', error.message, run);
-    return planAfterFailure(next, error);
+    const failure = finding(
+      isPermanentRejection(next, error) ? 'ActionRejected' : 'Retrying',
+      error.message,
+    );
+    return { ...next, isPostponed: true, failures: [failure], requeueAfterMs: RETRY_MS };
   }
 }
 
@@ -167,26 +167,8 @@ export function awaitsNetworkPolicy(
   );
 }
 
-/** Returns the plan after a failed action: stalled if the rejection is permanent, else retrying. */
-function planAfterFailure(next: Plan, error: Error): Plan {
-  const { operation, stalled } = next;
-  const rest = {
-    ...(operation && { operation }),
-    ...(stalled && { stalled }),
-    requeueAfterMs: RETRY_MS,
-  };
-  const type = next.operation?.type ?? 'Repair';
-  if (isPermanentRejection(next, error))
-    return {
-      ...rest,
-      stalled: { reason: 'Rejected', message: `${error.message}; ${REJECTION_REMEDY}` },
-    };
-  const before = next.operation === undefined ? '' : `${next.operation.message}; `;
-  return { ...rest, operation: { type, message: `${before}${error.message}` } };
-}
-
 /** Returns whether an administrator must change the spec or the permissions. */
-function isPermanentRejection({ action }: Plan, error: Error): error is ApiError {
+function isPermanentRejection({ action }: Plan, error: Error): boolean {
   if (!(error instanceof ApiError)) return false;
   const applies = action !== undefined && BUILT_FROM_SPEC.includes(action.type);
   return error.code === 403 || (applies && error.isRejection);

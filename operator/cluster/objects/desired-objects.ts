@@ -1,4 +1,4 @@
-import { conditionOf } from '../../api/conditions/condition.ts';
+import { recordedProblem } from '../../api/conditions/recorded-problems.ts';
 import { hasNetworkPolicy } from '../../api/cluster/network-policy.ts';
 import { REPLICAS_MAX } from '../../api/cluster/voters.ts';
 import type {
@@ -79,7 +79,7 @@ function sizesOf(observed: Observed): Parameters<typeof openMinAvailable>[0] {
   const { group, status, spec } = observed;
   // A lost status is no evidence that the group has no voters to protect.
   const assumed = wasBootstrapped(observed) ? spec.replicas : 0;
-  const lacksSecret = conditionOf(status, 'Stalled')?.reason === 'SecretLost';
+  const lacksSecret = recordedProblem(status, 'SecretLost') !== undefined;
   return {
     voters: group?.voters.length ?? status.voters ?? assumed,
     replicas: spec.replicas,

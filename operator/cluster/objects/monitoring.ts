@@ -1,11 +1,10 @@
-import { conditionOf } from '../../api/conditions/condition.ts';
+import { hasCreatedMonitor } from '../../api/conditions/recorded-problems.ts';
 import { LABELS, selectorLabels } from '../../api/names.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import type { KubernetesObject, OwnerReference } from '../../controller/kubernetes-object.ts';
 import { SERVICE_MONITORS } from '../../resources/resource-types.ts';
 import { WRITE_RETRY_MS, type Writing } from './write-attempts.ts';
 import type { Monitored, Observed } from '../../observation/observed.ts';
-import { recordEvent } from '../../observation/reconciliation.ts';
 import {
   ForeignObject,
   isControlledBy,
@@ -37,7 +36,7 @@ const GONE: MonitorMemory = { desired: '', monitored: undefined, recheckAtMs: 0 
 
 /**
  * Creates, updates or deletes the ServiceMonitor of one cluster according to the spec. A missing CRD
- * or a rejection is reported in `view` and in an event, and does not block the other steps.
+ * or a rejection is reported in `view`, and does not block the other steps.
  */
 export class ClusterMonitor {
   #last: MonitorMemory | undefined;
@@ -52,12 +51,7 @@ export class ClusterMonitor {
   }
 
   async reconcile(observed: Observed, run: Writing): Promise<void> {
-    const before = this.view?.reason;
     this.#last = await check(observed, this.#last, run);
-    const { reason: now = 'Created', message: note = '' } = this.view ?? {};
-    if (now === 'Created' || now === before) return;
-    const reason = `ServiceMonitor${now}`;
-    recordEvent(run, { type: 'Warning', reason, action: 'KeepServiceMonitor', note });
   }
 }
 
@@ -73,7 +67,7 @@ async function check(
   const desired = isEnabled ? JSON.stringify(object) : '';
   if (known?.desired === desired && (!isEnabled || nowMs < known.recheckAtMs)) return known;
   if (!isEnabled) {
-    const mayExist = known?.monitored?.reason === 'Created' || wasCreated(observed);
+    const mayExist = known?.monitored?.reason === 'Created' || hasCreatedMonitor(observed.status);
     return mayExist ? deleteMonitor(observed, deps) : GONE;
   }
   const monitored = await applyMonitor(object, deps);
@@ -124,13 +118,6 @@ async function remove(
   if (live === undefined || !isControlledBy(live, owner.uid)) return;
   const { uid = '' } = live.metadata;
   await api.delete(SERVICE_MONITORS, key, { preconditions: { uid } });
-}
-
-/**
- * Returns whether the status shows that a previous operator instance created the ServiceMonitor.
- */
-function wasCreated({ status }: Observed): boolean {
-  return conditionOf(status, 'Monitored')?.status === 'True';
 }
 
 /**

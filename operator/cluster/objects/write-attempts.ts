@@ -1,19 +1,16 @@
 import { ApiError } from '../../controller/api-error.ts';
-import { recordEvent, type Reconciliation } from '../../observation/reconciliation.ts';
+import type { Reconciliation } from '../../observation/reconciliation.ts';
 import { SecretLost } from './secret-lost.ts';
-import type { Plan } from '../plan/action.ts';
+import type { Outcome } from '../plan/action.ts';
 import { FieldNotStored } from './gated-fields.ts';
 import { ForeignObject, TerminatingObject } from './ownership.ts';
 import { REQUEUE_LATER_MS } from '../plan/waiting.ts';
+import { explained, finding, type Finding } from '../diagnose/finding.ts';
 
 /** Delay before a rejected write is retried. */
 export const WRITE_RETRY_MS = 10_000;
 /** HTTP statuses of transient failures: conflict, throttling, server errors and timeout. */
 const TRANSIENT_CODES = [409, 429, 500, 502, 503, 504];
-const STALLS_ABOUT_DATA = ['QuorumLost', 'HistoryConflict', 'ClaimDeleted'];
-
-export const REJECTION_REMEDY =
-  'correct the spec, or the quota, admission policy or RBAC rule that rejects the request';
 
 /** The reason why an object could not be written. */
 export type WriteFailure = {
@@ -47,15 +44,6 @@ export class WriteAttempts {
 
   get failures(): WriteFailures {
     return this.#failures;
-  }
-
-  /** Failures that need an administrator and did not occur in the previous reconciliation. */
-  get newFailures(): readonly WriteFailure[] {
-    return [...this.#failures]
-      .filter(([what, { reason }]) => {
-        return needsAdministrator(reason) && this.#before.get(what)?.reason !== reason;
-      })
-      .map(([, failure]) => failure);
   }
 
   /** Runs a write unless its retry delay is pending. @throws as `failed` does. */
@@ -96,21 +84,23 @@ export class FailedWrites {
     return new WriteAttempts(this.#failures, nowMs);
   }
 
-  /** Makes every retry due. The failures stay known, so that no event is repeated. */
+  /** Makes every retry due. */
   invalidate(): void {
     this.#failures = new Map(
       [...this.#failures].map(([of, one]) => [of, { ...one, retryAtMs: 0 }]),
     );
   }
 
-  /** Reports write failures in the returned plan's status, and each new one in an event. */
-  report(next: Plan, run: Writing): Plan {
-    for (const { reason, message: note } of run.attempts.newFailures) {
-      const name = reason === 'Rejected' ? 'ObjectRejected' : reason;
-      recordEvent(run, { type: 'Warning', reason: name, action: 'KeepObject', note });
-    }
-    this.#failures = run.attempts.failures;
-    return withWriteFailures(next, this.#failures);
+  /** Remembers the failed writes of a reconciliation, and adds them to its outcome. */
+  report(outcome: Outcome, { attempts }: Writing): Outcome {
+    this.#failures = attempts.failures;
+    const failures = [...this.#failures].map(([subject, failure]) => problemOf(subject, failure));
+    const retryMs = failures.some(({ kind }) => kind === 'Retrying') ? REQUEUE_LATER_MS : Infinity;
+    return {
+      ...outcome,
+      failures: [...(outcome.failures ?? []), ...failures],
+      requeueAfterMs: Math.min(outcome.requeueAfterMs, retryMs),
+    };
   }
 }
 
@@ -123,32 +113,13 @@ function reasonOf(error: unknown): WriteFailure['reason'] | undefined {
   return TRANSIENT_CODES.includes(error.code) ? 'Transient' : 'Rejected';
 }
 
-function needsAdministrator(
-  reason: WriteFailure['reason'],
-): reason is 'ForeignObject' | 'Rejected' | 'SecretLost' {
+function needsAdministrator(reason: WriteFailure['reason']): boolean {
   return reason !== 'Terminating' && reason !== 'Transient';
 }
 
-/** Returns the plan with the write failures added to its operation or stall reason. */
-function withWriteFailures(plan: Plan, failures: WriteFailures): Plan {
-  const known = [...failures.values()];
-  const waiting = known.find(({ reason }) => !needsAdministrator(reason));
-  const blocking = known.flatMap(({ reason, message }) =>
-    needsAdministrator(reason) ? [{ reason, message }] : [],
-  );
-  const [first] = [...blocking.filter(({ reason }) => reason === 'ForeignObject'), ...blocking];
-  const operation = waiting && ({ type: 'Repair', message: waiting.message } as const);
-  const requeueAfterMs = Math.min(plan.requeueAfterMs, waiting ? REQUEUE_LATER_MS : Infinity);
-  const reported = { ...(operation && { operation }), ...plan, requeueAfterMs };
-  const lost = blocking.filter(({ reason }) => reason === 'SecretLost');
-  // The disruption budget depends on this reason, and most others would only be its consequences.
-  if (lost.length > 0 && !STALLS_ABOUT_DATA.includes(plan.stalled?.reason ?? '')) {
-    const message = lost.map((one) => one.message).join('. Also, ');
-    return { ...reported, stalled: { reason: 'SecretLost', message } };
-  }
-  if (first === undefined || plan.stalled !== undefined) return reported;
-  const more = blocking.length > 1 ? ` (and ${blocking.length - 1} more)` : '';
-  const remedy = first.reason === 'Rejected' ? `; ${REJECTION_REMEDY}` : '';
-  const message = `${first.message}${more}${remedy}`;
-  return { ...reported, stalled: { reason: first.reason, message } };
+function problemOf(subject: string, { reason, message }: WriteFailure): Finding {
+  if (reason === 'Rejected') return finding('ObjectRejected', message, { subject });
+  if (reason === 'ForeignObject' || reason === 'SecretLost')
+    return explained(reason, message, { subject });
+  return finding('Retrying', message, { subject });
 }

@@ -1,8 +1,8 @@
 import type { RestoreStatus } from '../../api/cluster/backup-spec.ts';
-import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
-import type { StallReason } from '../../api/conditions/stall-rules.ts';
+import type { RestoreState } from '../../api/cluster/restore-states.ts';
 import type { RestoreTask } from '../../jobs/kinds/restore-job.ts';
 import type { JobHistory } from '../../observation/jobs/job-state.ts';
+import type { Finding } from '../diagnose/finding.ts';
 
 /** The single side effect of a reconciliation. Every action is idempotent. */
 export type Action =
@@ -77,11 +77,8 @@ export type RestoreAction =
       readonly previousData?: string;
     };
 
-/** The reasons of the condition Restored that stall the cluster. */
-export type RestoreFailure = Exclude<
-  ReasonOf<'Restored'>,
-  'Restored' | 'NotRequested' | 'DestinationEmpty' | 'Restoring' | 'Adopted' | 'Unknown'
->;
+/** The states of a restore that stall the cluster. */
+export type RestoreFailure = Exclude<RestoreState, 'Restoring' | 'Restored' | 'Adopted'>;
 
 /** A change of the voters, named after the call that makes it. */
 export type MembershipAction =
@@ -109,14 +106,14 @@ export type OperationType =
   | 'Grow'
   | 'Recover';
 
-/** The reason and message of Stalled=True. */
-export type Stall = { readonly reason: StallReason; readonly message: string };
+export type Operation = { readonly type: OperationType; readonly message: string };
 
-/** The next action, or the reason why there is none. */
+/** The next action, or what the operator waits for. */
 export type Plan = {
   readonly action?: Action;
-  readonly operation?: { readonly type: OperationType; readonly message: string };
-  readonly stalled?: Stall;
+  readonly operation?: Operation;
+  /** The problem that keeps the operator from going on, apart from the repair in `action`. */
+  readonly blockedBy?: Finding;
   /** The cause, if the cluster is stalled by the check of its destination or by a restore. */
   readonly restoreFailure?: RestoreFailure;
   /** True if a template from an operator upgrade waits for other clusters to finish rolling. */
@@ -125,4 +122,12 @@ export type Plan = {
   readonly movesVoter?: boolean;
   /** Delay before the next reconciliation if no watch event arrives earlier. */
   readonly requeueAfterMs: number;
+};
+
+/** A plan after the attempt to carry it out. */
+export type Outcome = Plan & {
+  /** True if the action has failed, or had to wait for another write. */
+  readonly isPostponed?: true;
+  /** The problems that the action and the other writes have met. */
+  readonly failures?: readonly Finding[];
 };

@@ -6,7 +6,8 @@ import { podOf, podsOfClaims, wasBootstrapped } from '../../observation/group/me
 import { planRules, planTemplateFix } from './pod-repair.ts';
 import { planCheckBeforeBootstrap } from './restore/destination.ts';
 import { failure, RECREATE } from './restore/steps.ts';
-import { waiting, act } from './waiting.ts';
+import { waiting, act, blocked } from './waiting.ts';
+import { explained } from '../diagnose/finding.ts';
 
 /**
  * Plans the creation of a one-member group: start pods for the existing volumes, verify that all
@@ -99,7 +100,7 @@ function foreignDisks(observed: Observed, reported = ''): Plan {
   ];
   const message =
     `volumes data-${name}-* ${found} exist, so this cluster does not start. ` + remedies.join('. ');
-  return { stalled: { reason: 'ForeignDisks', message }, requeueAfterMs: 10_000 };
+  return blocked(explained('ForeignDisks', message), 10_000);
 }
 
 /** Kubernetes deletes a claim only after the pod that uses it. */

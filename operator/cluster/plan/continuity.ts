@@ -19,16 +19,15 @@ const GROUP_CHANGES: readonly Action['type'][] = [
 ];
 
 /**
- * Postpones a step that could close the sequences until the participating voters are ready. A pod
+ * Returns a wait if the step could close the sequences before the participating voters are ready. A pod
  * that is unready past the canary deadline no longer delays it, because the step may be its repair.
  */
-export function withContinuity(observed: Observed, plan: Plan): Plan {
-  const { action, operation } = plan;
+export function continuityWait(observed: Observed, { action, operation }: Plan): Plan | undefined {
   const type = OPERATIONS.find((one) => one === operation?.type);
   if (observed.status.sequences === undefined || action === undefined || type === undefined)
-    return plan;
+    return undefined;
   const stopped = isRestart(action) ? podOf(observed, action.ordinal) : undefined;
-  if (stopped?.report === undefined && !GROUP_CHANGES.includes(action.type)) return plan;
+  if (stopped?.report === undefined && !GROUP_CHANGES.includes(action.type)) return undefined;
   const awaited = observed.pods.find(
     (pod) =>
       pod !== stopped &&
@@ -37,7 +36,7 @@ export function withContinuity(observed: Observed, plan: Plan): Plan {
       voterOf(observed, pod.ordinal)?.participating === true &&
       !isOverdue(observed, notReadyFact(pod)),
   );
-  if (awaited === undefined) return plan;
+  if (awaited === undefined) return undefined;
   const name = podName(observed.name, awaited.ordinal);
   return gate(type, `waiting for ${name} to be ready, so that the sequences stay open`);
 }

@@ -4,7 +4,7 @@ import type { Observed, PodView } from '../../observation/observed.ts';
 import { isAtRest } from '../../observation/pods/placement.ts';
 import { activeProblem, DATA_PROBLEMS } from '../../observation/group/problems.ts';
 import { outdatedPods } from '../../observation/template/template-state.ts';
-import type { Plan } from './action.ts';
+import type { Outcome, Plan } from './action.ts';
 import { restartObstacle } from './new-pods.ts';
 import { act } from './waiting.ts';
 
@@ -39,9 +39,12 @@ export function movablePods({ spec, pods }: Pick<Observed, 'spec' | 'pods'>): re
 }
 
 /** Returns `status.moveAttempts`. The count ends when the group is at rest with nothing to move. */
-export function moveAttemptsOf(observed: Observed, { movesVoter }: Plan): number | undefined {
+export function moveAttemptsOf(
+  observed: Observed,
+  { movesVoter, isPostponed }: Outcome,
+): number | undefined {
   const { moveAttempts } = observed.status;
-  if (movesVoter === true) return (moveAttempts ?? 0) + 1;
+  if (movesVoter === true && isPostponed !== true) return (moveAttempts ?? 0) + 1;
   return isAtRest(observed) && movablePods(observed).length === 0 ? undefined : moveAttempts;
 }
 

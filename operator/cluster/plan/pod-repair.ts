@@ -1,6 +1,6 @@
 import { durationMs } from '../../api/fields/duration.ts';
 import { quorumOf } from '../../api/cluster/voters.ts';
-import { notReadyFact, rejectedFact } from '../../observation/evidence.ts';
+import { QUOTA_DELAY_MS, notReadyFact, rejectedFact } from '../../observation/evidence.ts';
 import { voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../observation/template/template-state.ts';
 import type { Plan } from './action.ts';
 import { risksLastCopy } from './last-copies.ts';
-import { QUOTA_DELAY_MS, REQUEUE_LATER_MS, act, gate } from './waiting.ts';
+import { REQUEUE_LATER_MS, act, gate } from './waiting.ts';
 
 /** How long a new pod's claim may be missing from the cache. */
 const CLAIM_DELAY_MS = 10_000;

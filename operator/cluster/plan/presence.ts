@@ -1,15 +1,9 @@
-import { conditionOf, recordedQuorumLoss } from '../../api/conditions/condition.ts';
-import { durationMs } from '../../api/fields/duration.ts';
-import type { Plan } from './action.ts';
-import { supersedes } from '../../../common/model/lineage-path.ts';
-import { lineageStarted, lineageOf } from '../../observation/group/lineage.ts';
-import type { Observed } from '../../observation/observed.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
 import { afterLast, podsNeeded } from '../../observation/group/membership.ts';
-import {
-  isMajorityReady,
-  unreachableText,
-  withIngressRemedy,
-} from '../../observation/group/reachability.ts';
+import type { Observed } from '../../observation/observed.ts';
+import { explained, findingOf, type Finding } from '../diagnose/finding.ts';
+import { majorityLoss } from '../diagnose/outage.ts';
+import type { Plan } from './action.ts';
 import { planTemplateFix } from './pod-repair.ts';
 import { podLimit } from './room.ts';
 import { planExpansion } from './volumes.ts';
@@ -56,86 +50,39 @@ export function planPods(observed: Observed): Plan | undefined {
   return act('Repair', message, { type: 'setReplicas', replicas: needed });
 }
 
-/** Stalls the cluster unless all disks belong to the same cluster and lineage. */
-export function planLineage(observed: Observed): Plan | undefined {
-  const { group, pods, status, name } = observed;
-  const clusterId = status.clusterID ?? group?.clusterId;
-  const known = [lineageOf(observed), lineageStarted(observed)].filter((one) => one !== undefined);
-  const foreign = (own: string): boolean =>
-    own !== '' && clusterId !== undefined && own !== clusterId;
-  const isUnknownLineage = (own: string): boolean =>
-    own !== '' &&
-    known.length > 0 &&
-    // A lineage that the active one has superseded is expected and is not an inconsistency.
-    !known.some((expected) => own === expected || supersedes(expected, own));
-  const mismatchedPod = pods.find(
-    ({ report }) =>
-      report !== undefined &&
-      (foreign(report.clusterId) || (report.joined && isUnknownLineage(report.lineage))),
-  );
-  const groupMismatches =
-    group !== undefined && (foreign(group.clusterId) || isUnknownLineage(group.lineage));
-  if (mismatchedPod === undefined && !groupMismatches) return undefined;
-  const subject = mismatchedPod === undefined ? 'the leader' : `${name}-${mismatchedPod.ordinal}`;
-  const message =
-    `${subject} does not belong to cluster ${clusterId ?? ''} or to its history (lineage). ` +
-    'The operator makes no changes. Delete no volume, and inspect the member with atomic ' +
-    'admin status';
-  return { stalled: { reason: 'LineageInconsistent', message }, requeueAfterMs: REQUEUE_IDLE_MS };
-}
-
 /**
  * Plans for a group without a leader, in which no member is removed, replaced or added. Only two
  * repairs are allowed: restarting broken pods with a new template that may fix them, and expanding
  * volumes.
  */
-export function planWithoutLeader(observed: Observed): Plan | undefined {
-  const { group, spec, status, facts } = observed;
-  if (group !== undefined) return undefined;
+export function planWithoutLeader(
+  observed: Observed,
+  problems: readonly Finding[],
+): Plan | undefined {
+  if (observed.group !== undefined) return undefined;
   const repair = planTemplateFix(observed) ?? planExpansion(observed);
   if (repair !== undefined) return repair;
   const approval = planApproval(observed) ?? planVerification(observed);
   if (approval !== undefined) return approval;
-  const graceMs = durationMs(spec.disasterRecovery.quorumLossGracePeriod);
-  const isOverdue = (facts.get('noLeader')?.heldMs ?? 0) >= graceMs;
-  const next = gate('Repair', 'no leader is confirmed by a quorum');
-  if (isMajorityReady(observed)) return planUnreachable(observed, isOverdue) ?? next;
-  // A restarted operator has forgotten for how long the leader has been missing.
-  if (!isOverdue && recordedQuorumLoss(status) === undefined) return next;
-  const message =
-    'a majority of the members has been unavailable for longer than the grace period, so ' +
-    'the cluster cannot serve. The operator takes no destructive action. Restore the ' +
-    "members' nodes and original volumes, never older copies. If you cannot, recover the " +
-    'cluster (docs/runbooks/recovery.md)';
+  const blockedBy = findingOf(problems, 'MembersUnreachable') ?? majorityLoss(observed);
   return {
-    ...next,
-    stalled: { reason: 'QuorumLost', message: withIngressRemedy(observed, message) },
-  };
-}
-
-function planUnreachable(observed: Observed, isOverdue: boolean): Plan | undefined {
-  const message = unreachableText(observed);
-  if (message === undefined) return undefined;
-  const reason = 'MembersUnreachable';
-  const isReported = conditionOf(observed.status, 'Stalled')?.reason === reason;
-  return {
-    ...gate('Repair', message),
-    ...((isOverdue || isReported) && { stalled: { reason, message } }),
+    ...gate('Repair', 'no leader is confirmed by a quorum'),
+    ...(blockedBy && { blockedBy }),
   };
 }
 
 /** A restored cluster has no lineage, so it would seem to be starting while its plan awaits approval. */
-function planApproval({ spec, status, recovery }: Observed): Plan | undefined {
+function planApproval({ name, namespace, spec, status, recovery }: Observed): Plan | undefined {
   if (status.lineage !== undefined || recovery?.state !== 'Planned') return undefined;
   if (spec.bootstrap?.policy === 'RestoreIfPresent') return undefined;
-  const message = `${recovery.name} needs an approval: see the RecoveryRequired condition`;
-  return { ...gate('Recover', message), stalled: { reason: 'QuorumLost', message } };
+  const message = `${recovery.name} needs an approval: see kubectl atomic recover plan ${name} -n ${namespace}`;
+  return { ...gate('Recover', message), blockedBy: explained('QuorumLost', message) };
 }
 
 /** RestoreIfPresent needs no administrator, even if its backup takes longer to verify than the grace period. */
 function planVerification({ spec, status, recovery }: Observed): Plan | undefined {
   if (status.lineage !== undefined || recovery?.state !== 'Detected') return undefined;
-  const isStalled = status.conditions?.some(({ reason }) => reason === 'QuorumLost') === true;
+  const isStalled = conditionOf(status, 'Stalled')?.reason === 'QuorumLost';
   if (spec.bootstrap?.policy !== 'RestoreIfPresent' || isStalled) return undefined;
   return gate('Recover', `${recovery.name}: ${recovery.message}`);
 }

@@ -7,6 +7,7 @@ import { hasQuorumWithout, hasLostDisk, podOf } from '../../observation/group/me
 import { hasIntactQuorum, isInConflict } from '../../observation/group/problems.ts';
 import { membershipAction } from './membership-action.ts';
 import { gate, act } from './waiting.ts';
+import { finding } from '../diagnose/finding.ts';
 
 /**
  * How long a lost or corrupt disk must be observed, at least twice, before its voter is removed.
@@ -14,9 +15,7 @@ import { gate, act } from './waiting.ts';
 export const CONFIRMATION_MS = 30_000;
 const CONFIRMATION_OBSERVATIONS = 2;
 
-const MANUAL =
-  'the member is not replaced, because spec.storage.onMemberDiskLoss is Manual. Reattach ' +
-  'the original disk, never an older copy, or set that field to Replace';
+const MANUAL = 'the member is not replaced, because spec.storage.onMemberDiskLoss is Manual';
 
 /**
  * Plans the removal of a voter whose disk is lost or corrupt, because its votes and
@@ -46,11 +45,10 @@ export function planReplacement(observed: Observed): Plan | undefined {
 
 function planManual(observed: Observed, loss: Loss): Plan {
   const message = `${loss.text}; ${MANUAL}`;
-  const next = gate('Replace', message);
   // A restarted operator has forgotten that it confirmed the loss.
   const isReported = conditionOf(observed.status, 'Stalled')?.reason === 'ActionRequired';
-  if (!isReported && !isConfirmed(observed, loss)) return next;
-  return { ...next, stalled: { reason: 'ActionRequired', message } };
+  const isEarly = !isReported && !isConfirmed(observed, loss);
+  return { ...gate('Replace', message), blockedBy: finding('DiskLost', message, { isEarly }) };
 }
 
 function isConfirmed({ facts }: Observed, { fact, afterMs }: Loss): boolean {

@@ -1,5 +1,6 @@
 import type { Action, OperationType, Plan } from './action.ts';
 import {
+  QUOTA_DELAY_MS,
   canaryFact,
   participatesFact,
   rejectedFact,
@@ -25,9 +26,12 @@ import {
   outdatedPods,
 } from '../../observation/template/template-state.ts';
 import { restartObstacle } from './new-pods.ts';
-import { obstacleOf } from './obstacles.ts';
+import { obstacleOf } from '../diagnose/pods.ts';
 import { isOverdue, restartMessage } from './pod-repair.ts';
-import { gate, QUOTA_DELAY_MS, REQUEUE_LATER_MS, act } from './waiting.ts';
+import { gate, REQUEUE_LATER_MS, act } from './waiting.ts';
+
+/** The operations that write the StatefulSet without changing its pod template. */
+const RESIZING: readonly OperationType[] = ['ScaleUp', 'ScaleDown', 'Replace', 'Grow'];
 
 const SECONDS = 1_000;
 const MINUTES = 60_000;
@@ -141,14 +145,16 @@ export function planRoll(observed: Observed): Plan | undefined {
     return planTemplate(observed, group, statefulSet);
   }
   const revision = statefulSet.updateRevision;
-  if (revision === undefined) return gate('Roll', 'waiting for the StatefulSet controller');
+  if (revision === undefined) {
+    // The revision is also unknown for a moment after the number of pods has changed.
+    const type = RESIZING.find((one) => one === observed.status.operation?.type) ?? 'Roll';
+    return gate(type, 'waiting for the StatefulSet controller');
+  }
   const outdated = outdatedPods(observed);
   if (outdated.length === 0 || spec.updateStrategy.type === 'OnDelete') return undefined;
   const terminating = outdated.find(({ deleting }) => deleting);
   if (terminating !== undefined) {
-    const { ordinal, problem } = terminating;
-    const why = problem === undefined ? '' : `: ${problem}`;
-    return gate('Roll', `waiting for ${observed.name}-${ordinal} to terminate${why}`);
+    return gate('Roll', `waiting for ${observed.name}-${terminating.ordinal} to terminate`);
   }
   return planNextPod(observed, group, { statefulSet, outdated, revision });
 }
@@ -278,9 +284,9 @@ function unsettled(observed: Observed, ordinal: number, revision: string): strin
   const { facts, spec } = observed;
   const pod = podOf(observed, ordinal);
   if (pod === undefined) return 'it has no pod yet';
-  if (isStopping(pod)) return pod.problem ?? 'it is terminating';
+  if (isStopping(pod)) return 'it is terminating';
   if (voterOf(observed, ordinal)?.participating !== true) {
-    return pod.problem ?? 'it is not participating yet';
+    return 'it is not participating yet';
   }
   if (pod.revision !== revision) return undefined;
   const heldMs = facts.get(participatesFact(pod))?.heldMs ?? 0;

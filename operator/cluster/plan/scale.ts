@@ -21,7 +21,7 @@ import {
 import { membershipAction } from './membership-action.ts';
 import { isOverdue } from './pod-repair.ts';
 import { podLimit } from './room.ts';
-import { deletedClaimsText } from './last-copies.ts';
+import { deletedClaims } from '../diagnose/storage.ts';
 import { gate, waiting, act } from './waiting.ts';
 
 /**
@@ -216,10 +216,8 @@ export function planLeaving(
   if (!hasLastingQuorum(observed, { ...group, voters: remaining })) {
     const text = `a quorum of ${names(name, staying)} has intact data on claims that stay`;
     const waiting = gate('ScaleDown', `waiting until ${text}`);
-    const message = deletedClaimsText(observed);
-    return message === undefined
-      ? waiting
-      : { ...waiting, stalled: { reason: 'ClaimDeleted', message } };
+    const [blockedBy] = deletedClaims(observed);
+    return { ...waiting, ...(blockedBy && { blockedBy }) };
   }
   if (awaitsEndpoint(observed, staying)) {
     return gate('ScaleDown', `waiting until clients can reach ${names(name, staying)}`);

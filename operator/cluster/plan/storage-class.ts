@@ -25,7 +25,8 @@ import { CONFIRMATION_MS } from './replacement.ts';
 import { notSettled } from './roll.ts';
 import { planDeletedClaim, planKeepingData, planLeaving, planScale } from './scale.ts';
 import { planClaimTemplate } from './volumes.ts';
-import { act, gate, REQUEUE_IDLE_MS, waiting } from './waiting.ts';
+import { act, gate, blocked, waiting } from './waiting.ts';
+import { explained } from '../diagnose/finding.ts';
 
 /** Returns the next step towards `spec.storage.storageClassName`, including any scaling. */
 export function planStorageClass(observed: Observed): Plan | undefined {
@@ -219,5 +220,5 @@ function planPreviousData({ name }: Observed, claim: ClaimView): Plan | undefine
 }
 
 function stall(message: string): Plan {
-  return { stalled: { reason: 'Rejected', message }, requeueAfterMs: REQUEUE_IDLE_MS };
+  return blocked(explained('ClassChangeBlocked', message));
 }

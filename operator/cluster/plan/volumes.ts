@@ -2,7 +2,7 @@ import { quantityBytes } from '../../api/fields/quantity.ts';
 import { claimName } from '../../api/names.ts';
 import type { OperationType, Plan } from './action.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
-import { REQUEUE_IDLE_MS, act, REQUEUE_SOON_MS } from './waiting.ts';
+import { REQUEUE_IDLE_MS, act, blocked, REQUEUE_SOON_MS } from './waiting.ts';
 import { durationMs } from '../../api/fields/duration.ts';
 import {
   desiredSize,
@@ -13,24 +13,7 @@ import {
 } from '../../observation/pods/claim-state.ts';
 import { isForeignClaim, podOf, voterOf } from '../../observation/group/membership.ts';
 import { hasLastingQuorum } from '../../observation/group/problems.ts';
-
-/** What an administrator can do about storage settings that Kubernetes cannot satisfy. */
-const STORAGE_REMEDY =
-  'correct spec.storage.size or spec.storage.storageClassName, or fix the storage class or quota';
-
-export const NO_DEFAULT_CLASS =
-  'Kubernetes has no default storage class: set spec.storage.storageClassName to a class ' +
-  'that kubectl get storageclass lists';
-
-/** Kubernetes gives its default class to a claim without one, even if the default is set later. */
-export function lacksClass({ spec }: Observed, { blank, storageClass }: ClaimView): boolean {
-  return blank === true && storageClass === '' && spec.storage.storageClassName === undefined;
-}
-
-/** Returns what an administrator can do about a claim that gets no volume. */
-export function claimRemedy(observed: Observed, claim: ClaimView): string {
-  return lacksClass(observed, claim) ? NO_DEFAULT_CLASS : STORAGE_REMEDY;
-}
+import { expansionRemedy, rejectedExpansion } from '../diagnose/storage.ts';
 
 /**
  * Expands the volumes, then updates the StatefulSet, which would otherwise create volumes of the old
@@ -43,21 +26,19 @@ export function planVolumes(observed: Observed): Plan | undefined {
 
 /** Expands the volumes to the desired size, one at a time and while members keep running. */
 function planSizes(observed: Observed): Plan | undefined {
-  const { expansionRejection, name } = observed;
+  const { name } = observed;
   const size = desiredSize(observed);
   const undersized = undersizedClaims(observed);
   const growing = undersized.find((claim) => isGrowing(claim) && !mayRequestLess(claim, size));
   if (growing !== undefined) {
     const text = growing.growth ?? 'waiting for the storage driver to expand it';
-    const remedy = hasFailedToGrow(growing) ? `; ${expansionRemedy(observed)}` : '';
+    const remedy = growing.hasFailedToGrow === true ? `; ${expansionRemedy(observed)}` : '';
     return wait('Grow', `${claimName(name, growing.ordinal)}: ${text}${remedy}`);
   }
   const [first] = undersized;
   if (first === undefined) return undefined;
-  if (expansionRejection !== undefined) {
-    const message = `cannot expand the volumes to ${size}: ${expansionRejection}; ${expansionRemedy(observed)}`;
-    return { stalled: { reason: 'Rejected', message }, requeueAfterMs: REQUEUE_IDLE_MS };
-  }
+  const blockedBy = rejectedExpansion(observed);
+  if (blockedBy !== undefined) return blocked(blockedBy);
   const next = undersized.find(isGrowing) ?? undersized.find(({ bound }) => bound);
   if (next === undefined) return wait('Grow', `${claimName(name, first.ordinal)} is not bound yet`);
   const { ordinal, uid } = next;
@@ -84,23 +65,13 @@ export function planFullDisks(observed: Observed): Plan | undefined {
   return isFull || mayFillUp ? planExpansion(observed) : undefined;
 }
 
-function expansionRemedy(observed: Observed): string {
-  return desiredSize(observed) === observed.spec.storage.size
-    ? STORAGE_REMEDY
-    : 'the data may need the size in status.volumeSize, so fix the storage class or quota';
-}
-
 function isGrowing({ bound, requestedBytes = 0, capacityBytes }: ClaimView): boolean {
   return bound && capacityBytes !== undefined && requestedBytes > capacityBytes;
 }
 
-function hasFailedToGrow({ growth = '' }: ClaimView): boolean {
-  return growth.includes('cannot expand');
-}
-
 /** Kubernetes lets a failed expansion be retried with a smaller size. */
 function mayRequestLess(claim: ClaimView, size: string): boolean {
-  return hasFailedToGrow(claim) && (claim.requestedBytes ?? 0) > quantityBytes(size);
+  return claim.hasFailedToGrow === true && (claim.requestedBytes ?? 0) > quantityBytes(size);
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { OperationType, Plan, Action } from './action.ts';
 import type { PodView } from '../../observation/observed.ts';
+import type { Finding } from '../diagnose/finding.ts';
 
 /** Requeue delay while an operation is in progress. */
 export const REQUEUE_SOON_MS = 500;
@@ -9,16 +10,16 @@ export const REQUEUE_LATER_MS = 1_000;
  * Requeue delay when idle. It bounds how soon a new leader or an unresponsive member is noticed.
  */
 export const REQUEUE_IDLE_MS = 5_000;
-/** How long a lack of quota or room must last, because Kubernetes frees both after a delay. */
-export const QUOTA_DELAY_MS = 10_000;
 
-/** Returns a plan that waits for a pod and reports why the pod is not ready. */
+/** Returns a plan that waits for a pod. The diagnosis says why the pod is not ready. */
 export function waiting(type: OperationType, name: string, pod: PodView | undefined): Plan {
-  const state =
-    pod === undefined
-      ? 'does not exist yet'
-      : (pod.problem ?? (pod.deleting ? 'is terminating' : 'is not responding yet'));
-  return gate(type, `waiting for pod ${name}: ${state}`);
+  const state = pod?.deleting === true ? 'is terminating' : 'is not responding yet';
+  return gate(type, `waiting for pod ${name}: ${pod === undefined ? 'does not exist yet' : state}`);
+}
+
+/** Returns a plan that does nothing until the problem is gone. */
+export function blocked(blockedBy: Finding, requeueAfterMs = REQUEUE_IDLE_MS): Plan {
+  return { blockedBy, requeueAfterMs };
 }
 
 /** Returns a plan without an action. `message` describes what the operation is waiting for. */

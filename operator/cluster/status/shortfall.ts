@@ -1,97 +1,74 @@
 import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
+import { PROBLEMS } from '../../api/conditions/problem-kinds.ts';
+import { podName } from '../../api/names.ts';
 import { podOf, voterOf } from '../../observation/group/membership.ts';
 import type { GroupView, Observed } from '../../observation/observed.ts';
-import { isUsable } from '../../observation/pods/pod-tls.ts';
-import { podName } from '../../api/names.ts';
-import type { OperationType, Plan } from '../plan/action.ts';
 import {
   claimsOfOtherClass,
   desiredSize,
   undersizedClaims,
 } from '../../observation/pods/claim-state.ts';
-import { fullDisks, problemsOf } from './member-problems.ts';
-import { closedSequences } from './sequences-condition.ts';
-import { sharedNodeText } from './spread-condition.ts';
+import type { Finding } from '../diagnose/finding.ts';
+import { problemsOf } from '../diagnose/members.ts';
+import type { Plan } from '../plan/action.ts';
+import { textOf } from './problem-list.ts';
+import type { Unready } from './stall.ts';
 
-/** A difference between a running group and its spec. */
-export type Shortfall = { readonly reason: ReasonOf<'Ready'>; readonly message: string };
-
-type Check = (observed: Observed, group: GroupView, plan: Plan) => Shortfall | undefined;
-
-const CHECKS: readonly Check[] = [
-  writes,
-  members,
-  size,
-  rejection,
-  template,
-  volumes,
-  certificate,
-  sequences,
-];
-
-/** Operations that end when their last pod is healthy, which is after the planner's last step. */
-const OUTLASTING: readonly OperationType[] = ['Roll', 'RollBack', 'ScaleUp', 'ScaleDown'];
+const NOT_APPLIED: Unready = {
+  reason: 'Rolling',
+  message: 'the new pod template has not been applied yet',
+};
 
 /**
  * Returns the first difference between a group with a leader and its spec. An idle planner does not
  * imply that there is none: it also idles while Kubernetes starts a pod, or while it is paused.
  */
-export function shortfallOf(observed: Observed, plan: Plan): Shortfall | undefined {
-  const { group } = observed;
+export function shortfallOf(
+  observed: Observed,
+  plan: Plan,
+  problems: readonly Finding[],
+): Unready | undefined {
+  const { group, hostSpreadDeferred } = observed;
   if (group === undefined) return undefined;
-  for (const check of CHECKS) {
-    const shortfall = check(observed, group, plan);
-    if (shortfall !== undefined) return shortfall;
-  }
-  return undefined;
-}
-
-/** Adds to an idle plan what the cluster is still waiting for. */
-export function reportedPlan(observed: Observed, plan: Plan): Plan {
-  const { spec, status, hostSpreadDeferred } = observed;
-  if (plan.operation !== undefined || plan.stalled !== undefined || spec.paused) return plan;
-  const shortfall = shortfallOf(observed, plan);
-  if (shortfall === undefined) return plan;
-  const { reason, message } = shortfall;
-  if (reason === 'SpreadUnsatisfied' && hostSpreadDeferred === true) {
-    return { ...plan, stalled: { reason, message } };
-  }
-  const type = OUTLASTING.find((one) => one === status.operation?.type);
-  const isStarting = reason === 'MembersMissing' || reason === 'Scaling';
-  return type !== undefined && isStarting ? { ...plan, operation: { type, message } } : plan;
-}
-
-/** Returns why the leader is read-only, or undefined if it is not. */
-export function readOnlyText({ group, recovery }: Observed): string | undefined {
-  if (recovery?.state === 'Verifying' || recovery?.state === 'ReadOnly') {
-    return `the leader rejects writes until ${recovery.name} reopens the group`;
-  }
-  if (group?.readOnly !== true) return undefined;
+  const blocked = (...reasons: readonly ReasonOf<'Ready'>[]): Unready | undefined =>
+    reasons.flatMap((reason) => {
+      const problem = problems.find(
+        ({ kind, isResolved }) => PROBLEMS[kind].blocksReady === reason && isResolved !== true,
+      );
+      return problem === undefined ? [] : { reason, message: textOf(observed, problem, problems) };
+    })[0];
   return (
-    'the leader rejects writes in read-only mode: to enable writes, run atomic admin ' +
-    'readonly with --mode off'
+    blocked('DiskFull', 'ReadOnly') ??
+    recovering(observed) ??
+    members(observed, group) ??
+    size(observed, group) ??
+    template(observed, group, plan) ??
+    blocked('SpreadUnsatisfied') ??
+    (hostSpreadDeferred === true ? NOT_APPLIED : undefined) ??
+    volumes(observed) ??
+    blocked('TLSNotReady', 'SequencesClosed')
   );
+}
+
+/** Describes a recovery that keeps the leader read-only. */
+export function recovering({ recovery }: Observed): Unready | undefined {
+  if (recovery?.state !== 'Verifying' && recovery?.state !== 'ReadOnly') return undefined;
+  const message = `the leader rejects writes until ${recovery.name} reopens the group`;
+  return { reason: 'ReadOnly', message };
 }
 
 export function participatingText(count: number): string {
   return count === 1 ? '1 member is participating' : `${count} members are participating`;
 }
 
-function writes(observed: Observed): Shortfall | undefined {
-  const full = fullDisks(observed);
-  if (full !== undefined) return { reason: 'DiskFull', message: full };
-  const message = readOnlyText(observed);
-  return message === undefined ? undefined : { reason: 'ReadOnly', message };
-}
-
-function members(observed: Observed, { voters }: GroupView): Shortfall | undefined {
+function members(observed: Observed, { voters }: GroupView): Unready | undefined {
   const problems = problemsOf(observed, voters);
   if (problems.length === 0) return undefined;
   const healthy = `${voters.length - problems.length} of ${voters.length} members are healthy`;
   return { reason: 'MembersMissing', message: [healthy, ...problems].join('; ') };
 }
 
-function size(observed: Observed, { voters, stable }: GroupView): Shortfall | undefined {
+function size(observed: Observed, { voters, stable }: GroupView): Unready | undefined {
   const { spec, pods, name } = observed;
   const reason = 'Scaling';
   if (voters.length !== spec.replicas) {
@@ -105,20 +82,16 @@ function size(observed: Observed, { voters, stable }: GroupView): Shortfall | un
   return { reason, message: `waiting for ${podName(name, surplus.ordinal)} to terminate${why}` };
 }
 
-function rejection({ specRejection }: Observed): Shortfall | undefined {
-  return specRejection === undefined ? undefined : { reason: 'Stalled', message: specRejection };
-}
-
-function template(observed: Observed, { voters }: GroupView, plan: Plan): Shortfall | undefined {
+function template(observed: Observed, { voters }: GroupView, plan: Plan): Unready | undefined {
   const { statefulSet, templateHash, spec, name } = observed;
   if (spec.hibernate) return { reason: 'Hibernated', message: 'the pods are still running' };
   if (statefulSet?.templateHash !== templateHash && plan.awaitsRollSlot !== true) {
-    return { reason: 'Rolling', message: 'the new pod template has not been applied yet' };
+    return NOT_APPLIED;
   }
   const outdated = voters
     .filter(({ ordinal }) => podOf(observed, ordinal)?.revision !== statefulSet?.updateRevision)
     .map(({ ordinal }) => podName(name, ordinal));
-  if (outdated.length === 0) return hostSpread(observed);
+  if (outdated.length === 0) return undefined;
   const remedy =
     spec.updateStrategy.type === 'OnDelete'
       ? ': spec.updateStrategy.type is OnDelete, so delete these pods one at a time'
@@ -126,15 +99,7 @@ function template(observed: Observed, { voters }: GroupView, plan: Plan): Shortf
   return { reason: 'Rolling', message: `${outdated.join(', ')} must be updated${remedy}` };
 }
 
-function hostSpread(observed: Observed): Shortfall | undefined {
-  if (observed.hostSpreadDeferred !== true) return undefined;
-  const message = sharedNodeText(observed);
-  return message === undefined
-    ? { reason: 'Rolling', message: 'the new pod template has not been applied yet' }
-    : { reason: 'SpreadUnsatisfied', message };
-}
-
-function volumes(observed: Observed): Shortfall | undefined {
+function volumes(observed: Observed): Unready | undefined {
   if (claimsOfOtherClass(observed).length > 0) {
     return { reason: 'Replacing', message: 'some volumes have another storage class' };
   }
@@ -143,16 +108,4 @@ function volumes(observed: Observed): Shortfall | undefined {
     reason: 'Growing',
     message: `some volumes are smaller than ${desiredSize(observed)}`,
   };
-}
-
-/** Without a usable certificate, the pod template keeps its previous TLS settings. */
-function certificate({ spec, certificate: view }: Observed): Shortfall | undefined {
-  if (spec.tls === undefined || isUsable(view)) return undefined;
-  const message = view?.message ?? 'the certificate has not been checked yet';
-  return { reason: 'TLSNotReady', message };
-}
-
-function sequences(observed: Observed): Shortfall | undefined {
-  const message = closedSequences(observed);
-  return message === undefined ? undefined : { reason: 'SequencesClosed', message };
 }

@@ -2,13 +2,18 @@ import { resetsOf, shortLineage } from '../../../common/model/lineage-path.ts';
 import type { AtomicClusterStatus, MemberState } from '../../api/cluster/cluster-status.ts';
 import { quorumOf } from '../../api/cluster/voters.ts';
 import { PORTS, podName, selectorLabels } from '../../api/names.ts';
-import type { Plan } from '../plan/action.ts';
+import type { Operation, Outcome } from '../plan/action.ts';
 import { moveAttemptsOf } from '../plan/move.ts';
 import { reachedSize } from '../../observation/pods/claim-state.ts';
-import type { ConditionState } from './condition-state.ts';
-import { conditionsAndProgress } from './conditions.ts';
-import { hasEmptiedDisk, lastTermination, memberProblem } from './member-problems.ts';
-import { reportedPlan } from './shortfall.ts';
+import type { ConditionState } from '../../api/conditions/condition-state.ts';
+import { diagnose, diagnoseApplied } from '../diagnose/diagnose.ts';
+import type { Finding } from '../diagnose/finding.ts';
+import { competingOperators } from '../diagnose/group.ts';
+import { hasEmptiedDisk, lastTermination, memberProblem } from '../diagnose/members.ts';
+import { hasCreatedMonitor } from '../../api/conditions/recorded-problems.ts';
+import { summaryOf } from './conditions.ts';
+import { problemList } from './problem-list.ts';
+import { restoreStatusOf } from './restore-state.ts';
 import { historyConflictOf, openConflict } from '../../observation/group/history-conflict.ts';
 import { isInConflict } from '../../observation/group/problems.ts';
 import { clusterIdOf, lineageOf } from '../../observation/group/lineage.ts';
@@ -39,12 +44,15 @@ export type ComputedStatus = Omit<AtomicClusterStatus, 'conditions'> & {
  * Computes the status of a cluster. It changes only when something happens; values that change
  * constantly, such as indexes, are exported as metrics instead.
  */
-export function statusOf(raw: Observed, next: Plan): ComputedStatus {
+export function statusOf(
+  raw: Observed,
+  outcome: Outcome,
+  diagnosed: readonly Finding[] = diagnose(raw),
+): ComputedStatus {
   const observed = withoutStoppedVoters(raw);
-  const plan = reportedPlan(observed, next);
+  const problems = [...diagnosed, ...problemsMet(outcome, diagnosed), ...diagnoseApplied(observed)];
   const { name, namespace, status, group, pods } = observed;
   const clusterID = clusterIdOf(observed);
-  const dataFormat = group?.dataFormat ?? status.dataFormat;
   const backup = observed.backup === undefined ? status.backup : observed.backup.summary;
   return {
     observedGeneration: observed.generation,
@@ -54,11 +62,9 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
     readyReplicas: group === undefined ? 0 : participating(group).length,
     updatedReplicas: updatedPods(observed),
     ...groupStatus(observed),
-    ...placementStatus(observed, plan),
-    ...(status.version !== undefined && { version: status.version }),
-    ...(dataFormat !== undefined && { dataFormat }),
-    ...(status.defaultMemory !== undefined && { defaultMemory: status.defaultMemory }),
-    ...(status.tlsMode !== undefined && { tlsMode: status.tlsMode }),
+    ...placementStatus(observed, outcome),
+    ...releaseOf(observed),
+    ...tlsOf(observed),
     selector: Object.entries(selectorLabels(name))
       .map(([label, value]) => `${label}=${value}`)
       .join(','),
@@ -69,13 +75,77 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
     ...historyOf(observed),
     ...usersOf(observed),
     ...(status.renewals !== undefined && { renewals: status.renewals }),
-    ...(status.restore !== undefined && { restore: status.restore }),
     ...(backup !== undefined && { backup }),
     ...(status.sequences !== undefined && { sequences: status.sequences }),
     ...revisionsOf(observed),
     members: membersOf(observed),
-    ...operationOf(observed, plan),
-    ...conditionsAndProgress(observed, plan),
+    ...operatorMemory(observed),
+    ...verdictOf(observed, outcome, problems),
+  };
+}
+
+/** Returns the problems that only planning or acting has shown. */
+function problemsMet(
+  { blockedBy, failures = [] }: Outcome,
+  diagnosed: readonly Finding[],
+): readonly Finding[] {
+  const isNew = blockedBy !== undefined && !diagnosed.some(({ kind }) => kind === blockedBy.kind);
+  return isNew ? [blockedBy, ...failures] : failures;
+}
+
+/** Returns the part of the status that follows from the problems. */
+function verdictOf(
+  observed: Observed,
+  outcome: Outcome,
+  problems: readonly Finding[],
+): ComputedStatus {
+  const { conditions, operation, progress, isStalled } = summaryOf(observed, outcome, problems);
+  const restore = restoreStatusOf(observed, outcome, isStalled);
+  return {
+    ...(restore !== undefined && { restore }),
+    ...operationOf(observed, operation),
+    ...(progress !== undefined && { progress }),
+    ...(problems.length > 0 && { problems: problemList(observed, problems) }),
+    conditions,
+  };
+}
+
+function releaseOf({
+  status,
+  group,
+}: Observed): Pick<AtomicClusterStatus, 'version' | 'dataFormat' | 'defaultMemory'> {
+  const dataFormat = group?.dataFormat ?? status.dataFormat;
+  return {
+    ...(dataFormat !== undefined && { dataFormat }),
+    ...(status.version !== undefined && { version: status.version }),
+    ...(status.defaultMemory !== undefined && { defaultMemory: status.defaultMemory }),
+  };
+}
+
+function tlsOf({
+  spec,
+  status,
+  certificate,
+}: Observed): Pick<AtomicClusterStatus, 'tlsMode' | 'tlsValidUntil'> {
+  const tlsValidUntil = spec.tls && certificate?.validUntil;
+  return {
+    ...(status.tlsMode !== undefined && { tlsMode: status.tlsMode }),
+    ...(tlsValidUntil !== undefined && { tlsValidUntil }),
+  };
+}
+
+function operatorMemory(
+  observed: Observed,
+): Pick<AtomicClusterStatus, 'operators' | 'hasServiceMonitor'> {
+  const { spec, status, monitored } = observed;
+  const operators = competingOperators(observed);
+  // A paused operator neither checks nor deletes the ServiceMonitor.
+  const hasServiceMonitor = spec.paused
+    ? hasCreatedMonitor(status)
+    : monitored?.reason === 'Created';
+  return {
+    ...(operators !== undefined && { operators: [...operators] }),
+    ...(hasServiceMonitor && { hasServiceMonitor }),
   };
 }
 
@@ -104,10 +174,10 @@ function withoutStoppedVoters(observed: Observed): Observed {
 
 function placementStatus(
   observed: Observed,
-  plan: Plan,
+  outcome: Outcome,
 ): Pick<AtomicClusterStatus, 'volumeSize' | 'moveAttempts'> {
   const volumeSize = reachedSize(observed);
-  const moveAttempts = moveAttemptsOf(observed, plan);
+  const moveAttempts = moveAttemptsOf(observed, outcome);
   return {
     ...(volumeSize !== undefined && { volumeSize }),
     ...(moveAttempts !== undefined && { moveAttempts }),
@@ -331,7 +401,7 @@ function stateWithoutReport(pod: PodView | undefined): MemberState['state'] {
 
 function operationOf(
   { status, now }: Observed,
-  { operation }: Plan,
+  operation: Operation | undefined,
 ): Pick<AtomicClusterStatus, 'operation'> {
   if (operation === undefined) return {};
   const { type, message } = operation;

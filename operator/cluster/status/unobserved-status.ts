@@ -1,12 +1,27 @@
 import type { z } from 'zod';
 import { invalidSpecText } from '../../api/fields/invalid-spec.ts';
 import type { AtomicClusterStatus } from '../../api/cluster/cluster-status.ts';
-import { conditionOf, recordedQuorumLoss } from '../../api/conditions/condition.ts';
-import type { NewCondition } from '../../controller/status-writer.ts';
-import type { ConditionState } from './condition-state.ts';
+import { CONDITIONS } from '../../api/conditions/condition-reasons.ts';
+import type { ConditionState } from '../../api/conditions/condition-state.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
+import {
+  hasCreatedMonitor,
+  recordedProblems,
+  ruleOf,
+} from '../../api/conditions/recorded-problems.ts';
 import { DEADLINE_MINUTES, STALL_RULES } from '../../api/conditions/stall-rules.ts';
-import type { Stall } from '../plan/action.ts';
-import { exceededDeadline } from './stall.ts';
+import type { ClusterName } from '../../api/names.ts';
+import type { NewCondition } from '../../controller/status-writer.ts';
+import { explained, finding, type Finding } from '../diagnose/finding.ts';
+import { problemList } from './problem-list.ts';
+import { exceededDeadline, type Stall } from './stall.ts';
+
+/** A cluster as the operator last wrote it. `now` is RFC 3339. */
+type Unobserved = ClusterName & {
+  readonly status: AtomicClusterStatus;
+  readonly generation: number;
+  readonly now: string;
+};
 
 export type UnobservedStatus = Omit<AtomicClusterStatus, 'conditions'> & {
   readonly conditions: readonly NewCondition[];
@@ -15,55 +30,42 @@ export type UnobservedStatus = Omit<AtomicClusterStatus, 'conditions'> & {
 /** A shorter failure does not restart the deadline of the step that it interrupts. */
 const BRIEF_FAILURE_MS = 30_000;
 
-/** These conditions keep this status until they are observed again, so that their alerts keep firing. */
-const KEPT_STATUS: Readonly<Record<string, NewCondition['status']>> = {
-  RecoveryRequired: 'True',
-  DataIntact: 'False',
-};
-
 /**
  * Returns the status of a cluster that could not be observed. It withdraws the claims about the
  * cluster's health, and keeps what later reconciliations need, such as the members.
  */
-export function unobservedStatus(before: AtomicClusterStatus, message: string): UnobservedStatus {
-  const quorumLoss = recordedQuorumLoss(before);
-  const present = before.conditions?.map(({ type }) => type) ?? [];
+function unobservedStatus(cluster: Unobserved, cause: Finding, message: string): UnobservedStatus {
+  const { status: before } = cluster;
+  const present = (before.conditions ?? [])
+    .map(({ type }) => type)
+    .filter((type) => type in CONDITIONS);
   const types = new Set([...present, 'Ready', 'Available', 'Reconciling', 'Stalled']);
-  const conditions = [...types].map((type): NewCondition => {
-    if (type === quorumLoss?.type) return quorumLoss;
-    const old = before.conditions?.find((one) => one.type === type);
-    const isKept = old !== undefined && old.status === KEPT_STATUS[type];
-    return isKept ? old : { type, status: 'Unknown', reason: 'Unknown', message };
-  });
+  const lasting = recordedProblems(before).filter(
+    ({ kind, resolved }) => ruleOf(kind)?.lasts && resolved !== true,
+  );
   return {
     ...before,
     leader: undefined,
     readyReplicas: undefined,
     faultTolerance: undefined,
-    conditions,
+    hasServiceMonitor: hasCreatedMonitor(before) || undefined,
+    problems: [...lasting, ...problemList(cluster, [cause])],
+    conditions: [...types].map((type) => ({ type, status: 'Unknown', reason: 'Unknown', message })),
   };
 }
 
 /** Returns the status of a cluster whose spec was stored under another version of the CRD. */
-export function invalidSpecStatus(
-  before: AtomicClusterStatus,
-  generation: number,
-  error: z.ZodError,
-): UnobservedStatus {
-  const status = unobservedStatus(before, 'the cluster is not observed while its spec is invalid');
-  return withStall(status, generation, { reason: 'SpecInvalid', message: invalidSpecText(error) });
+export function invalidSpecStatus(cluster: Unobserved, error: z.ZodError): UnobservedStatus {
+  const message = invalidSpecText(error);
+  const why = 'the cluster is not observed while its spec is invalid';
+  const status = unobservedStatus(cluster, explained('SpecInvalid', message), why);
+  return withStall(status, cluster.generation, { reason: 'SpecInvalid', message });
 }
 
-/** Returns the status after a failed reconciliation: unobserved, and Stalled if that lasts. `now` is RFC 3339. */
-export function failedStatus(
-  before: AtomicClusterStatus,
-  {
-    generation,
-    message,
-    now,
-  }: { readonly generation: number; readonly message: string; readonly now: string },
-): UnobservedStatus {
-  const status = unobservedStatus(before, message);
+/** Returns the status after a failed reconciliation: unobserved, and Stalled if that lasts. */
+export function failedStatus(cluster: Unobserved, message: string): UnobservedStatus {
+  const { status: before, generation, now } = cluster;
+  const status = unobservedStatus(cluster, finding('Unobserved', message), message);
   const available = conditionOf(before, 'Available');
   if (available?.status !== 'Unknown') return status;
   if (Date.parse(now) - Date.parse(available.lastTransitionTime) < BRIEF_FAILURE_MS) return status;

@@ -3,19 +3,17 @@ import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import { atomicClusterSpecSchema } from '../../api/cluster/cluster-spec.ts';
 import { atomicClusterStatusSchema } from '../../api/cluster/cluster-status.ts';
 import type { TlsMode } from '../../api/cluster/tls.ts';
-import { invalidSpecText } from '../../api/fields/invalid-spec.ts';
 import { limiterFor } from '../../api/fields/limits.ts';
 import { OPERATOR } from '../../api/names.ts';
-import { backupReport } from '../../backup/backup-report.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
-import { keyText } from '../../controller/kubernetes-object.ts';
 import { timestamp } from '../../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus } from '../../controller/status-writer.ts';
 import type { AtomicClusterObject, ClusterObjects } from '../../observation/kubernetes-objects.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { recordEvent, type ClusterScope } from '../../observation/reconciliation.ts';
 import { recordedImage } from '../../resources/image.ts';
-import type { Plan } from '../plan/action.ts';
+import type { Finding } from '../diagnose/finding.ts';
+import type { Outcome } from '../plan/action.ts';
 import { statusEvents } from './status-events.ts';
 import { isRolledOut, statusOf } from './status.ts';
 import { failedStatus, invalidSpecStatus, type UnobservedStatus } from './unobserved-status.ts';
@@ -25,16 +23,15 @@ const FIELD_MANAGER = `${OPERATOR}-status`;
 const withinLimits = limiterFor(atomicClusterStatusSchema);
 
 /** Writes the status of an observed cluster, and records events for what is new in it. */
-export function updateStatus(observed: Observed, next: Plan, scope: ClusterScope): Promise<void> {
+export function updateStatus(
+  observed: Observed,
+  outcome: Outcome,
+  problems: readonly Finding[],
+  scope: ClusterScope,
+): Promise<void> {
   // A restore tool may still create the StatefulSet or pods whose image the cluster must keep.
   const image = recordedImage(observed, observed.statefulSet && scope.image, isRolledOut(observed));
-  const { metadata } = scope.cluster;
-  const backup = backupReport({
-    cluster: { metadata, spec: observed.spec, status: observed.status },
-    backups: scope.stores.backupsOf(keyText(metadata)),
-    nowMs: Date.parse(observed.now),
-  });
-  return write({ ...statusOf({ ...observed, backup }, next), ...image }, scope);
+  return write({ ...statusOf(observed, outcome, problems), ...image }, scope);
 }
 
 /**
@@ -61,22 +58,21 @@ export async function recordFirstTlsMode(
 
 /** Returns true if the spec cannot be parsed, after saying so in the status and in an event. */
 export async function reportInvalidSpec(scope: ClusterScope): Promise<boolean> {
-  const { metadata, spec, status } = scope.cluster;
-  const { error } = atomicClusterSpecSchema.safeParse(spec ?? {});
+  const { error } = atomicClusterSpecSchema.safeParse(scope.cluster.spec ?? {});
   if (error === undefined) return false;
-  await write(invalidSpecStatus(status ?? {}, metadata.generation ?? 0, error), scope);
-  const note = invalidSpecText(error);
-  recordEvent(scope, { type: 'Warning', reason: 'SpecInvalid', action: 'Validate', note });
+  await write(invalidSpecStatus(lastWritten(scope), error), scope);
   return true;
+}
+
+function lastWritten({ cluster: { metadata, status = {} }, clock }: ClusterScope) {
+  const { namespace = '', name, generation = 0 } = metadata;
+  return { namespace, name, generation, status, now: timestamp(clock.wallTime()) };
 }
 
 /** Sets the conditions to Unknown when reconciliation fails. */
 export async function reportUnknown(error: unknown, scope: ClusterScope): Promise<void> {
-  const { metadata, status } = scope.cluster;
-  const now = timestamp(scope.clock.wallTime());
-  const failure = { generation: metadata.generation ?? 0, message: messageOf(error), now };
   try {
-    await write(failedStatus(status ?? {}, failure), scope);
+    await write(failedStatus(lastWritten(scope), messageOf(error)), scope);
   } catch {
     // Ignore this failure; the caller reports the original error.
   }

@@ -35,23 +35,23 @@ export function unreachableText(observed: Observed): string | undefined {
   const silent = readyPods(observed).filter(({ callFailure }) => callFailure !== undefined);
   if (silent[0] === undefined) return undefined;
   const names = silent.map(({ ordinal }) => podName(name, ordinal)).join(', ');
-  return withIngressRemedy(
-    observed,
+  const ingress = mayDenyIngress(observed) ? `; ${INGRESS_REMEDY}` : '';
+  return (
     'a majority of the pods is ready, so the cluster probably serves, but the operator gets no ' +
-      `status from ${names} (${silent[0].callFailure ?? ''}). Check that no NetworkPolicy, firewall ` +
-      `or mesh blocks the operator from port ${PORTS.grpc}, that the pods have received the Secret ` +
-      `${authSecretName(name)}, and that their nodes are up`,
+    `status from ${names} (${silent[0].callFailure ?? ''}). Check that no NetworkPolicy, firewall ` +
+    `or mesh blocks the operator from port ${PORTS.grpc}, that the pods have received the Secret ` +
+    `${authSecretName(name)}, and that their nodes are up${ingress}`
   );
 }
 
 /**
- * Appends the remedy for a namespace that denies ingress, if the cluster has no NetworkPolicy and
- * no pod responds. The operator does not read the policies of others, so it cannot be certain.
+ * Returns whether the namespace may deny ingress: the cluster has no NetworkPolicy, and no pod
+ * responds. The operator does not read the policies of others, so it cannot be certain.
  */
-export function withIngressRemedy({ spec, pods }: Observed, message: string): string {
-  const mayBeDenied =
+export function mayDenyIngress({ spec, pods }: Observed): boolean {
+  return (
     !hasNetworkPolicy(spec.networkPolicy) &&
     pods.every(({ report }) => report === undefined) &&
-    pods.some(({ callFailure, problem }) => callFailure !== undefined && problem === undefined);
-  return mayBeDenied ? `${message}; ${INGRESS_REMEDY}` : message;
+    pods.some(({ callFailure, problem }) => callFailure !== undefined && problem === undefined)
+  );
 }

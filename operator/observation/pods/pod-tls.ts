@@ -1,5 +1,4 @@
 import type { AtomicClusterSpec } from '../../api/cluster/cluster-spec.ts';
-import type { ReasonOf } from '../../api/conditions/condition-reasons.ts';
 import { memberSecretName, TLS_VOLUME, type PodTls, type Transport } from '../../resources/tls.ts';
 import { serverContainerOf, type ClusterObjects, type PodSpec } from '../kubernetes-objects.ts';
 
@@ -8,12 +7,16 @@ type Unusable = 'SecretMissing' | 'CertificateInvalid' | 'CertificateExpired' | 
 const ACTIVE = ['CertificateActive', 'CertificateExpiring', 'ClientsMayReject'] as const;
 const USABLE = [...ACTIVE, 'PublicCertificateInvalid', 'Switching', 'Renewing'] as const;
 
-/** Result of the last certificate check, with a reason of the TLSReady condition. */
+/** Result of the last certificate check. */
 export type CertificateView = {
-  readonly reason: (Unusable | (typeof USABLE)[number]) & ReasonOf<'TLSReady'>;
+  readonly reason: Unusable | (typeof USABLE)[number];
   readonly message: string;
   /** Set if every member requires TLS and has an expired certificate: the cause and the remedy. */
   readonly outage?: string | undefined;
+  /** When the certificate or its CA expires, once every member presents it. RFC 3339. */
+  readonly validUntil?: string;
+  /** True while the operator replaces its CA, of which the message then gives the date. */
+  readonly isChanging?: boolean;
   /** Whether the members may have a public certificate that a restarted pod could not load. */
   readonly risksPublic?: boolean;
 };
@@ -29,18 +32,13 @@ export function tlsOutage({ spec, certificate }: TlsState): string | undefined {
   return spec.tls === undefined || spec.hibernate ? undefined : certificate?.outage;
 }
 
-/** Returns whether the members' certificate has expired, and the Secret has no usable one. */
-export function awaitsRenewal({ spec, certificate }: TlsState): boolean {
-  return spec.tls !== undefined && certificate?.reason === 'CertificateExpired';
-}
-
 /** Returns whether pods use TLS, and the last check found no certificate that a new one could use. */
 export function lacksUsableCertificate({ spec, transport, certificate }: TlsState): boolean {
   const usesTls = spec.tls !== undefined && transport !== 'plaintext';
   return usesTls && certificate !== undefined && !isUsable(certificate);
 }
 
-/** Returns whether the condition TLSReady is True. */
+/** Returns whether every member presents the certificate of the Secret. */
 export function isActive(certificate: CertificateView | undefined): boolean {
   return ACTIVE.some((reason) => reason === certificate?.reason);
 }

@@ -5,9 +5,9 @@ import { findCluster, listClusters } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
 import { omitUndefined } from '../io/omit-undefined.ts';
 import { observeCluster } from '../observe/observe-cluster.ts';
-import { isOperatorDown, staleWarning } from '../kube/staleness.ts';
+import { operatorOutage, staleWarning } from '../kube/staleness.ts';
 import { PermissionTracker } from '../kube/permissions.ts';
-import { statusSummary, type StatusSummary } from '../observe/status-summary.ts';
+import { statusSummary } from '../observe/status-summary.ts';
 import { eventLines, listText, staleLines, summaryText, type SummaryRow } from './summary-text.ts';
 import { showView, type View, type ViewFlags } from '../render/view.ts';
 
@@ -24,18 +24,19 @@ export async function showStatus(
 
 async function viewOf(
   name: string | undefined,
-  { allNamespaces = false }: StatusFlags,
+  { allNamespaces = false, watch = false }: StatusFlags,
   deps: PluginDependencies,
 ): Promise<View> {
-  if (name !== undefined) return summaryView(await findCluster(name, deps), deps);
+  if (name !== undefined) return summaryView(await findCluster(name, deps), watch, deps);
   const clusters = await listClusters(deps, allNamespaces ? undefined : deps.namespace);
   const [only, ...others] = clusters;
-  if (only !== undefined && others.length === 0) return summaryView(only, deps);
+  if (only !== undefined && others.length === 0) return summaryView(only, watch, deps);
   if (only === undefined) throw new PluginError(notFoundText(allNamespaces, deps.namespace));
   const rows = clusters.map(summaryRow);
-  const stale = staleWarning(await isOperatorDown(deps.api, new PermissionTracker()));
-  const text = [listText(rows), ...staleLines(stale)].join('\n');
-  return { json: { items: rows, stale }, text, lines: text.split('\n').slice(1) };
+  const stale = staleWarning(await operatorOutage(deps, new PermissionTracker()));
+  const text = [...staleLines(stale), listText(rows)].join('\n');
+  const lines = [...staleLines(stale), ...listText(rows).split('\n').slice(1)];
+  return { json: { items: rows, stale }, text, lines };
 }
 
 function notFoundText(allNamespaces: boolean, namespace: string): string {
@@ -44,8 +45,14 @@ function notFoundText(allNamespaces: boolean, namespace: string): string {
     : `no AtomicCluster found in namespace ${namespace}; use -n for another namespace, or -A for all`;
 }
 
-async function summaryView(cluster: AtomicClusterObject, deps: PluginDependencies): Promise<View> {
-  const summary: StatusSummary = statusSummary(await observeCluster(cluster, deps));
+async function summaryView(
+  cluster: AtomicClusterObject,
+  isWatch: boolean,
+  deps: PluginDependencies,
+): Promise<View> {
+  // A watch would list all events of the namespace every second.
+  const withEvents = !isWatch && conditionOf(cluster.status, 'Ready')?.status !== 'True';
+  const summary = statusSummary(await observeCluster(cluster, deps, { withEvents }));
   const text = summaryText(summary, deps.clock.wallTime());
   return { json: summary, text, lines: eventLines(summary) };
 }

@@ -3,8 +3,14 @@ import { ruleName } from '../../api/cluster/sequences.ts';
 import { locationText } from '../../resources/backup-location.ts';
 import type { MemberSummary } from '../observe/member-summary.ts';
 import type { StatusSummary } from '../observe/status-summary.ts';
-import { durationText, tableText, type Column } from '../render/text.ts';
+import type { ClusterProblem } from '../../api/cluster/cluster-status.ts';
+import { ruleOf } from '../../api/conditions/recorded-problems.ts';
+import { STALL_RULES, type StallRule } from '../../api/conditions/stall-rules.ts';
+import type { ClusterEvent } from '../kube/events.ts';
+import { durationText, sectionLines, tableText, type Column } from '../render/text.ts';
 import { shortPeerIds } from '../../../common/model/peer-id.ts';
+
+type Operation = NonNullable<StatusSummary['operation']>;
 
 const COLUMNS: readonly Column<MemberSummary>[] = [
   { name: 'POD', cell: ({ pod }) => pod },
@@ -16,23 +22,73 @@ const COLUMNS: readonly Column<MemberSummary>[] = [
   { name: 'VERSION', cell: ({ version }) => version },
 ];
 
-/** Formats a cluster's leader, members, current operation and unhealthy conditions. */
+const EVENTS: readonly Column<ClusterEvent & { readonly age: string }>[] = [
+  { name: 'AGE', cell: ({ age }) => age },
+  { name: 'TYPE', cell: ({ type }) => type },
+  { name: 'REASON', cell: ({ reason }) => reason },
+  { name: 'OBJECT', cell: ({ object }) => object },
+  { name: 'MESSAGE', cell: ({ note, count }) => (count > 1 ? `${note} (${count} times)` : note) },
+];
+
+/** Formats a cluster's leader, members, current operation and problems. */
 export function summaryText(summary: StatusSummary, now: Date): string {
-  const { members, operation, unhealthy, missingPermissions } = summary;
+  const { members, operation, problems, notes, advice, missingPermissions } = summary;
   const [head = '', ...rows] = tableText(COLUMNS, members);
   const marked = (row: string, at: number): string => `${markOf(members[at])} ${row}`;
-  return [
-    `${summary.namespace}/${summary.name}: ${summary.status}, ${shortPeerIds(summary.message)}`,
+  // The event of a problem would repeat it.
+  const events = summary.events
+    .filter(({ reason }) => !problems.some(({ kind }) => kind === reason))
+    .map((event) => ({ ...event, age: durationText(now.getTime() - event.atMs) }));
+  const lines = [
     ...staleLines(summary.stale),
+    `${summary.namespace}/${summary.name}: ${headline(summary)}`,
     groupText(summary, { withCommitIndex: true }),
     ...section(members.length === 0 ? [] : [`  ${head}`, ...rows.map(marked)]),
-    ...(operation === undefined ? [] : ['', operationText(operation, now)]),
+    ...(operation === undefined
+      ? []
+      : ['', operationText(shownOperation(operation, problems), now)]),
     ...section(backupLines(summary, now)),
     ...section(sequenceLines(summary)),
-    ...section(errorLines(summary).map(shortPeerIds)),
-    ...section(unhealthy.map(shortPeerIds)),
+    ...section(liveLines(summary)),
+    ...section(notes),
+    ...sectionLines([
+      ['Problems:', problems.flatMap((problem) => problemLines(problem, now))],
+      ['Suggested actions:', [...deadlineAdvice(summary), ...advice]],
+      ['Events:', events.length === 0 ? [] : tableText(EVENTS, events)],
+    ]),
     ...section(missingPermissions),
-  ].join('\n');
+  ];
+  return shortPeerIds(lines.join('\n'));
+}
+
+/** Quotes the message of Ready only if neither the operation nor a problem says the same. */
+function headline({ status, stalled, message, operation, problems }: StatusSummary): string {
+  const isExplained = problems.some(({ kind, resolved }) => {
+    const { blocksReady, stalls, setting } = ruleOf(kind) ?? {};
+    const stallsNow = stalled !== undefined && (stalls ?? setting) !== undefined;
+    return resolved !== true && (blocksReady !== undefined || stallsNow);
+  });
+  const state = stalled === undefined ? status : `Stalled (${stalled})`;
+  return isExplained || operation !== undefined ? state : `${state}, ${message}`;
+}
+
+/** An operation that only waits for a problem has that problem's message. */
+function shownOperation(operation: Operation, problems: readonly ClusterProblem[]): Operation {
+  const awaited = problems.find(({ message }) => message === operation.message);
+  return awaited === undefined ? operation : { ...operation, message: `see ${awaited.kind} below` };
+}
+
+function deadlineAdvice({ status, stalled }: StatusSummary): readonly string[] {
+  const rules: Readonly<Record<string, StallRule>> = STALL_RULES;
+  const rule = stalled === 'ProgressDeadlineExceeded' ? rules[status] : undefined;
+  return rule?.when === 'overdue' && rule.remedy !== undefined ? [rule.remedy] : [];
+}
+
+function problemLines(problem: ClusterProblem, now: Date): readonly string[] {
+  const { kind, severity, since, resolved, message, remedy } = problem;
+  if (resolved === true) return [`${kind} (resolved): ${message}`];
+  const age = durationText(now.getTime() - Date.parse(since));
+  return [`${kind} (${severity}, for ${age}): ${message}`, `  Remedy: ${remedy}`];
 }
 
 export function staleLines(stale: string | undefined): readonly string[] {
@@ -70,16 +126,28 @@ function sequenceLines({ sequences }: StatusSummary): readonly string[] {
   ];
 }
 
-function errorLines({ members }: StatusSummary): readonly string[] {
-  return members.flatMap((member) => {
-    const { pod, error } = member;
-    return [error, problemsText(member)].flatMap((text) =>
-      text === undefined ? [] : `${pod}: ${text}`,
-    );
+/** Lists what Kubernetes and the members report now, unless a recorded problem covers it. */
+function liveLines({ members, problems, stale }: StatusSummary): readonly string[] {
+  return members.flatMap(({ pod, error, problems: detected = [] }) => {
+    const recorded = problems.filter(({ subject }) => subject === pod);
+    const isCovered =
+      stale === undefined && recorded.some(({ kind }) => kind !== 'MemberUnhealthy');
+    const isNew = ({ kind }: { readonly kind: string }): boolean =>
+      ![...recorded, ...problems.filter((one) => one.kind === 'HistoryConflict')].some(
+        (one) => one.kind === kind,
+      );
+    return [
+      ...(error === undefined || isCovered ? [] : [`${pod}: ${error}`]),
+      ...detected
+        .filter(isNew)
+        .map(
+          ({ kind, active, message }) =>
+            `${pod}: ${kind}${active ? '' : ' (resolved)'}: ${message}`,
+        ),
+    ];
   });
 }
 
-/** Lists only the kinds, because the conditions quote the messages. */
 function problemsText({ problems }: MemberSummary): string | undefined {
   return problems?.map(({ kind, active }) => (active ? kind : `${kind} (resolved)`)).join(', ');
 }
@@ -109,10 +177,7 @@ function groupText(
   return parts.filter((part) => part !== undefined).join(', ');
 }
 
-export function operationText(
-  { type, message, startedAt }: NonNullable<StatusSummary['operation']>,
-  now: Date,
-): string {
+export function operationText({ type, message, startedAt }: Operation, now: Date): string {
   return `${type} for ${durationText(now.getTime() - Date.parse(startedAt))}: ${message}`;
 }
 
@@ -124,6 +189,7 @@ export function eventLines(summary: StatusSummary): readonly string[] {
   const operationSuffix =
     operation === undefined ? '' : `; ${operation.type}: ${operation.message}`;
   return [
+    ...staleLines(summary.stale).map((line) => `${group}: ${line}`),
     `${group}: ${summary.status}, ${groupText(summary, { withCommitIndex: false })}${operationSuffix}`,
     ...members.map((member) => {
       const { pod, node, role, state, version, error } = member;
@@ -140,7 +206,7 @@ export function eventLines(summary: StatusSummary): readonly string[] {
         .join(', ');
     }),
     ...(lastBackup === undefined ? [] : [`${group}: backup ${lastBackup} is complete`]),
-    ...[...staleLines(summary.stale), ...summary.unhealthy, ...summary.missingPermissions].map(
+    ...[...summary.unhealthy, ...summary.advice, ...summary.missingPermissions].map(
       (line) => `${group}: ${line}`,
     ),
   ];
@@ -154,7 +220,14 @@ export function listText(rows: readonly SummaryRow[]): string {
 /** One row of the cluster list, taken from the AtomicCluster status. */
 export type SummaryRow = Omit<
   StatusSummary,
-  'members' | 'unhealthy' | 'missingPermissions' | 'message'
+  | 'members'
+  | 'problems'
+  | 'unhealthy'
+  | 'notes'
+  | 'advice'
+  | 'events'
+  | 'missingPermissions'
+  | 'message'
 > & {
   readonly participating: number;
 };

@@ -1,5 +1,5 @@
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
-import { isHibernating } from '../../api/conditions/condition.ts';
+import { isHibernating } from '../../api/conditions/recorded-problems.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { PluginError } from '../io/failure.ts';

@@ -25,6 +25,7 @@ const INFORMATION_BY_RESOURCE: Readonly<Record<string, string>> = {
   pods: 'the pods',
   'pods/proxy': 'log indexes and lag',
   persistentvolumeclaims: 'the volumes',
+  'leases.coordination.k8s.io': 'whether the operator holds its Lease',
   'events.events.k8s.io': 'the events',
 };
 

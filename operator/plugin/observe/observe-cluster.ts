@@ -12,7 +12,8 @@ import { CLAIMS, PODS } from '../../resources/resource-types.ts';
 import type { PluginDependencies, PodKey } from '../io/dependencies.ts';
 import { PermissionTracker, type Permission, permissionFor } from '../kube/permissions.ts';
 import { readPages, type Pages } from '../kube/status-page.ts';
-import { isOperatorDown, staleWarning } from '../kube/staleness.ts';
+import { operatorOutage, staleWarning } from '../kube/staleness.ts';
+import { eventsOf, type ClusterEvent } from '../kube/events.ts';
 
 /** What Kubernetes reports about a member's pod. */
 export type MemberPod = Pick<PodView, 'ordinal' | 'node' | 'deleting' | 'problem'>;
@@ -26,6 +27,8 @@ export type ClusterObservation = {
   readonly pods: readonly MemberPod[] | undefined;
   readonly claims: readonly ClaimView[];
   readonly pages: Pages;
+  /** Empty unless they were asked for. */
+  readonly events: readonly ClusterEvent[];
   /** A warning if the cluster's status may be stale. */
   readonly stale: string | undefined;
   readonly missingPermissions: readonly Permission[];
@@ -35,6 +38,7 @@ export type ClusterObservation = {
 export async function observeCluster(
   cluster: AtomicClusterObject,
   deps: PluginDependencies,
+  { withEvents = false } = {},
 ): Promise<ClusterObservation> {
   const { api, clock } = deps;
   const { name, namespace = '' } = cluster.metadata;
@@ -57,7 +61,8 @@ export async function observeCluster(
     pods: pods?.flatMap((pod) => podView(name, pod, clock.wallTime()) ?? []),
     claims: (claimList?.items ?? []).flatMap((claim) => claimView(objects, claim) ?? []),
     pages: await readPages(runningPods(name, pods ?? []), deps, permissions),
-    stale: staleWarning(await isOperatorDown(api, permissions), cluster),
+    stale: staleWarning(await operatorOutage(deps, permissions), cluster),
+    events: withEvents ? await eventsOf(cluster, deps, permissions) : [],
     missingPermissions: permissions.missing,
   };
 }

@@ -1,5 +1,6 @@
 import { ATOMIC_CLUSTER_RECOVERY } from '../../api/atomic-cluster-recovery.ts';
 import { conditionOf } from '../../api/conditions/condition.ts';
+import { recordedProblem, RECOVERY } from '../../api/conditions/recorded-problems.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { newRecovery, nextName, type RecoveryObject } from '../../recovery/recovery-object.ts';
@@ -195,7 +196,7 @@ async function requireLost(
   const notNeeded = (why: string): PluginError =>
     new PluginError(`no recovery is needed: ${why}; nothing was changed`);
   // A restored namespace has no status, and with empty volumes it gets no lineage.
-  const isRequired = conditionOf(status, 'RecoveryRequired')?.status === 'True';
+  const isRequired = recordedProblem(status, ...RECOVERY) !== undefined;
   if (lineage === undefined && !isRequired)
     throw notNeeded('the cluster has not been bootstrapped yet');
   if (leader === undefined) return;

@@ -1,5 +1,6 @@
 import type { RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
-import { conditionOf, isHibernating } from '../../api/conditions/condition.ts';
+import { conditionOf } from '../../api/conditions/condition.ts';
+import { isHibernating } from '../../api/conditions/recorded-problems.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { findLosslessAlternatives } from '../../recovery/plan/lossless-alternatives.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';

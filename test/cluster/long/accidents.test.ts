@@ -16,6 +16,7 @@ import {
   unguardApprovals,
 } from '../support/recoveries-under-test.ts';
 import { stepsOf } from '../support/steps.ts';
+import { RECOVERY } from '../../../operator/api/conditions/recorded-problems.ts';
 
 const NAMESPACE = 'accidents';
 const MINUTES = 60_000;
@@ -87,7 +88,7 @@ async function expectServiceWhileCutOff(): Promise<void> {
     expect(await runCommands(runbook.replace('NAME', `counters -n ${NAMESPACE}`))).toContain(
       'Stalled=True MembersUnreachable: ',
     );
-    expect(await cluster.condition('RecoveryRequired')).toBe('');
+    expect(await cluster.problem(...RECOVERY)).toBe('');
     expect(await endpoints()).toEqual(PODS);
     expect(await cluster.valueOf('1')).toBe('42');
     expect(await recoveries.newest()).toEqual(before);
@@ -198,7 +199,7 @@ describe('a cluster whose claims are all being deleted', () => {
       async () => (await field('sts/counters', '.spec.template.metadata.labels.team')) === 'a',
     );
     await cluster.conditionIs('Stalled', 'True/ClaimDeleted');
-    expect(await cluster.condition('StorageReady')).toBe('False/Terminating');
+    expect(await cluster.problem('LastCopyDeleted')).not.toBe('');
     expect(await field('sts/counters', '.spec.replicas')).toBe('3');
     expect(await cluster.podInstances()).toEqual(before);
   });

@@ -15,6 +15,7 @@ import {
 import { BackupsUnderTest, type BackupObject } from '../support/backups-under-test.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import type { Timeline } from '../support/workload.ts';
+import { restoredText } from '../../../operator/api/cluster/restore-states.ts';
 
 const COUNTERS = 200_000;
 const CALLERS = 64;
@@ -92,7 +93,7 @@ describe('after the loss of a namespace under load, the operator', () => {
         await restored.apply({ replicas: 3, pod: { resources }, bootstrap });
         await restored.kubectl('wait', 'ac/counters', '--for=condition=Ready', '--timeout=10m');
       });
-      print(await restored.message('Restored'));
+      print(restoredText((await restored.status()).restore ?? {}));
       await timed('read every counter', () => workload.expectData(restored, promised));
       print(
         `all ${String(promised.created)} counters and ${String(promised.total)} increments ` +

@@ -43,7 +43,9 @@ describe('a namespace that is rebuilt from its manifest', () => {
     async () => {
       await create({ bootstrap });
       await cluster.ready(1);
-      expect(await cluster.condition('Restored')).toBe('False/DestinationEmpty');
+      expect((await cluster.status()).restore).toEqual({
+        check: expect.objectContaining({ result: 'Empty' }),
+      });
       expect(await add('orders', '565')).toBe('565');
       expect(await add('visits', '7')).toBe('7');
       await new BackupsUnderTest(cluster).take('first');
@@ -64,13 +66,13 @@ describe('a namespace that is rebuilt from its manifest', () => {
       // No backup was requested in between, so this restores the one of the raised state.
       await rebuild({ bootstrap, replicas: 3 });
       await cluster.ready(3);
-      expect(await cluster.message('Restored')).toContain('raised 1 of them');
+      expect((await cluster.status()).restore?.raisedCounters).toBe(1);
       expect(await add('orders')).toBe('2566');
       expect(await add('visits')).toBe('8');
 
       const earlierUid = (await cluster.get())?.metadata.uid;
       await rebuild({ bootstrap: { ignoreBackupsFor: earlierUid } });
-      await cluster.conditionIs('Restored', 'False/BackupsExist');
+      await cluster.restoreIs('BackupsExist');
       await cluster.patch({ bootstrap: { ignoreBackupsFor: (await cluster.get())?.metadata.uid } });
       await cluster.ready(1);
       expect(await add('orders')).toBe('1');

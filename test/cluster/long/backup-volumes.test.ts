@@ -135,7 +135,7 @@ describe('kubectl atomic', () => {
       const from = `--backup=${taken?.metadata.name ?? ''}`;
       process.stderr.write(`${await plugin(source, 'restore', restored.name, from)}\n`);
       expect(await restored.condition('Ready')).toMatch(/^True/);
-      await restored.conditionIs('TLSReady', 'True/CertificateActive');
+      await restored.certificateIsActive();
       expect(await restored.operation('restored-0', 'get', 'orders')).toBe('7');
     },
     10 * MINUTES,

@@ -9,6 +9,7 @@ import {
   waitForCompletion,
 } from '../support/recovery-fixture.ts';
 import { loseWriteOfMajority } from '../support/stale-majority.ts';
+import { DATA_LOSS } from '../../../operator/api/conditions/recorded-problems.ts';
 
 const MINUTES = 60_000;
 
@@ -30,7 +31,7 @@ it(
     await waitForCompletion(name, 3);
     expect(await cluster.valueOf('8')).toBe('120');
     expect((await cluster.status()).historyConflict).toBeUndefined();
-    expect(await cluster.condition('DataIntact')).toMatch(/^True/);
+    expect(await cluster.problem(...DATA_LOSS)).toBe('');
   },
   10 * MINUTES,
 );

@@ -69,7 +69,7 @@ setUpBackupTests(async () => {
 });
 
 it('takes a first backup, and follows each schedule', async () => {
-  await reader.conditionIs('BackedUp', 'True/Complete');
+  await reader.isBackedUp();
   const next = async () => (await reader.status()).backup?.nextScheduleTime ?? '';
   expect(await next()).toContain('T02:00:00');
   await reader.patch(everyFiveMinutes());
@@ -146,7 +146,7 @@ it('rebuilds the namespace with Helm, and raises a counter', async () => {
 });
 
 it('plans a recovery from a manifest', async () => {
-  await reader.conditionIs('BackedUp', 'True/Complete');
+  await reader.isBackedUp();
   await apply(
     parse(
       sample('name: counters-back', { 'counters-back': 'counters-back, namespace: prod' }),

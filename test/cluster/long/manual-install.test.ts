@@ -82,7 +82,10 @@ it("installs as the charts' READMEs show, and adds monitoring", async () => {
     /^servicemonitor[^]*^prometheusrule[^]*-dashboard-/m,
   );
   await reader.follow('"serviceMonitor": "Enabled"');
-  await reader.conditionIs('Monitored', 'True/Created');
+  await reader.eventually(
+    'it has a ServiceMonitor',
+    async () => (await reader.status()).hasServiceMonitor === true,
+  );
 });
 
 it('builds the files of a release, installs from them, and upgrades with them', async () => {
@@ -126,7 +129,7 @@ it('recovers from the loss of two nodes in the drill', async () => {
     await type(`kubectl delete node ${lost}`);
     // The active operator may have been on a lost node.
     await reader.conditionIs('Available', 'False/NoLeader');
-    expect(await type(sample('explain NAME\n', { NAME }))).toMatch(/no leader|majority/i);
+    expect(await type(sample('atomic status NAME\n', { NAME }))).toMatch(/no leader|majority/i);
     const plan = await type(sample('recover plan NAME\n', { NAME }));
     expect(plan).toMatch(/survivors +counters-0 only[^]*possible data loss/);
     const HASH = /--plan (\w+)/.exec(plan)?.[1] ?? '';

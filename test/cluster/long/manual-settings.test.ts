@@ -16,6 +16,7 @@ import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
 import { loadPod } from '../support/load.ts';
 import { ManualReader, sample, specIn } from '../support/manual-reader.ts';
 import { loseWriteOfMajority } from '../support/stale-majority.ts';
+import { SPREAD_PROBLEMS } from '../../support/operator/problems.ts';
 
 const NAMESPACES = [SYSTEM, 'argocd', 'custom', 'demo', 'limits', 'members', 'shop', 'volume'];
 /** One member with the operator's defaults: TLS and the user `default`. */
@@ -237,10 +238,10 @@ describe('a cluster with its own certificate, resources and sidecar', () => {
   });
   afterAll(() => kubectl('delete', 'namespace', reader.namespace, '--wait=false'));
 
-  it('reports the certificate in its condition', async () => {
+  it('reports the certificate in its status', async () => {
     const { validTo } = new X509Certificate(readFileSync(join(reader.folder, 'tls.crt')));
-    await reader.conditionIs('TLSReady', 'True/CertificateActive');
-    expect(await reader.message('TLSReady')).toContain(validTo);
+    await reader.certificateIsActive();
+    await reader.presentsCertificateUntil(validTo);
   });
 
   it('has the settings in its pod, volume and ServiceAccount', async () => {
@@ -335,9 +336,9 @@ describe('with three spread members, the person on call', () => {
   const reader = readerOf('members', () => ({ replicas: 3, ...specIn('zones: Required') }));
 
   it('sees their state', async () => {
-    expect(await reader.condition('SpreadDegraded')).toBe('False/Spread');
-    const output = await reader.follow('# all conditions', { NAME });
-    expect(output).toMatch(/Type: +SpreadDegraded[^]*counters-2 .*Participating/);
+    expect(await reader.problem(...SPREAD_PROBLEMS)).toBe('');
+    const output = await reader.follow('# the conditions', { NAME });
+    expect(output).toMatch(/Type: +Stalled[^]*counters-2 .*Participating/);
   });
 
   it('transfers the leadership', async () => {
@@ -372,7 +373,8 @@ describe('with three spread members, the person on call', () => {
     await loseWriteOfMajority(reader);
     await reader.follow('--to=/data/conflict', { POD: 'counters-1' });
     expect(existsSync(join(reader.folder, 'conflict/manifest.json'))).toBe(true);
-    const [, ID = ''] = /accept-history=([\w-]+)/.exec(await reader.message('DataIntact')) ?? [];
+    const [, ID = ''] =
+      /accept-history=([\w-]+)/.exec(await reader.problem('HistoryConflict')) ?? [];
     await reader.follow('accept-history', { NAME, ID });
     await reader.replaced(1, incarnation);
     expect(await reader.valueOf('8')).toBe('20');

@@ -263,7 +263,7 @@ describe('a planned move to another namespace', () => {
       ...specIn('takeOverFrom'),
       backup: { destination, takeOverFrom },
     });
-    expect(await runBlock('Restored')).toContain(backup);
+    expect(await runBlock('.status.restore.source')).toContain(backup);
     expect((await moved.status()).volumeSize).toBe('1Gi');
   });
 

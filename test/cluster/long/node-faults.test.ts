@@ -16,6 +16,7 @@ import {
   restartNode,
 } from '../support/nodes.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
+import { SPREAD_PROBLEMS } from '../../support/operator/problems.ts';
 
 const NAMESPACE = 'nodes-test';
 const MINUTES = 60_000;
@@ -78,10 +79,10 @@ describe('the operator', () => {
       });
       expect(await nodeOf(roaming, ordinal)).not.toBe(node);
       await bound.conditionIs('Ready', 'False/MembersMissing');
-      expect(await roaming.condition('SpreadDegraded')).toBe('True/OneNode');
+      expect(await roaming.problem('OneNode')).not.toBe('');
       await underLoad(roaming, 'uncordon the node', async () => {
         await kubectl('uncordon', node);
-        await roaming.conditionIs('SpreadDegraded', 'False/Spread');
+        await roaming.lacksProblems(...SPREAD_PROBLEMS);
         await roaming.ready(3);
       });
       expect(await roaming.events('EvictPod')).toEqual([expect.stringContaining('moving roaming')]);
@@ -95,19 +96,17 @@ describe('the operator', () => {
     async () => {
       const label = (zone: string) =>
         kubectl('label', 'node', 'n2', `topology.kubernetes.io/zone=${zone}`, '--overwrite');
-      expect(await bound.message('SpreadDegraded')).toBe(
-        'the cluster tolerates the failure of 1 node or 1 zone',
-      );
+      expect(await bound.problem(...SPREAD_PROBLEMS)).toBe('');
       await label('zone-n1');
       try {
-        await bound.conditionIs('SpreadDegraded', 'True/OneZone');
-        expect(await bound.message('SpreadDegraded')).toMatch(
+        await bound.hasProblem('OneZone');
+        expect(await bound.problem('OneZone')).toMatch(
           /^the cluster tolerates the failure of 1 node or 0 zones\..* zone-n1/,
         );
       } finally {
         await label('zone-n2');
       }
-      await bound.conditionIs('SpreadDegraded', 'False/Spread');
+      await bound.lacksProblems(...SPREAD_PROBLEMS);
     },
     10 * MINUTES,
   );

@@ -239,7 +239,7 @@ describe('older copies of two volumes that form a majority', () => {
       const intact = await cluster.incarnation(1);
       await loseWriteOfMajority(cluster);
       expect(await cluster.condition('Stalled')).toBe('True/HistoryConflict');
-      expect(await cluster.condition('DataIntact')).toBe('False/HistoryConflict');
+      expect(await cluster.problem('HistoryConflict')).not.toBe('');
       const { historyConflict } = await cluster.status();
       expect(historyConflict?.disks).toEqual([{ member: 'counters-1', incarnation: intact }]);
 

@@ -18,6 +18,7 @@ import { LOAD_POD, startLoadPod } from '../support/load.ts';
 import { saveNamespace } from '../support/namespace-restore.ts';
 import { RecoveriesUnderTest } from '../support/recoveries-under-test.ts';
 import { stepsOf } from '../support/steps.ts';
+import { DATA_LOSS } from '../../../operator/api/conditions/recorded-problems.ts';
 
 const PREFIX = 'restored-namespace';
 const CA_FILE = '/tmp/ca.crt';
@@ -48,7 +49,7 @@ async function create(): Promise<void> {
   });
   await cluster.ready(3);
   await cluster.usersApplied();
-  await cluster.conditionIs('BackedUp', 'True/Complete');
+  await cluster.isBackedUp();
 }
 
 const asAdmin = (...args: string[]) => cluster.operation('counters-0', ...args, '--keyspace=shop');
@@ -83,10 +84,10 @@ async function restoreOlderVolumes(): Promise<void> {
   missing = basename((await backups.take('at-three')).location?.s3?.url ?? '');
   await restore();
 
-  await cluster.eventually('DataIntact names the backup', async () =>
-    (await cluster.message('DataIntact')).includes(missing),
+  await cluster.eventually('the conflict names the backup', async () =>
+    (await cluster.problem('HistoryConflict')).includes(missing),
   );
-  expect(await cluster.condition('DataIntact')).toBe('False/HistoryConflict');
+  expect(await cluster.problem('HistoryConflict')).not.toBe('');
   expect(await cluster.condition('Stalled')).toBe('True/HistoryConflict');
   const phases = await cluster.kubectl(
     'get',
@@ -105,7 +106,7 @@ async function expectRebuild(stock: string): Promise<void> {
   await deleteNamespace(cluster);
   await create();
   await expectData(asAdmin, stock);
-  expect(await cluster.condition('DataIntact')).toBe('True/NoProblem');
+  expect(await cluster.problem(...DATA_LOSS)).toBe('');
 }
 
 describe('a namespace that is restored with older volumes', () => {
@@ -123,7 +124,7 @@ describe('a namespace that is restored with older volumes', () => {
   });
 
   step('keeps the present data after the command in its status', async () => {
-    const message = await cluster.message('DataIntact');
+    const message = await cluster.problem('HistoryConflict');
     const [command = ''] = /annotate .*accept-history=\w+/.exec(message) ?? [];
     await kubectl(...command.split(' '));
     await cluster.eventually('a backup has recorded the choice', async () => {
@@ -151,7 +152,7 @@ describe('a namespace that is restored with older volumes', () => {
     await recoveries.waitForState(name, 'Completed');
     await cluster.ready(3);
     await expectData(withOldSecret, '3');
-    expect(await cluster.condition('DataIntact')).toMatch(/^True/);
+    expect(await cluster.problem(...DATA_LOSS)).toBe('');
   });
 
   step('is rebuilt with the recovered data', () => expectRebuild('3'));

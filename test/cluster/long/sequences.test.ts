@@ -92,7 +92,9 @@ describe('a sequence', () => {
     expect((await storedKeys(PREFIX)).filter((key) => key.endsWith('/manifest.json'))).toEqual([]);
 
     await rebuild(1);
-    expect(await cluster.condition('Restored')).toBe('False/DestinationEmpty');
+    expect((await cluster.status()).restore).toEqual({
+      check: expect.objectContaining({ result: 'Empty' }),
+    });
     expect(await add('orders')).toBeGreaterThan(565n);
     await callers.draw(SOME);
   });
@@ -111,7 +113,7 @@ describe('a sequence', () => {
   step('continues after a rebuild, also for a key that the backup lacks', async () => {
     const [order, ofNewYear] = [await add('orders'), await add('orders:2027', 9)];
     await rebuild(5);
-    expect(await cluster.condition('Restored')).toBe('True/Restored');
+    expect((await cluster.status()).restore?.state).toBe('Restored');
     expect(await add('visits')).toBe(8n);
     expect(await add('orders')).toBeGreaterThan(order);
     expect(await add('orders:2027')).toBeGreaterThan(ofNewYear);

@@ -1,3 +1,10 @@
+import type { ClusterProblemKind } from '../../../operator/api/conditions/problem-kinds.ts';
+import {
+  BACKUP_PROBLEMS,
+  CERTIFICATE_PROBLEMS,
+  problemText,
+  restoreState,
+} from '../../support/operator/problems.ts';
 import { readdirSync, readFileSync } from 'node:fs';
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
 import type { AtomicClusterStatus } from '../../../operator/api/cluster/cluster-status.ts';
@@ -103,6 +110,57 @@ export class ClusterUnderTest {
 
   async message(type: string): Promise<string> {
     return (await this.status()).conditions?.find((one) => one.type === type)?.message ?? '';
+  }
+
+  /** Returns the messages and remedies of the problems of these kinds; empty if there is none. */
+  async problem(...kinds: readonly ClusterProblemKind[]): Promise<string> {
+    return problemText(await this.status(), ...kinds);
+  }
+
+  async hasProblem(kind: ClusterProblemKind): Promise<void> {
+    await this.eventually(
+      `it has the problem ${kind}`,
+      async () => (await this.problem(kind)) !== '',
+    );
+  }
+
+  async lacksProblems(...kinds: readonly ClusterProblemKind[]): Promise<void> {
+    const what = `it has none of the problems ${kinds.join(', ')}`;
+    await this.eventually(what, async () => (await this.problem(...kinds)) === '');
+  }
+
+  /** Waits until every member presents the certificate of the Secret, and nothing is wrong with it. */
+  async certificateIsActive(): Promise<void> {
+    await this.eventually('the certificate is active', async () => {
+      const status = await this.status();
+      return (
+        status.tlsValidUntil !== undefined && problemText(status, ...CERTIFICATE_PROBLEMS) === ''
+      );
+    });
+  }
+
+  /** Waits until the members present a certificate that expires at this time. */
+  async presentsCertificateUntil(validTo: string): Promise<void> {
+    await this.eventually(`the members' certificate is valid until ${validTo}`, async () => {
+      return Date.parse((await this.status()).tlsValidUntil ?? '') === Date.parse(validTo);
+    });
+  }
+
+  /** Waits until a backup is complete, and none has failed since. */
+  async isBackedUp(): Promise<void> {
+    await this.eventually('a backup is complete', async () => {
+      const status = await this.status();
+      return (
+        status.backup?.lastComplete !== undefined && problemText(status, ...BACKUP_PROBLEMS) === ''
+      );
+    });
+  }
+
+  async restoreIs(state: string): Promise<void> {
+    await this.eventually(
+      `the restore is ${state}`,
+      async () => restoreState(await this.status()) === state,
+    );
   }
 
   /**

@@ -1,5 +1,4 @@
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
-import { conditionOf } from '../../../operator/api/conditions/condition.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
@@ -10,6 +9,7 @@ import type { ClusterView } from './cluster-view.ts';
 import { KillableOperator } from './killable-operator.ts';
 import { FakeServerProcesses } from './fake-server-processes.ts';
 import type { AcceleratedTime } from './accelerated-time.ts';
+import { restoreState } from '../../support/operator/problems.ts';
 
 const NAME = 'c';
 /** The cluster has converged when it matches its spec for this many consecutive steps. */
@@ -100,14 +100,14 @@ export class KillRun {
     await this.#options.api.patch(ATOMIC_CLUSTER, this.#cluster, { body: { spec } });
   }
 
-  /** Waits until the condition Restored has this reason, and returns the cluster's UID. */
+  /** Waits until `restoreState` returns this, and returns the cluster's UID. */
   async untilRestoredIs(reason: string): Promise<string> {
     const { view, time } = this.#options;
     const end = time.now() + CONVERGENCE_MS;
     const cluster = () => view.clusters.get(keyText(this.#cluster));
-    const holds = () => conditionOf(cluster()?.status, 'Restored')?.reason === reason;
+    const holds = () => restoreState(cluster()?.status) === reason;
     await this.#until(() => holds() || time.now() > end);
-    if (!holds()) this.world.checker.violations.push(`Restored never had the reason ${reason}`);
+    if (!holds()) this.world.checker.violations.push(`the restore never was ${reason}`);
     return cluster()?.metadata.uid ?? '';
   }
 

@@ -62,8 +62,8 @@ export class Invariants {
     // Its own check would fail the test without naming the seed.
     world.kubernetes.checksConditions = false;
     world.kubernetes.afterRequest = ({ subresource }) => {
-      const { conditions = [] } = world.kubernetes.cluster(0)?.status ?? {};
-      const contradiction = subresource === 'status' ? contradictionIn(conditions) : undefined;
+      const { status = {} } = world.kubernetes.cluster(0) ?? {};
+      const contradiction = subresource === 'status' ? contradictionIn(status) : undefined;
       if (contradiction !== undefined) this.fail('conditions', contradiction);
     };
     world.kubernetes.beforeRequest = (request) => {

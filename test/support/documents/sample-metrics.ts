@@ -85,14 +85,8 @@ export async function operatorText(): Promise<string> {
     metadata,
     status: {
       readyReplicas: 3,
-      members: [
-        {
-          name: 'counters-0',
-          role: 'Leader',
-          votes: true,
-          state: 'Participating',
-          problems: [{ kind: 'SyncStalled', message: '', active: true }],
-        },
+      problems: [
+        { kind: 'SyncStalled', severity: 'critical', message: '', remedy: '', since: observedAt },
       ],
       watermark: { term: 1, commitIndex: 1, lineage: 'l', observedAt },
       backup: {

@@ -1,5 +1,5 @@
 import { EVENTS } from '../../../operator/controller/event-recorder.ts';
-import { LEASES } from '../../../operator/controller/leader-election.ts';
+import { LEASES } from '../../../operator/controller/lease.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
 import type { FakeKind } from './fake-api-server.ts';
 

@@ -8,6 +8,8 @@ import { FakeBackupJobs } from './fake-backup-jobs.ts';
 import { FakeKubernetes } from './fake-kubernetes.ts';
 import { RunningOperator } from './running-operator.ts';
 import { stepUntilSettled } from './settling.ts';
+import { recordedProblem } from '../../../operator/api/conditions/recorded-problems.ts';
+import { BACKUP_PROBLEMS } from './problems.ts';
 
 export const BUCKET: BackupLocation = { s3: { url: 's3://bucket/daily', secretName: 'keys' } };
 
@@ -94,9 +96,12 @@ export class BackupRig {
     return Object.fromEntries(all.map(({ metadata, status }) => [metadata.name, status?.phase]));
   }
 
-  /** Returns `Status/Reason: message` of the cluster's BackedUp condition. */
+  /** Returns `Kind: message` of the problem with the backups, or else `Complete: ` and the newest one. */
   backedUp(): string {
-    const { status = '', reason = '', message = '' } = this.kubernetes.condition('BackedUp') ?? {};
-    return `${status}/${reason}: ${message}`;
+    const { status } = this.kubernetes.cluster(0) ?? {};
+    const problem = recordedProblem(status, ...BACKUP_PROBLEMS);
+    const { name } = status?.backup?.lastComplete ?? {};
+    if (problem !== undefined) return `${problem.kind}: ${problem.message}`;
+    return name === undefined ? '' : `Complete: ${name}`;
   }
 }

@@ -8,7 +8,7 @@ import type { AtomicClusterObject } from '../../../operator/observation/kubernet
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import type { Clock } from '../../../operator/controller/clock.ts';
 import { EVENTS, type EventObject } from '../../../operator/controller/event-recorder.ts';
-import { LEASES } from '../../../operator/controller/leader-election.ts';
+import { LEASES } from '../../../operator/controller/lease.ts';
 import * as types from '../../../operator/resources/resource-types.ts';
 import { USERS_FILE, usersSecretName } from '../../../operator/api/names.ts';
 import { textIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
@@ -17,6 +17,8 @@ import { contradictionIn } from './contradictions.ts';
 import { FakeDisruptions } from './fake-disruptions.ts';
 import { FakeMembers } from './fake-members.ts';
 import { FakeWorkloads } from './fake-workloads.ts';
+import { problemText } from './problems.ts';
+import type { ClusterProblemKind } from '../../../operator/api/conditions/problem-kinds.ts';
 
 type Spec = { readonly volumeClaimTemplates?: unknown };
 
@@ -171,7 +173,7 @@ export class FakeKubernetes {
   #checkConditions({ verb, type, key }: FakeRequest): void {
     if (verb !== 'patch' || type.plural !== ATOMIC_CLUSTER.plural || key === undefined) return;
     const { status } = this.api.peek<AtomicClusterObject>(ATOMIC_CLUSTER, key) ?? {};
-    const contradiction = contradictionIn(status?.conditions ?? []);
+    const contradiction = contradictionIn(status ?? {});
     if (contradiction === undefined) return;
     // An uncaught error fails the test, whereas the operator would retry a failed request.
     queueMicrotask(() => {
@@ -208,6 +210,11 @@ export class FakeKubernetes {
   /** Returns a condition of `c0`. */
   condition(type: ConditionType): ReturnType<typeof conditionOf> {
     return conditionOf(this.cluster(0)?.status, type);
+  }
+
+  /** Returns the messages and remedies of these problems of `c0`; empty if there is none. */
+  problem(...kinds: readonly ClusterProblemKind[]): string {
+    return problemText(this.cluster(0)?.status, ...kinds);
   }
 
   /** Returns the events with this reason, for any object. */

@@ -132,7 +132,7 @@ export class IssuerRig {
     this.kubernetes.api.remove(SECRETS, { ...CLUSTER, name });
   }
 
-  /** Returns what TLSReady adds to its message. */
+  /** Returns what the issuer adds to the message about the certificate. */
   note(isPaused = false): string {
     return this.issuer.explain({ reason: 'CertificateActive', message: '' }, isPaused).message;
   }

@@ -10,6 +10,8 @@ import { FakeClock } from '../kubernetes/fake-clock.ts';
 import { FakeKubernetes } from './fake-kubernetes.ts';
 import { FakeRestoreJobs, RESTORED_CLUSTER } from './fake-restore-jobs.ts';
 import { RunningOperator } from './running-operator.ts';
+import { problemText, restoreState } from './problems.ts';
+import { restoredText } from '../../../operator/api/cluster/restore-states.ts';
 
 const STEP_MS = 1_000;
 /** Only guards against a hang. */
@@ -83,6 +85,20 @@ export class RestoreRun implements AsyncDisposable {
 
   untilReady(): Promise<void> {
     return this.until(() => this.kubernetes.settled() === 1);
+  }
+
+  /** Returns the state of the restore, with its result or the message of its failure. */
+  restored(): { readonly state: string | undefined; readonly message: string } {
+    const { status } = this.kubernetes.cluster(0) ?? {};
+    const state = restoreState(status);
+    const failure = problemText(
+      status,
+      'RestoreFailed',
+      'DestinationCheckFailed',
+      'DestinationOwned',
+      'ForeignDisks',
+    );
+    return { state, message: state === 'Restored' ? restoredText(status?.restore ?? {}) : failure };
   }
 
   untilStalled(): Promise<void> {

@@ -20,7 +20,10 @@ export class RunningOperator {
 
   constructor(
     deps: Pick<OperatorDependencies, 'api' | 'clock' | 'connect'> &
-      Partial<OperatorDependencies> & { readonly namespaces?: readonly string[] },
+      Partial<OperatorDependencies> & {
+        readonly namespaces?: readonly string[];
+        readonly leaseName?: string;
+      },
     workers = 16,
     image: ImageName = { repository: 'registry.example/atomicraft', tag: '1.0.0' },
   ) {
@@ -30,7 +33,7 @@ export class RunningOperator {
         image,
         leaderElect: false,
         leaseNamespace: 'demo',
-        leaseName: 'operator',
+        leaseName: deps.leaseName ?? 'operator',
         healthPort: 0,
         workers,
         maxConcurrentRolls: 1,

@@ -226,14 +226,16 @@ describe.each(['cluster', 'operator'])('each panel of the dashboard of the %s', 
   async function samples(): Promise<readonly Series[]> {
     const cluster = { atomicraft_dev_cluster: 'counters' };
     const server = `up 1\n${await serverText()}`;
-    const conditions = ['Ready:False', 'Available:False', 'Stalled:True', 'Degraded:True'].map(
+    const conditions = ['Ready:False', 'Available:False', 'Stalled:True'].map(
       (one) =>
         `atomic_cluster_condition{atomicraft_dev_cluster="other",type="${one.replace(':', '",status="')}"} 1`,
     );
+    const problem =
+      'atomic_cluster_problems{atomicraft_dev_cluster="other",kind="PodFailing",state="active",severity="warning"} 1';
     const zero = (pattern: RegExp) => (series: Series) =>
       pattern.test(series.name) ? { ...series, values: expand('0x20') } : series;
     return [
-      ...scrape([await operatorText(), ...conditions].join('\n'), 'operator', {}),
+      ...scrape([await operatorText(), ...conditions, problem].join('\n'), 'operator', {}),
       ...scrape(server, 'counters-0', cluster).map(zero(/^raft_peer_responsive$/)),
       ...scrape(server.replaceAll(/^raft_peer_.*/gm, ''), 'counters-1', cluster).map(
         zero(/^raft_is_leader$/),

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { CONDITIONS } from '../../../operator/api/conditions/condition-reasons.ts';
+import { PROBLEMS } from '../../../operator/api/conditions/problem-kinds.ts';
 import { PROBLEM_KINDS } from '../../../common/model/problem.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
@@ -25,15 +26,25 @@ const rules = (
 const names = [...new Set(rules.map(({ alert }) => alert))];
 
 it('has an alert for each condition that can need attention', () => {
-  // These also make Ready False or Stalled True.
-  const implied = ['Reconciling', 'Restored'];
+  // This also makes Ready False.
+  const implied = ['Reconciling'];
   const without = Object.keys(CONDITIONS).filter((type) => !read(RULES).includes(`type="${type}"`));
   expect(without.sort()).toEqual(implied);
 });
 
-it.each(PROBLEM_KINDS)('has an alert and a condition for the problem %s', (kind) => {
+it.each(PROBLEM_KINDS)('has an alert and a row for the problem %s', (kind) => {
   expect(read(RULES)).toMatch(new RegExp(`atomic_problems{kind=~?"[\\w|]*${kind}`));
-  expect(Object.values(CONDITIONS).flatMap(({ reasons }) => Object.keys(reasons))).toContain(kind);
+  expect(PROBLEMS).toHaveProperty(kind);
+});
+
+it('alerts on every critical problem, and only on kinds that exist', () => {
+  const selectors = read(RULES).matchAll(/atomic_cluster_problems\{kind=~?"([\w|]+)"/g);
+  const alerted = [...selectors].flatMap(([, kinds = '']) => kinds.split('|'));
+  expect(alerted.filter((kind) => !(kind in PROBLEMS))).toEqual([]);
+  const silent = Object.entries(PROBLEMS).filter(
+    ([kind, { severity, stalls }]) => severity === 'critical' && !stalls && !alerted.includes(kind),
+  );
+  expect(silent).toEqual([]);
 });
 
 describe('each alert', () => {
@@ -49,7 +60,7 @@ describe('each alert', () => {
 
   it('has a runbook section but no relative link to it, and the runbook has no other alert sections', () => {
     const sections = [...read(RUNBOOK).matchAll(/^#+ (Atomic\w+)$/gm)].map(([, name]) => name);
-    expect(sections).toEqual(names);
+    expect(sections.toSorted()).toEqual(names.toSorted());
     for (const { annotations } of rules) {
       expect(annotations?.runbook_url).toBeUndefined();
     }

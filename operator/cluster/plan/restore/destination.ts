@@ -58,7 +58,7 @@ export function ignoresBackups({ spec, uid, statefulSet }: Observed): boolean {
 export function planDestinationCheck(observed: Restoring, destination: BackupLocation): Plan {
   const plan = planCheckJob(observed, destination);
   const isWaived = ignoresBackups(observed) && plan.restoreFailure !== 'DestinationOwned';
-  return isWaived && plan.stalled !== undefined ? recordCheck(destination, 'Ignored') : plan;
+  return isWaived && plan.blockedBy !== undefined ? recordCheck(destination, 'Ignored') : plan;
 }
 
 function planCheckJob(observed: Restoring, destination: BackupLocation): Plan {

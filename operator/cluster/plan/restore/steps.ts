@@ -5,10 +5,11 @@ import type { Observed, RestoreView } from '../../../observation/observed.ts';
 import { claimName } from '../../../api/names.ts';
 import type { RestoreTask } from '../../../jobs/kinds/restore-job.ts';
 import type { Action, Plan, RestoreFailure } from '../action.ts';
-import { gate, REQUEUE_IDLE_MS, REQUEUE_LATER_MS, act } from '../waiting.ts';
+import { blocked, gate, REQUEUE_LATER_MS, act } from '../waiting.ts';
 import { planJob } from '../../../jobs/plan-job.ts';
 import type { JobFailure, ObservedJob } from '../../../observation/jobs/job-state.ts';
 import { sinceSpecChangeMs } from '../../../observation/progress.ts';
+import { explained } from '../../diagnose/finding.ts';
 
 /** A Job that lacks something other than a node or a volume stalls the cluster after this time. */
 const START_GRACE_MS = 30_000;
@@ -19,7 +20,7 @@ const AWAITS_NODE = /^Failed(AttachVolume|CreatePodSandBox)/;
 const NAME_HASH_LENGTH = 8;
 const RETRIES = 'The operator keeps retrying';
 
-/** The failures that a Job reports and that are reasons of the condition Restored. */
+/** The failures that a Job reports and that are states of a restore. */
 const JOB_FAILURES: readonly RestoreFailure[] = [
   'AccessDenied',
   'NotFound',
@@ -71,8 +72,8 @@ export function failure(
   task: RestoreTask['type'] = 'restore',
 ): Plan {
   const ofTask = task === 'check' ? 'DestinationCheckFailed' : 'RestoreFailed';
-  const reason = restoreFailure === 'DestinationOwned' ? restoreFailure : ofTask;
-  return { stalled: { reason, message }, restoreFailure, requeueAfterMs: REQUEUE_IDLE_MS };
+  const kind = restoreFailure === 'DestinationOwned' ? restoreFailure : ofTask;
+  return { ...blocked(explained(kind, message)), restoreFailure };
 }
 
 /**

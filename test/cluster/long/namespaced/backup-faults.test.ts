@@ -166,8 +166,8 @@ describe('an invalid schedule', () => {
     async () => {
       const backup = { destination: s3Location('never'), schedule: '61 * * * *', suspend: true };
       await cluster.patch({ backup });
-      await cluster.conditionIs('BackedUp', 'False/ScheduleInvalid');
-      expect(await cluster.message('BackedUp')).toContain('61');
+      await cluster.hasProblem('BackupSettingsInvalid');
+      expect(await cluster.problem('BackupSettingsInvalid')).toContain('61');
       expect(await cluster.condition('Stalled')).toBe('True/SettingNotApplied');
       expect(await cluster.condition('Available')).toBe('True/Leader');
       await cluster.patch({ backup: null });
@@ -182,11 +182,11 @@ describe('a restore', () => {
     target.apply({ replicas: 1, bootstrap: { restoreFrom: { location } } });
 
   async function expectStalled(target: ClusterUnderTest, reason: string): Promise<void> {
-    await target.conditionIs('Restored', `False/${reason}`);
+    await target.restoreIs(reason);
     expect(await target.condition('Stalled')).toBe('True/RestoreFailed');
     expect(await target.condition('Ready')).toMatch(/^False/);
     expect(await target.pod(0)).toBeUndefined();
-    process.stderr.write(`${reason}: ${await target.message('Restored')}\n`);
+    process.stderr.write(`${reason}: ${await target.problem('RestoreFailed')}\n`);
   }
 
   async function expectRestored(target: ClusterUnderTest): Promise<void> {

@@ -20,10 +20,8 @@ const certManager = new CertManager(program('kubectl'), withClusterAccess);
 
 async function waitUntilPresented({ cert }: TlsParts): Promise<void> {
   const { validTo } = new X509Certificate(cert);
-  await cluster.eventually('the operator reports the certificate', async () =>
-    (await cluster.message('TLSReady')).includes(`valid until ${validTo}`),
-  );
-  await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+  await cluster.presentsCertificateUntil(validTo);
+  await cluster.certificateIsActive();
   await cluster.ready(3);
 }
 

@@ -53,12 +53,12 @@ it(
     const disasterRecovery = { quorumLossGracePeriod: '10s' };
     await cluster.apply({ replicas: 3, tls: { secretName: 'members' }, disasterRecovery });
     await cluster.ready(3);
-    await cluster.conditionIs('TLSReady', 'True/CertificateExpiring');
+    await cluster.hasProblem('CertificateExpiring');
     expect(await cluster.operation('counters-0', 'add', 'orders')).toBe('1');
     const before = await podUids();
 
     await cluster.conditionIs('Available', 'False/CertificateExpired');
-    await cluster.conditionIs('TLSReady', 'False/CertificateExpired');
+    await cluster.hasProblem('CertificateExpired');
     await cluster.conditionIs('Stalled', 'True/CertificateExpired');
 
     // A new operator has no open connections, and must not take the members for lost.
@@ -68,11 +68,11 @@ it(
       const { readyReplicas } = await cluster.status();
       return readyReplicas === 0;
     });
-    await cluster.conditionIs('Degraded', 'True/CertificateExpired');
+    await cluster.hasProblem('CertificateExpired');
     await cluster.conditionIs('Available', 'False/CertificateExpired');
 
     await applyCertificate(60 * MINUTES);
-    await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+    await cluster.certificateIsActive();
     await cluster.ready(3);
     expect(await cluster.operation('counters-0', 'add', 'orders')).toBe('2');
     expect(await podUids()).toBe(before);

@@ -133,7 +133,7 @@ scenario(
     await callers.finish();
 
     expect(Number(await cluster.operation('counters-0', 'get', KEY))).toBe(callers.values.length);
-    await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+    await cluster.certificateIsActive();
     expect(await cluster.podInstances()).toEqual(instances);
   },
 );
@@ -161,7 +161,7 @@ scenario(
     await cluster.eventually('users trust only the new CA', async () => {
       return certificateTexts(await cluster.credential('default', 'ca.crt')).length === 1;
     });
-    await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+    await cluster.certificateIsActive();
     await cluster.ready(3);
     expect(await cluster.podInstances()).toEqual(instances);
   },
@@ -183,7 +183,7 @@ scenario(
 
     await cluster.patch({ hibernate: false, paused: false });
     await cluster.ready(1);
-    await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+    await cluster.certificateIsActive();
     expect(await cluster.operation('counters-0', 'add', KEY)).toBe('2');
   },
 );

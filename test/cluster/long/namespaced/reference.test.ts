@@ -109,7 +109,10 @@ afterAll(async () => {
 
 describe('a new cluster', () => {
   it('has a ServiceMonitor with the labels of its spec', async () => {
-    await single.conditionIs('Monitored', 'True/Created');
+    await single.eventually(
+      'it has a ServiceMonitor',
+      async () => (await single.status()).hasServiceMonitor === true,
+    );
     expect(await field('servicemonitor/single', '.metadata.labels.release')).toBe('prometheus');
   });
 
@@ -320,7 +323,7 @@ describe('a cluster of three', () => {
     const recoveries = () => trio.kubectl('get', 'acr', '-o=name');
     await change(trio, { disasterRecovery: { mode: 'Disabled', quorumLossGracePeriod: '1s' } });
     await wipeDisk('trio-1');
-    await trio.conditionIs('RecoveryRequired', 'True/MajorityLost');
+    await trio.hasProblem('QuorumLost');
     expect(await recoveries()).toBe('');
     await trio.patch({ disasterRecovery: { mode: 'PlanOnly' } });
     await trio.eventually('a recovery exists', async () => (await recoveries()) !== '');

@@ -5,6 +5,7 @@ import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
 import { installCrds } from '../../support/install.ts';
 import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
 import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
+import { SPREAD_PROBLEMS } from '../../../support/operator/problems.ts';
 
 const NAMESPACE = 'spread';
 const MINUTES = 60_000;
@@ -48,7 +49,7 @@ it(
     await cluster.patch(spread({ hosts: 'Required' }));
     await cluster.conditionIs('Stalled', 'True/SpreadUnsatisfied');
     expect(await cluster.message('Ready')).toMatch(/share node n\d.*Reduce spec.replicas/);
-    expect(await cluster.condition('SpreadDegraded')).toBe('True/SharedNode');
+    expect(await cluster.problem('SpreadUnsatisfied')).not.toBe('');
     expect(await cluster.status()).toMatchObject({ voters: 5, faultTolerance: 2 });
     expect(await uids()).toEqual(before);
 
@@ -72,14 +73,14 @@ it(
     await cluster.ready(2);
 
     await cluster.scale(3);
-    await cluster.conditionIs('SpreadDegraded', 'True/Unschedulable');
+    await cluster.hasProblem('SpreadUnschedulable');
     expect([...(await placement(cluster))].sort()).toEqual(['n2', 'n3', 'no node: Pending']);
     expect(await cluster.condition('Ready')).toMatch(/^False/);
     expect(await cluster.message('Ready')).toMatch(/apart-2.*one member per node: add nodes/);
 
     await cluster.scale(2);
     await cluster.ready(2);
-    expect(await cluster.condition('SpreadDegraded')).toMatch(/^False/);
+    expect(await cluster.problem(...SPREAD_PROBLEMS)).toBe('');
   },
   15 * MINUTES,
 );

@@ -77,13 +77,13 @@ it.concurrent(
       replicas: 1,
       pod: { resources: { limits: { 'ephemeral-storage': 1 } } },
     });
-    await cluster.conditionIs('OutOfResources', 'True/Evicted');
+    await cluster.hasProblem('Evicted');
     const evicted = await cluster.pod(0);
     await cluster.eventually('the pod is replaced', async () => {
       const pod = await cluster.pod(0);
       return pod !== undefined && pod.metadata.uid !== evicted?.metadata.uid;
     });
-    expect(await cluster.message('OutOfResources')).toMatch(/evicted-0.*ephemeral.*raise its/);
+    expect(await cluster.problem('Evicted')).toMatch(/evicted-0.*ephemeral.*raise its/);
     await remove(cluster);
   },
   10 * MINUTES,
@@ -105,10 +105,10 @@ onOwnNodes(
     }
     const fill = 'Array.from({ length: 32 }, () => Buffer.alloc(2 ** 24, 1))';
     await expect(cluster.kubectl('exec', 'memory-0', '--', 'node', '-e', fill)).rejects.toThrow();
-    await cluster.conditionIs('OutOfResources', 'True/OOMKilled');
+    await cluster.hasProblem('OOMKilled');
     await cluster.ready(1);
     const remedy = 'at its limit of 256Mi: raise spec.pod.resources.limits.memory';
-    expect(await cluster.message('OutOfResources')).toContain(remedy);
+    expect(await cluster.problem('OOMKilled')).toContain(remedy);
     expect(await cluster.events('OOMKilled')).toEqual([expect.stringContaining(remedy)]);
     await remove(cluster);
   },
@@ -127,21 +127,21 @@ onOwnNodes(
       await cluster.apply({ replicas: 1, pod: { nodeSelector: NODE_LABELS } });
       await cluster.conditionIs('Ready', 'False/DiskFull');
       // The cause is unknown between the server's first exit and the kubelet's report of it.
-      await cluster.conditionIs('StorageReady', 'False/DiskFull');
+      await cluster.hasProblem('DiskFull');
 
       // Too small for the spare segment.
       await volume.resize(448);
       await cluster.conditionIs('Available', 'False/DiskFull');
       await expect(cluster.client('full-0', 'exchange', '1', '1')).rejects.toThrow();
-      for (const type of ['Ready', 'Available', 'StorageReady']) {
+      for (const type of ['Ready', 'Available']) {
         expect(await cluster.condition(type)).toBe('False/DiskFull');
-        expect(await cluster.message(type)).toContain('full-0: increase spec.storage.size');
+        expect(await cluster.message(type)).toContain('full-0; increase spec.storage.size');
       }
 
       await cluster.patch({ storage: { size: '1.5Gi' } });
       await volume.resize(65_536);
       await cluster.ready(1);
-      expect(await cluster.condition('StorageReady')).toBe('True/Bound');
+      expect(await cluster.problem('DiskFull', 'VolumeOutdated')).toBe('');
       expect(await cluster.operation('full-0', 'exchange', '1', '1')).toBe('0');
     } finally {
       await remove(cluster);

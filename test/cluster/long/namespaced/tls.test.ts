@@ -70,9 +70,9 @@ describe('enabling TLS on a running AtomicCluster', () => {
     async () => {
       const before = await cluster.podInstances();
       await cluster.patch({ tls: { secretName: 'members', mode: 'Require' } });
-      await cluster.conditionIs('TLSReady', 'False/SecretMissing');
+      await cluster.hasProblem('CertificateMissing');
       await applyCertificate('members', ['elsewhere.tls.test']);
-      await cluster.conditionIs('TLSReady', 'False/CertificateInvalid');
+      await cluster.hasProblem('CertificateInvalid');
       await cluster.conditionIs('Ready', 'False/TLSNotReady');
       await cluster.conditionIs('Available', 'True/Leader');
       expect(await cluster.podInstances()).toEqual(before);
@@ -85,7 +85,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
     async () => {
       await underLoad(cluster, 'switch TLS on', async () => {
         await applyCertificate('members', NAMES);
-        await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+        await cluster.certificateIsActive();
         await cluster.eventually('all members require TLS', async () => {
           const path = '-o=jsonpath={.items[*].spec.containers[0].args}';
           const label = '-l=atomicraft.dev/cluster=counters';
@@ -109,10 +109,8 @@ describe('enabling TLS on a running AtomicCluster', () => {
       const before = await cluster.podInstances();
       const expiry = await applyCertificate('members', [...NAMES, 'renewed.tls.test']);
       // The members can load it before the operator checks, so the reason Renewing may never appear.
-      await cluster.eventually('all members present the renewed certificate', async () =>
-        JSON.stringify(await cluster.status()).includes(`valid until ${expiry}`),
-      );
-      await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+      await cluster.presentsCertificateUntil(expiry);
+      await cluster.certificateIsActive();
       await cluster.ready(3);
       expect(await cluster.podInstances()).toEqual(before);
     },
@@ -126,7 +124,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
       await applyCertificate('members', NAMES, { usages: ['serverAuth'] });
       // The roll is requested before the operator can have noticed the renewal.
       await cluster.patch({ tls: { publicSecretName: 'public' } });
-      await cluster.conditionIs('TLSReady', 'False/CertificateInvalid');
+      await cluster.hasProblem('CertificateInvalid');
       await cluster.conditionIs('Stalled', 'True/TLSNotReady');
       expect(JSON.stringify(await cluster.status())).toMatch(/clientAuth[^"]*cannot rejoin/);
       for (const ordinal of [0, 1, 2]) {
@@ -140,11 +138,11 @@ describe('enabling TLS on a running AtomicCluster', () => {
 
       // The roll then resumes, and the members start although the public Secret is missing.
       await applyCertificate('members', NAMES);
-      await cluster.conditionIs('TLSReady', 'False/PublicCertificateInvalid');
+      await cluster.hasProblem('PublicCertificateInvalid');
       await cluster.ready(3);
       expect(await cluster.podInstances()).not.toEqual(before);
       await applyCertificate('public', [PUBLIC_NAME], { usages: ['serverAuth'] });
-      await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+      await cluster.certificateIsActive();
       await cluster.eventually('a member presents the public certificate', async () =>
         (await namesPresentedFor(PUBLIC_NAME)).includes(PUBLIC_NAME),
       );

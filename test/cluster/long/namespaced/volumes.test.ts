@@ -36,7 +36,7 @@ async function expectInaccessible(cluster: ClusterUnderTest): Promise<void> {
   expect(await cluster.message('Stalled')).toContain(
     `(EACCES); give the volume the owner ${OWNER}`,
   );
-  expect(await cluster.condition('StorageReady')).toBe('False/Inaccessible');
+  expect(await cluster.problem('VolumeInaccessible')).not.toBe('');
   expect(JSON.stringify(await cluster.status())).not.toContain('Corrupt');
 }
 
@@ -104,7 +104,7 @@ it.concurrent(
     expect(await cluster.kubectl('get', 'service/grown', '-o=jsonpath={.spec.type}')).toBe(
       'ClusterIP',
     );
-    expect(await cluster.message('StorageReady')).toContain('stay larger than 1Gi');
+    expect(await cluster.problem('VolumeOversized')).toContain('stay larger than 1Gi');
 
     await cluster.scale(2);
     await cluster.ready(2);

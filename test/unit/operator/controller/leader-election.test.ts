@@ -2,11 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import { pause } from '../../../../common/scheduling/pause.ts';
 import { ApiError } from '../../../../operator/controller/api-error.ts';
 import type { Clock } from '../../../../operator/controller/clock.ts';
+import { LEASES, type Lease } from '../../../../operator/controller/lease.ts';
 import {
   LeaderElection,
   LeadershipLost,
-  LEASES,
-  type Lease,
   type LeaderElectionOptions,
 } from '../../../../operator/controller/leader-election.ts';
 import { FakeApiServer, type FakeRequest } from '../../../support/kubernetes/fake-api-server.ts';

@@ -1,7 +1,7 @@
 // After a recovery the new lineage is active. Its only member is unreachable, and the old majority,
 // which was partitioned, is observed again.
 import { describe, expect, it } from '@jest/globals';
-import { conditionsAndProgress } from '../../../../operator/cluster/status/conditions.ts';
+import { statusOf } from '../../../../operator/cluster/status/status.ts';
 import {
   lineageOf,
   withoutSupersededGroup,
@@ -60,7 +60,7 @@ describe('an old majority that returns while no member of the new lineage respon
   it('is not reported as available, even if the status was lost', () => {
     for (const status of [seen().status, { clusterID: 'cluster' }]) {
       const observation = seen({ status });
-      const available = conditionsAndProgress(observation, plan(observation)).conditions.find(
+      const available = statusOf(observation, plan(observation)).conditions.find(
         ({ type }) => type === 'Available',
       );
       expect(available).toMatchObject({ status: 'False' });

@@ -176,7 +176,7 @@ describe('errors and usage', () => {
   it.each([
     [[], 'missing command'],
     [['bogus'], "unknown command 'bogus'"],
-    [['explain'], "missing required argument 'NAME'"],
+    [['pause'], "missing required argument 'NAME'"],
     [['restore', 'c0', '--replicas', '0'], 'expected 1 to 9'],
     [['restore', 'c0', '--replicas', '11'], 'expected 1 to 9'],
     [['restore', 'c0', '--version', 'a b'], 'expected an image tag'],

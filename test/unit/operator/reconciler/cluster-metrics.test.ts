@@ -66,28 +66,23 @@ describe('the metrics of clusters', () => {
     await end();
   });
 
-  it('export every problem of the members, while the cluster can be observed', async () => {
+  it('export every problem of the status', async () => {
     const { stores, lines, end } = setUp();
+    const problem = { severity: 'warning', message: '', remedy: '', since: '' } as const;
     const problems = [
-      { kind: 'ConnectionLimit', active: true, message: '' },
-      { kind: 'LogLinesDropped', active: false, message: '' },
+      { ...problem, kind: 'ConnectionLimit', subject: 'c-0' },
+      { ...problem, kind: 'ConnectionLimit', subject: 'c-1' },
+      { ...problem, kind: 'LogLinesDropped', resolved: true },
     ];
-    const member = { name: 'c-0', role: 'Leader', state: 'Participating', votes: true } as const;
-    const exported = async (status: 'True' | 'Unknown') => {
-      const conditions = [
-        { type: 'Available', status, reason: '', message: '', lastTransitionTime: '' },
-      ];
-      stores.clusters.set({
-        ...COUNTERS,
-        status: { members: [{ ...member, problems }], conditions },
-      });
+    const exported = async (status: { problems?: typeof problems }) => {
+      stores.clusters.set({ ...COUNTERS, status });
       return (await lines()).filter((line) => line.startsWith('atomic_cluster_problems'));
     };
-    expect(await exported('True')).toEqual([
-      `atomic_cluster_problems{${CLUSTER},kind="ConnectionLimit",state="active"} 1`,
-      `atomic_cluster_problems{${CLUSTER},kind="LogLinesDropped",state="resolved"} 1`,
+    expect(await exported({ problems })).toEqual([
+      `atomic_cluster_problems{${CLUSTER},kind="ConnectionLimit",state="active",severity="warning"} 1`,
+      `atomic_cluster_problems{${CLUSTER},kind="LogLinesDropped",state="resolved",severity="warning"} 1`,
     ]);
-    expect(await exported('Unknown')).toEqual([]);
+    expect(await exported({})).toEqual([]);
     await end();
   });
 

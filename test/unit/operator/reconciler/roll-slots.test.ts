@@ -127,8 +127,8 @@ describe('clusters whose template changes with an operator upgrade', () => {
 
   it('report no operation or stall while they wait', () => {
     admitted('a', inherited);
-    const { operation, stalled } = slots.plan('b', inherited);
-    expect({ operation, stalled }).toEqual({ operation: undefined, stalled: undefined });
+    const { operation, blockedBy } = slots.plan('b', inherited);
+    expect({ operation, blockedBy }).toEqual({ operation: undefined, blockedBy: undefined });
   });
 });
 

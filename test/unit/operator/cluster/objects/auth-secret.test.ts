@@ -10,6 +10,7 @@ import { recordingLogger } from '../../../../support/kubernetes/recording-logger
 import { FakeKubernetes } from '../../../../support/operator/fake-kubernetes.ts';
 import { RunningOperator } from '../../../../support/operator/running-operator.ts';
 import { stepUntilSettled } from '../../../../support/operator/settling.ts';
+import { RECOVERY } from '../../../../../operator/api/conditions/recorded-problems.ts';
 
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
@@ -122,7 +123,7 @@ it('a rejected login is no lost quorum', async () => {
     reason: 'MembersUnreachable',
     message: expect.stringMatching(/\(EACCES\).*the Secret c0-auth/),
   });
-  expect(kubernetes.condition('RecoveryRequired')).toBeUndefined();
+  expect(kubernetes.problem(...RECOVERY)).toBe('');
 });
 
 describe('a secret that was deleted', () => {

@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { lineageOf } from '../../../../../operator/observation/group/lineage.ts';
 import type { MemberReport } from '../../../../../operator/observation/observed.ts';
 import {
@@ -12,20 +11,21 @@ import {
   report,
   statefulSet,
 } from '../../../../support/operator/observed.ts';
+import { planned } from '../../../../support/operator/planned.ts';
 
 const fresh = (ordinal: number) => pod(ordinal, { report: emptyReport(ordinal) });
 const unmarked = (ordinal: number) => claim(ordinal, { clusterId: undefined });
 
 describe('planBootstrap', () => {
   it('starts one pod when nothing exists', () => {
-    expect(plan(nothingYet()).action).toEqual({ type: 'createStatefulSet', replicas: 1 });
+    expect(planned(nothingYet()).action).toEqual({ type: 'createStatefulSet', replicas: 1 });
   });
 
   it('records a cluster ID before bootstrapping the first member', () => {
     const seen = { statefulSet: statefulSet(1), pods: [fresh(0)], claims: [unmarked(0)] };
-    expect(plan(nothingYet(seen)).action).toEqual({ type: 'recordClusterId' });
+    expect(planned(nothingYet(seen)).action).toEqual({ type: 'recordClusterId' });
     const recorded = nothingYet({ ...seen, status: { clusterID: 'cluster' } });
-    expect(plan(recorded).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
+    expect(planned(recorded).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
   });
 
   it('retries a bootstrap whose first entry never reached the disk', () => {
@@ -36,7 +36,7 @@ describe('planBootstrap', () => {
     // A recorded lineage would prevent the retry.
     expect(lineageOf(observe(started))).toBeUndefined();
     const restarted = observe({ ...started, voters: [], lastIndex: 0 });
-    expect(plan(restarted).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
+    expect(planned(restarted).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
 
     expect(lineageOf(observe({ ...started, committedIndex: 1 }))).toBe('lineage');
     expect(lineageOf(observe(started, [claim(0)]))).toBe('lineage');
@@ -45,7 +45,7 @@ describe('planBootstrap', () => {
   it('never bootstraps an empty disk whose volume has held a group', () => {
     const seen = { statefulSet: statefulSet(1), pods: [fresh(0)], claims: [claim(0)] };
     for (const status of [{}, { clusterID: 'cluster' }]) {
-      const next = plan(nothingYet({ ...seen, status, facts: facts('noLeader') }));
+      const next = planned(nothingYet({ ...seen, status, facts: facts('noLeader') }));
       expect(next.action).toBeUndefined();
       expect(next.stalled?.reason).toBe('QuorumLost');
     }
@@ -54,7 +54,7 @@ describe('planBootstrap', () => {
   it('never bootstraps while another disk of the cluster has members', () => {
     const pods = [fresh(0), pod(1)];
     const seen = { statefulSet: statefulSet(2), pods, claims: [unmarked(0), unmarked(1)] };
-    const next = plan(nothingYet({ ...seen, status: { clusterID: 'cluster' } }));
+    const next = planned(nothingYet({ ...seen, status: { clusterID: 'cluster' } }));
     expect(next.action?.type).not.toBe('bootstrap');
   });
 
@@ -62,20 +62,20 @@ describe('planBootstrap', () => {
     const claims = [unmarked(0), unmarked(1)];
     const status = { clusterID: 'cluster' };
     const one = nothingYet({ statefulSet: statefulSet(1), pods: [fresh(0)], claims, status });
-    expect(plan(one).action).toEqual({ type: 'setReplicas', replicas: 2 });
+    expect(planned(one).action).toEqual({ type: 'setReplicas', replicas: 2 });
     const silent = { ...one, statefulSet: statefulSet(2), pods: [fresh(0)] };
-    expect(plan(silent).action).toBeUndefined();
+    expect(planned(silent).action).toBeUndefined();
     const all = { ...silent, pods: [fresh(0), fresh(1)] };
-    expect(plan(all).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
+    expect(planned(all).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
   });
 
   it('gives a first pod that cannot start the corrected template', () => {
     const pods = [brokenPod(0)];
     const outdated = statefulSet(1, { templateHash: 'hash-0' });
     const seen = nothingYet({ statefulSet: outdated, pods, claims: [unmarked(0)] });
-    expect(plan(seen).action).toEqual({ type: 'applyTemplate' });
+    expect(planned(seen).action).toEqual({ type: 'applyTemplate' });
     const applied = statefulSet(1, { updateRevision: 'rev-2' });
-    expect(plan({ ...seen, statefulSet: applied }).action).toEqual({
+    expect(planned({ ...seen, statefulSet: applied }).action).toEqual({
       type: 'deletePod',
       ordinal: 0,
       uid: 'pod-0',
@@ -84,20 +84,20 @@ describe('planBootstrap', () => {
 
   it('adopts the volumes of another cluster only on request, then restarts its members', () => {
     const claims = [claim(0), claim(1), claim(2, { quarantinedAt: '2029-12-31T00:00:00Z' })];
-    const stalled = plan(nothingYet({ claims }));
+    const stalled = planned(nothingYet({ claims }));
     expect(stalled.stalled?.reason).toBe('ForeignDisks');
     expect(stalled.stalled?.message).toContain('adopt-cluster-id=cluster');
     const adopted = nothingYet({ claims, adoptClusterId: 'cluster' });
-    expect(plan(adopted).action).toEqual({ type: 'recordClusterId', clusterId: 'cluster' });
+    expect(planned(adopted).action).toEqual({ type: 'recordClusterId', clusterId: 'cluster' });
     const recorded = { ...adopted, status: { clusterID: 'cluster' } };
-    expect(plan(recorded).action).toEqual({ type: 'createStatefulSet', replicas: 2 });
+    expect(planned(recorded).action).toEqual({ type: 'createStatefulSet', replicas: 2 });
   });
 
   it.each([
     ['', []],
     [' pod/c-0', [pod(0)]],
   ])('says how to start empty after a reinstallation (%#)', (podNames, pods) => {
-    const { stalled } = plan(nothingYet({ claims: [claim(0), claim(1)], pods }));
+    const { stalled } = planned(nothingYet({ claims: [claim(0), claim(1)], pods }));
     expect(stalled?.message).toContain(
       'To start empty under this name and lose their data for good, delete the claims with ' +
         `kubectl delete pvc/data-c-0 pvc/data-c-1${podNames} -n demo`,
@@ -107,7 +107,7 @@ describe('planBootstrap', () => {
   it('does not bootstrap a disk that reports another cluster', () => {
     const odd = report(0, { ...emptyReport(0), clusterId: 'other' });
     const pods = [pod(0, { report: odd })];
-    const next = plan(nothingYet({ statefulSet: statefulSet(1), pods, claims: [unmarked(0)] }));
+    const next = planned(nothingYet({ statefulSet: statefulSet(1), pods, claims: [unmarked(0)] }));
     expect(next.stalled?.reason).toBe('ForeignDisks');
   });
 });

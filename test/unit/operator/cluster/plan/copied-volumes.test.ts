@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { withForeignData } from '../../../../../operator/observation/pods/pod-causes.ts';
 import { containerStatus } from '../../../../support/kubernetes/fixtures.ts';
 import {
@@ -10,6 +9,7 @@ import {
   pod,
   statefulSet,
 } from '../../../../support/operator/observed.ts';
+import { planned } from '../../../../support/operator/planned.ts';
 
 const COPIED =
   'the data directory /data/atomic belongs to peer c-0.a.svc:8100:0:0, not c-0.b.svc:8100:0:0; use another directory';
@@ -33,7 +33,7 @@ describe('planCopiedVolumes', () => {
     [COPIED, /belongs to peer c-0\.a\.svc.*restoreFrom\.volumes/],
     [FILLED, /is to be restored.*the backup in spec\.bootstrap\.restoreFrom/],
   ])('reports the error "%s" instead of a lost quorum', (error, message) => {
-    expect(plan(nothingYet({ ...seen, pods: [crashing(error)] })).stalled).toEqual({
+    expect(planned(nothingYet({ ...seen, pods: [crashing(error)] })).stalled).toEqual({
       reason: 'CopiedVolumes',
       message: expect.stringMatching(message),
     });
@@ -43,16 +43,19 @@ describe('planCopiedVolumes', () => {
     const copy = claim(0, { copiedFrom: 'a' });
     const copied = nothingYet({ ...seen, claims: [copy, claim(1)] });
     const stalled = { reason: 'CopiedVolumes' };
-    expect(plan(copied)).toMatchObject({ stalled, action: { type: 'setReplicas', replicas: 0 } });
-    const stopped = plan({ ...copied, statefulSet: statefulSet(0) });
+    expect(planned(copied)).toMatchObject({
+      stalled,
+      action: { type: 'setReplicas', replicas: 0 },
+    });
+    const stopped = planned({ ...copied, statefulSet: statefulSet(0) });
     expect([stopped.stalled, stopped.action]).toMatchObject([stalled, undefined]);
-    const mixed = plan({ ...copied, claims: [copy, claim(1, { isOriginal: true })] });
+    const mixed = planned({ ...copied, claims: [copy, claim(1, { isOriginal: true })] });
     expect([mixed.stalled?.reason, mixed.action]).toEqual(['QuorumLost', undefined]);
   });
 
   it('leaves other crashes, and a wrong volume among real members, to the other steps', () => {
     for (const pods of [[crashing('something else')], [crashing(COPIED), pod(1)]]) {
-      expect(plan(nothingYet({ ...seen, pods })).stalled?.reason).not.toBe('CopiedVolumes');
+      expect(planned(nothingYet({ ...seen, pods })).stalled?.reason).not.toBe('CopiedVolumes');
     }
   });
 });

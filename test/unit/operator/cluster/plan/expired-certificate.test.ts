@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { observedFacts } from '../../../../../operator/observation/evidence.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
 import type { CertificateView } from '../../../../../operator/observation/pods/pod-tls.ts';
 import { observed, spec } from '../../../../support/operator/observed.ts';
+import { planned } from '../../../../support/operator/planned.ts';
 
 function expired(reason: CertificateView['reason'], more: Partial<Observed>): Observed {
   return observed(3, {
@@ -17,7 +17,7 @@ function expired(reason: CertificateView['reason'], more: Partial<Observed>): Ob
 describe('members whose certificate has expired', () => {
   it('are unavailable and not restarted, although open connections still work', () => {
     const seen = expired('CertificateExpired', { templateHash: 'hash-2' });
-    const next = plan(seen);
+    const next = planned(seen);
     expect(next.action).toBeUndefined();
     expect(next.stalled?.reason).toBe('CertificateExpired');
     expect(statusOf(seen, next).conditions).toContainEqual(

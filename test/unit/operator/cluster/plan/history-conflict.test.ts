@@ -1,6 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { dataIntact } from '../../../../../operator/cluster/status/problem-conditions.ts';
-import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { diskCorruptFact, diskLostFact } from '../../../../../operator/observation/evidence.ts';
 import type { Observed, PodView } from '../../../../../operator/observation/observed.ts';
@@ -16,6 +14,7 @@ import {
   spec,
   voter,
 } from '../../../../support/operator/observed.ts';
+import { planned, problemOf } from '../../../../support/operator/planned.ts';
 
 const watermark = {
   term: 3,
@@ -39,7 +38,11 @@ const inConflict = observed(3, {
 
 /** Returns the next observation: the status that `before` leads to, and these changes. */
 function then(before: Observed, changes: Partial<Observed> = {}): Observed {
-  return { ...before, status: { ...statusOf(before, plan(before)), conditions: [] }, ...changes };
+  return {
+    ...before,
+    status: { ...statusOf(before, planned(before)), conditions: [] },
+    ...changes,
+  };
 }
 
 function accepted(before: Observed): Observed {
@@ -47,7 +50,7 @@ function accepted(before: Observed): Observed {
   return then({ ...recorded, acceptHistory: recorded.status.historyConflict?.id });
 }
 
-const isHeld = (seen: Observed): boolean => plan(seen).stalled?.reason === 'HistoryConflict';
+const isHeld = (seen: Observed): boolean => planned(seen).stalled?.reason === 'HistoryConflict';
 
 describe('the operator detects a history conflict', () => {
   const ahead = { lineage: 'lineage', committedIndex: 101 };
@@ -112,20 +115,20 @@ describe('during a history conflict', () => {
     ['joinFresh', { group: group([0, 1]) }],
     ['deleteClaim', { claims: [claim(0), claim(1), claim(2), expired] }],
   ])('the operator does not call %s', (type, cause) => {
-    expect(plan(observed(3, cause)).action?.type).toBe(type);
-    expect(plan(observed(3, { ...cause, status })).action).toBeUndefined();
+    expect(planned(observed(3, cause)).action?.type).toBe(type);
+    expect(planned(observed(3, { ...cause, status })).action).toBeUndefined();
   });
 
   it('the operator still expands volumes', () => {
     const larger = spec({ storage: { size: '2Gi' } });
-    expect(plan({ ...inConflict, spec: larger }).action?.type).toBe('growClaim');
+    expect(planned({ ...inConflict, spec: larger }).action?.type).toBe('growClaim');
   });
 
   it('the conflict and the watermark outlast the evidence, also while paused', () => {
     const paused = observed(3, { status, spec: spec({ paused: true }) });
     const grown = then(then(paused, { group: group([0, 1, 2], { commitIndex: 900, term: 9 }) }));
     expect(grown.status.watermark).toEqual(watermark);
-    expect(statusOf(grown, plan(grown)).conditions).toContainEqual(
+    expect(statusOf(grown, planned(grown)).conditions).toContainEqual(
       expect.objectContaining({ type: 'Ready', status: 'False', reason: 'HistoryConflict' }),
     );
     expect(isHeld({ ...grown, spec: spec() })).toBe(true);
@@ -134,8 +137,8 @@ describe('during a history conflict', () => {
   it('the message gives the command with the recorded ID', () => {
     const next = then(inConflict, { now: '2030-01-01T01:00:00.000Z' });
     const id = next.status.historyConflict?.id ?? 'missing';
-    expect(plan(next).stalled?.message).toMatch(/kubectl annotate .*accept-history=\w+/);
-    expect(dataIntact(next).message).toContain(`atomicraft.dev/accept-history=${id}`);
+    expect(planned(next).stalled?.message).toMatch(/kubectl annotate .*accept-history=\w+/);
+    expect(problemOf(next, 'HistoryConflict')).toContain(`atomicraft.dev/accept-history=${id}`);
     expect(next.status.members?.[2]?.state).toBe('HistoryConflict');
   });
 });
@@ -144,13 +147,13 @@ describe("an administrator's decision", () => {
   it('starts a new watermark', () => {
     const next = accepted(observed(3, { status }));
     expect(next.status.watermark?.commitIndex).toBe(100);
-    expect(plan(next).stalled).toBeUndefined();
+    expect(planned(next).stalled).toBeUndefined();
   });
 
   it('lets the operator replace the member in conflict', () => {
     const next = accepted(inConflict);
-    expect(plan(next).action).toMatchObject({ type: 'removePeer', ordinal: 2 });
-    expect(plan({ ...next, group: group([0, 1]) }).action).toMatchObject({
+    expect(planned(next).action).toMatchObject({ type: 'removePeer', ordinal: 2 });
+    expect(planned({ ...next, group: group([0, 1]) }).action).toMatchObject({
       type: 'joinFresh',
       discardHistory: true,
     });
@@ -173,7 +176,7 @@ describe("an administrator's decision", () => {
       group: group([0, 1], { lineage: newLineage }),
       recovery: { name: 'r', state: 'Rejoining', message: '', lineage: 'lineage', newLineage },
     });
-    expect(plan(next).action).toMatchObject({ type: 'joinFresh', ordinal: 2 });
+    expect(planned(next).action).toMatchObject({ type: 'joinFresh', ordinal: 2 });
     expect(then(next).status.historyConflict).toBeUndefined();
   });
 });
@@ -197,7 +200,7 @@ describe('while a remaining voter reports corrupt data', () => {
   ])('the operator delays %s until it is repaired', (type, third, cause) => {
     const actionWith = (active: boolean) => {
       const pods = [podWith(0, 'StorageCorrupt', active), pod(1), third];
-      return plan(observed(3, { ...cause, pods })).action?.type;
+      return planned(observed(3, { ...cause, pods })).action?.type;
     };
     expect([actionWith(true), actionWith(false)]).toEqual([undefined, type]);
   });
@@ -207,6 +210,6 @@ it.each(['StateCorrupt', 'StorageCorrupt', 'LogRegressed', 'ClientAhead', 'SyncS
   'the operator replaces no running member for %s',
   (kind) => {
     const pods = [pod(0), pod(1), podWith(2, kind)];
-    expect(plan(observed(3, { pods, group: group([0, 1, silent]) })).action).toBeUndefined();
+    expect(planned(observed(3, { pods, group: group([0, 1, silent]) })).action).toBeUndefined();
   },
 );

@@ -5,7 +5,6 @@ import {
   participatesFact,
 } from '../../../../../operator/observation/evidence.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
-import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import {
   brokenPod,
@@ -20,6 +19,7 @@ import {
   statefulSet,
   voter,
 } from '../../../../support/operator/observed.ts';
+import { planned } from '../../../../support/operator/planned.ts';
 
 const NEW = 'rev-2';
 const applied = { statefulSet: statefulSet(3, { updateRevision: NEW }) };
@@ -30,8 +30,8 @@ const isNew = (ordinal: number, uid = `new-${String(ordinal)}`) =>
 describe('planRoll', () => {
   it('applies a template only when every member participates', () => {
     const old = { statefulSet: statefulSet(3, { templateHash: 'hash-0' }) };
-    expect(plan(observed(3, old)).action).toEqual({ type: 'applyTemplate' });
-    const missing = plan(observed(3, { ...old, group: group([0, 1, silent(2)]) }));
+    expect(planned(observed(3, old)).action).toEqual({ type: 'applyTemplate' });
+    const missing = planned(observed(3, { ...old, group: group([0, 1, silent(2)]) }));
     expect(missing.action).toBeUndefined();
     expect(missing.operation?.message).toContain('c-2');
   });
@@ -39,27 +39,27 @@ describe('planRoll', () => {
   it('first deletes a follower that cannot forward calls, which the budget does not count', () => {
     const detected = [{ kind: 'LeaderUnreachable', active: true, message: 'cause' }] as const;
     const pods = [pod(0), pod(1, { ready: false, detected }), pod(2)];
-    expect(plan(observed(3, { pods })).action).toBeUndefined();
-    const { action } = plan(observed(3, { ...applied, pods }));
+    expect(planned(observed(3, { pods })).action).toBeUndefined();
+    const { action } = planned(observed(3, { ...applied, pods }));
     expect(action).toMatchObject({ type: 'deletePod', ordinal: 1 });
   });
 
   it.each(['SecretMissing', 'CertificateInvalid'] as const)(
-    'restarts no working member while TLSReady has the reason %s',
+    'restarts no working member while the certificate has the state %s',
     (reason) => {
       const secured = { ...applied, spec: spec({ tls: { secretName: 'members' } }) };
-      const next = plan(observed(3, { ...secured, certificate: { reason, message: '' } }));
+      const next = planned(observed(3, { ...secured, certificate: { reason, message: '' } }));
       expect(next.action).toBeUndefined();
       expect(next.operation?.message).toContain('no usable certificate');
       expect(next.stalled?.reason).toBe('TLSNotReady');
       const certificate = { reason: 'CertificateActive', message: '' } as const;
-      expect(plan(observed(3, { ...secured, certificate })).action?.type).toBe('evictPod');
+      expect(planned(observed(3, { ...secured, certificate })).action?.type).toBe('evictPod');
     },
   );
 
   it('restarts no working member that would lose its public certificate', () => {
     const certificate = { reason: 'Renewing', message: '', risksPublic: true } as const;
-    const next = plan(observed(3, { ...applied, spec: spec({ tls: {} }), certificate }));
+    const next = planned(observed(3, { ...applied, spec: spec({ tls: {} }), certificate }));
     expect(next.action).toBeUndefined();
     expect(next.operation?.message).toContain('no public certificate');
   });
@@ -83,7 +83,7 @@ describe('planRoll', () => {
   it('restarts unreachable members only if the Secret is usable, whatever the public one is', () => {
     const secured = { ...applied, spec: spec({ tls: {} }) };
     const planFor = (reason: 'CertificateInvalid' | 'PublicCertificateInvalid') =>
-      plan(
+      planned(
         observed(3, {
           ...secured,
           group: undefined,
@@ -96,7 +96,7 @@ describe('planRoll', () => {
   });
 
   it('evicts the last follower first', () => {
-    const next = plan(observed(3, applied));
+    const next = planned(observed(3, applied));
     expect(next.action).toEqual({ type: 'evictPod', ordinal: 2, uid: 'pod-2' });
   });
 
@@ -106,26 +106,26 @@ describe('planRoll', () => {
   ])('waits when the previous member %s', (_, seen, held) => {
     const pods = [pod(0), pod(1), pod(2, { uid: 'new-2', revision: NEW, ready: false })];
     expect(
-      plan(observed(3, { ...applied, pods, group: seen, facts: held })).action,
+      planned(observed(3, { ...applied, pods, group: seen, facts: held })).action,
     ).toBeUndefined();
   });
 
   it('continues when the previous member is ready and participates', () => {
     const pods = [pod(0), pod(1), isNew(2)];
     const held = facts(participatesFact(isNew(2)));
-    const next = plan(observed(3, { ...applied, pods, facts: held }));
+    const next = planned(observed(3, { ...applied, pods, facts: held }));
     expect(next.action).toEqual({ type: 'evictPod', ordinal: 1, uid: 'pod-1' });
   });
 
   it('transfers leadership to an updated member before the leader restarts', () => {
     const pods = [pod(0), isNew(1), isNew(2)];
     const held = facts(participatesFact(isNew(1)), participatesFact(isNew(2)));
-    const next = plan(observed(3, { ...applied, pods, facts: held }));
+    const next = planned(observed(3, { ...applied, pods, facts: held }));
     expect(next.action).toEqual({ type: 'transferLeader', to: 1 });
   });
 
   it('restarts non-participating members first', () => {
-    const next = plan(observed(3, { ...applied, group: group([0, silent(1), 2]) }));
+    const next = planned(observed(3, { ...applied, group: group([0, silent(1), 2]) }));
     expect(next.action).toEqual({ type: 'deletePod', ordinal: 1, uid: 'pod-1' });
   });
 
@@ -138,16 +138,16 @@ describe('planRoll', () => {
   ])('does not restart a lagging member that the quorum needs when %s', (_, set) => {
     const lagging = group([0, silent(1)]);
     const two = observed(2, { ...set, group: lagging, spec: spec({ replicas: 2 }) });
-    expect(plan(two).action).toBeUndefined();
+    expect(planned(two).action).toBeUndefined();
   });
 
   it('applies a newer template when the previous one never worked', () => {
     const pods = [pod(0), pod(1), isNew(2)];
     const newer = statefulSet(3, { updateRevision: NEW, templateHash: 'hash-0' });
     const seen = observed(3, { statefulSet: newer, pods, group: group([0, 1, silent(2)]) });
-    expect(plan(seen).action).toBeUndefined();
+    expect(planned(seen).action).toBeUndefined();
     const overdue = { ...seen, facts: facts(canaryFact(NEW)) };
-    expect(plan(overdue).action).toEqual({ type: 'applyTemplate' });
+    expect(planned(overdue).action).toEqual({ type: 'applyTemplate' });
   });
 });
 
@@ -162,13 +162,13 @@ describe('a group of two that should have three voters', () => {
     });
 
   it('gets its third voter before one of the two restarts', () => {
-    expect(plan(few(applied)).action).toMatchObject({ type: 'addPeer', voters: [0, 1, 2] });
+    expect(planned(few(applied)).action).toMatchObject({ type: 'addPeer', voters: [0, 1, 2] });
   });
 
   it('does not get a new template until then', () => {
     const pods = [pod(0), newMember({}), pod(2)];
     const old = { pods, statefulSet: statefulSet(3, { templateHash: 'hash-0' }) };
-    expect(plan(few(old)).action).toMatchObject({ type: 'addPeer', voters: [0, 1, 2] });
+    expect(planned(few(old)).action).toMatchObject({ type: 'addPeer', voters: [0, 1, 2] });
   });
 
   it.each([
@@ -176,14 +176,14 @@ describe('a group of two that should have three voters', () => {
     ['no new member has joined for a long time', { facts: facts('fewVoters') }],
   ])('gets the new template anyway when %s', (_, seen) => {
     const old = { statefulSet: statefulSet(3, { templateHash: 'hash-0' }) };
-    expect(plan(few({ ...old, ...seen })).action).toEqual({ type: 'applyTemplate' });
+    expect(planned(few({ ...old, ...seen })).action).toEqual({ type: 'applyTemplate' });
   });
 
   it('uses the new member as the canary and rolls back if it fails', () => {
     const pods = [pod(0), brokenPod(1, { revision: NEW }), pod(2)];
     const failing = few({ ...applied, pods, status: { lastGoodRevision: 'rev-1' } });
     expect(observedFacts(failing).has(canaryFact(NEW))).toBe(true);
-    const overdue = plan({ ...failing, facts: facts(canaryFact(NEW)) });
+    const overdue = planned({ ...failing, facts: facts(canaryFact(NEW)) });
     expect(overdue.action).toMatchObject({ type: 'rollBack', revision: 'rev-1' });
   });
 
@@ -210,7 +210,7 @@ describe('a template that was rolled back', () => {
     const back = statefulSet(3, { templateHash: 'rolled-back-to-rev-1' });
     const pods = [pod(0), pod(1), isNew(2)];
     const seen = observed(3, { statefulSet: back, pods, group: group([0, 1, silent(2)]) });
-    expect(plan(seen).action).toEqual({ type: 'deletePod', ordinal: 2, uid: 'new-2' });
+    expect(planned(seen).action).toEqual({ type: 'deletePod', ordinal: 2, uid: 'new-2' });
   });
 });
 
@@ -229,14 +229,14 @@ describe('planRollBack', () => {
 
   it('restores the last good template after the deadline, not before', () => {
     const status = { lastGoodRevision: 'rev-1' };
-    expect(plan(observed(3, { ...bad, status })).action).toBeUndefined();
+    expect(planned(observed(3, { ...bad, status })).action).toBeUndefined();
     const late = observed(3, { ...bad, status, facts: facts(canaryFact(NEW)) });
-    expect(plan(late).action).toEqual(undone);
+    expect(planned(late).action).toEqual(undone);
   });
 
   it('infers the last good template from participating members when the status is lost', () => {
     const late = observed(3, { ...bad, status: {}, facts: facts(canaryFact(NEW)) });
-    expect(plan(late).action).toEqual(undone);
+    expect(planned(late).action).toEqual(undone);
   });
 
   const AFFINITY = "0/4 nodes are available: 3 node(s) didn't match Pod's node affinity/selector";
@@ -247,7 +247,7 @@ describe('planRollBack', () => {
     ['no volume yet', AFFINITY, false, false],
     ['an image that cannot be pulled', 'ImagePullBackOff', true, false],
   ])('names the move to another node pool only if it helps: %s', (_, problem, bound, helps) => {
-    const { action } = plan(
+    const { action } = planned(
       observed(3, {
         ...bad,
         pods: [pod(0), pod(1), brokenPod(2, { revision: NEW, problem })],
@@ -267,19 +267,19 @@ describe('planRollBack', () => {
       templateHash: 'hash-2',
       facts: facts(canaryFact(NEW)),
     });
-    expect(plan(seen).action).toEqual({ type: 'applyTemplate' });
+    expect(planned(seen).action).toEqual({ type: 'applyTemplate' });
   });
 
   it('does not retry the failed template until the spec changes', () => {
     const status = { lastGoodRevision: 'rev-1', failedTemplate: 'hash-1' };
     const back = statefulSet(3, { templateHash: 'rolled-back-to-rev-1' });
-    const next = plan(observed(3, { statefulSet: back, status }));
+    const next = planned(observed(3, { statefulSet: back, status }));
     expect(next.action).toBeUndefined();
     expect(next.stalled?.reason).toBe('RolloutFailed');
     const newStatus = statusOf(observed(3, { statefulSet: back, status }), next);
     expect(newStatus.failedTemplate).toBe('hash-1');
     const corrected = observed(3, { statefulSet: back, status, templateHash: 'hash-2' });
-    expect(plan(corrected).action).toEqual({ type: 'applyTemplate' });
+    expect(planned(corrected).action).toEqual({ type: 'applyTemplate' });
   });
 });
 
@@ -290,14 +290,14 @@ describe('a missing member and a new template', () => {
 
   it('applies the template for a server that runs but has long not participated', () => {
     const pods = [pod(0), pod(1), pod(2, { ready: false })];
-    const next = plan(forLong(observed(3, { ...pending, ...degraded, pods })));
+    const next = planned(forLong(observed(3, { ...pending, ...degraded, pods })));
     expect(next.action).toEqual({ type: 'applyTemplate' });
   });
 
   it("does not apply it while the member's node is down", () => {
     const down = pod(2, { ready: false, report: undefined, nodeUnreachable: true });
     const seen = observed(3, { ...pending, ...degraded, pods: [pod(0), pod(1), down] });
-    expect(plan(forLong(seen)).action).toBeUndefined();
+    expect(planned(forLong(seen)).action).toBeUndefined();
   });
 
   it('repairs a broken pod while a recovery waits for it', () => {
@@ -310,15 +310,15 @@ describe('a missing member and a new template', () => {
     } as const;
     const pods = [pod(0, { revision: NEW }), brokenPod(1), pod(2)];
     const recovering = { recovery, pods, group: undefined };
-    expect(plan(observed(3, { ...recovering, ...pending })).action).toEqual({
+    expect(planned(observed(3, { ...recovering, ...pending })).action).toEqual({
       type: 'applyTemplate',
     });
-    expect(plan(observed(3, { ...recovering, ...applied })).action).toMatchObject({
+    expect(planned(observed(3, { ...recovering, ...applied })).action).toMatchObject({
       type: 'deletePod',
       ordinal: 1,
     });
     const running = { ...recovering, ...applied, pods: [pod(0), pod(1), pod(2)] };
-    expect(plan(forLong(observed(3, running))).action).toBeUndefined();
+    expect(planned(forLong(observed(3, running))).action).toBeUndefined();
   });
 });
 
@@ -347,7 +347,7 @@ describe('a template with a flag that the image does not know', () => {
   it('is rolled back without waiting for the canary deadline', () => {
     const pods = [pod(0), pod(1), canary(2)];
     const seen = observed(3, { ...applied, status, pods, group: group([0, 1, silent(2)]) });
-    expect(plan(seen).action).toMatchObject({
+    expect(planned(seen).action).toMatchObject({
       type: 'rollBack',
       revision: 'rev-1',
       reason: `pod c-2: ${problem}`,
@@ -358,12 +358,12 @@ describe('a template with a flag that the image does not know', () => {
     const single = { statefulSet: statefulSet(1, { updateRevision: NEW }), group: undefined };
     const ofOne = { ...observed(1).status, lastGoodRevision: 'rev-1' };
     const seen = observed(1, { ...single, status: ofOne, pods: [canary(0)] });
-    expect(plan(seen).action?.type).toBe('rollBack');
+    expect(planned(seen).action?.type).toBe('rollBack');
   });
 
   it('does not cause the rollback of the template that corrects it', () => {
     const pods = [pod(0), pod(1), canary(2, 'rev-failed')];
     const seen = observed(3, { ...applied, status, pods, group: group([0, 1, silent(2)]) });
-    expect(plan(seen).action).toMatchObject({ type: 'deletePod', ordinal: 2 });
+    expect(planned(seen).action).toMatchObject({ type: 'deletePod', ordinal: 2 });
   });
 });

@@ -1,6 +1,5 @@
 // test/model/storage-class.test.ts runs whole moves; these are the cases that its model lacks.
 import { describe, expect, it } from '@jest/globals';
-import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { claimView, statefulSetView } from '../../../../../operator/observation/kubernetes-view.ts';
 import type { ClaimView, Observed } from '../../../../../operator/observation/observed.ts';
 import { newClaimMetadata } from '../../../../../operator/resources/custom-metadata.ts';
@@ -17,6 +16,7 @@ import {
   statefulSet,
   voter,
 } from '../../../../support/operator/observed.ts';
+import { planned } from '../../../../support/operator/planned.ts';
 
 const slow = (ordinal: number, more: Partial<ClaimView> = {}) =>
   claim(ordinal, { storageClass: 'slow', ...more });
@@ -38,17 +38,17 @@ describe('a spare pod for which no node has room', () => {
   const waited = { pods, claims, facts: facts('notReady:3:pod-3') };
 
   it('lets the first voter leave after a while, and then gives way to its replacement', () => {
-    expect(plan(moving({ pods, claims })).action).toBeUndefined();
-    expect(plan(moving(waited)).action).toMatchObject({ type: 'removePeer', ordinal: 2 });
+    expect(planned(moving({ pods, claims })).action).toBeUndefined();
+    expect(planned(moving(waited)).action).toMatchObject({ type: 'removePeer', ordinal: 2 });
     const removed = { ...waited, group: group([0, 1]) };
-    expect(plan(moving(removed)).action).toMatchObject({ type: 'deleteClaim', ordinal: 2 });
+    expect(planned(moving(removed)).action).toMatchObject({ type: 'deleteClaim', ordinal: 2 });
     const deleted = { ...removed, claims: claims.with(2, slow(2, { deleting: true })) };
-    expect(plan(moving(deleted)).action).toEqual({ type: 'setReplicas', replicas: 3 });
+    expect(planned(moving(deleted)).action).toEqual({ type: 'setReplicas', replicas: 3 });
   });
 
   it('lets no voter leave if its claim reports a problem', () => {
     const failing = claims.with(3, fast(3, { ...blank, problem: 'ProvisioningFailed' }));
-    expect(plan(moving({ ...waited, claims: failing })).action).toBeUndefined();
+    expect(planned(moving({ ...waited, claims: failing })).action).toBeUndefined();
   });
 });
 
@@ -60,22 +60,22 @@ describe.each(['zone', 'node'])('a spare that shares the %s of a member', (place
   it('votes while the others move', () => {
     const claims = [slow(0), slow(1), slow(2), fast(3)];
     const empty = pods.with(3, pod(3, { [place]: 'c', report: emptyReport(3) }));
-    const joining = plan(moving({ pods: empty, claims })).action;
+    const joining = planned(moving({ pods: empty, claims })).action;
     expect(joining).toMatchObject({ type: 'addPeer', ordinal: 3 });
-    const { action } = plan(moving({ ...voting, claims }));
+    const { action } = planned(moving({ ...voting, claims }));
     expect(action).toMatchObject({ type: 'removePeer', ordinal: 1 });
   });
 
   it('leaves before that member, so that the scheduler puts the member back', () => {
-    const first = plan(moving({ ...voting, claims: last })).action;
+    const first = planned(moving({ ...voting, claims: last })).action;
     expect(first).toMatchObject({ type: 'removePeer', ordinal: 3 });
-    const second = plan(moving({ pods, claims: last })).action;
+    const second = planned(moving({ pods, claims: last })).action;
     expect(second).toMatchObject({ type: 'removePeer', ordinal: 2 });
   });
 
   it('stays only on a shared node, if the volumes can follow their pods', () => {
     const portable = pods.map((one) => ({ ...one, hasPortableVolume: true }));
-    const { action } = plan(moving({ ...voting, pods: portable, claims: last }));
+    const { action } = planned(moving({ ...voting, pods: portable, claims: last }));
     expect(action).toMatchObject({ type: 'removePeer', ordinal: place === 'node' ? 2 : 3 });
   });
 });
@@ -86,21 +86,21 @@ describe('no voter leaves', () => {
   it('while another does not participate', () => {
     const spare = { claims: [...claims, fast(3)], pods: [pod(0), pod(1), pod(2), pod(3)] };
     const whole = moving({ ...spare, group: group([0, 1, 2, 3]) });
-    expect(plan(whole).action).toMatchObject({ type: 'removePeer', ordinal: 1 });
+    expect(planned(whole).action).toMatchObject({ type: 'removePeer', ordinal: 1 });
     const lagging = group([0, 1, voter(2, { participating: false }), 3]);
-    expect(plan({ ...whole, group: lagging }).action).toBeUndefined();
+    expect(planned({ ...whole, group: lagging }).action).toBeUndefined();
     const evicted = spare.pods.with(2, pod(2, { isDisrupted: true }));
-    expect(plan({ ...whole, pods: evicted }).action).toBeUndefined();
+    expect(planned({ ...whole, pods: evicted }).action).toBeUndefined();
   });
 
   it('before the spare has been tried, unless the quota has no room for it', () => {
-    expect(plan(moving({ claims })).action).toEqual({ type: 'setReplicas', replicas: 4 });
+    expect(planned(moving({ claims })).action).toEqual({ type: 'setReplicas', replicas: 4 });
     const overQuota = moving({
       claims,
       statefulSet: statefulSet(4, { storageClass: 'fast' }),
       podRejection: { cause: 'quota', message: 'exceeded quota' },
     });
-    expect(plan(overQuota).action).toMatchObject({ type: 'removePeer', ordinal: 1 });
+    expect(planned(overQuota).action).toMatchObject({ type: 'removePeer', ordinal: 1 });
   });
 
   it.each<[string, Partial<Observed>]>([
@@ -113,20 +113,24 @@ describe('no voter leaves', () => {
       },
     ],
   ])('while its new pod %s', (obstacle, difference) => {
-    const next = plan(moving({ claims, ...difference }));
+    const next = planned(moving({ claims, ...difference }));
     expect(next.action).toBeUndefined();
     expect(next.operation?.message).toContain(obstacle);
   });
 
   it('if a restore kept older data on its volume', () => {
-    const next = plan(moving({ claims: claims.with(1, slow(1, { previousData: '/data/old' })) }));
+    const next = planned(
+      moving({ claims: claims.with(1, slow(1, { previousData: '/data/old' })) }),
+    );
     expect(next.action).toBeUndefined();
     expect(next.stalled?.message).toMatch(/data-c-1.*atomicraft.dev\/previous-data/);
   });
 
   it('if no ordinal is left for the spare', () => {
     const nine = Array.from({ length: 9 }, (_, ordinal) => slow(ordinal));
-    expect(plan(moving({ claims: nine }, 9)).stalled?.message).toContain('spec.replicas below 9');
+    expect(planned(moving({ claims: nine }, 9)).stalled?.message).toContain(
+      'spec.replicas below 9',
+    );
   });
 });
 
@@ -151,7 +155,7 @@ it.each(['fast', undefined])(
       claims: [0, 1, 2].map((ordinal) => claim(ordinal, { storageClass, namedClass })),
     });
     expect(storageClass).toBe('approved');
-    expect(plan(seen)).toEqual(plan(observed(3)));
+    expect(planned(seen)).toEqual(planned(observed(3)));
   },
 );
 
@@ -162,7 +166,7 @@ it('a pod whose claim has been missing for a while is recreated', () => {
     pods: [pod(0), pod(1), brokenPod(2, { node: undefined, problem })],
     claims: [claim(0), claim(1)],
   });
-  expect(plan(seen).action).toBeUndefined();
+  expect(planned(seen).action).toBeUndefined();
   const later = { ...seen, facts: facts('notReady:2:pod-2') };
-  expect(plan(later).action).toMatchObject({ type: 'deletePod', ordinal: 2 });
+  expect(planned(later).action).toMatchObject({ type: 'deletePod', ordinal: 2 });
 });

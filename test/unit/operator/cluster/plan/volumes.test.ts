@@ -1,10 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { conditionsAndProgress } from '../../../../../operator/cluster/status/conditions.ts';
 import type { ClaimView, Observed } from '../../../../../operator/observation/observed.ts';
 import { notReadyFact } from '../../../../../operator/observation/evidence.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { newClaimSize } from '../../../../../operator/observation/pods/claim-state.ts';
-import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import {
   brokenPod,
   claim,
@@ -17,6 +15,7 @@ import {
   statefulSet,
   voter,
 } from '../../../../support/operator/observed.ts';
+import { planned, problemOf } from '../../../../support/operator/planned.ts';
 
 const GIBIBYTE = 2 ** 30;
 const CANNOT_SHRINK = /stay larger than 1Gi.*docs\/guides\/moving\.md/;
@@ -27,7 +26,7 @@ const sized = (ordinal: number, requested: number, capacity = requested) =>
 const grown = [sized(0, 5), sized(1, 5), sized(2, 5)];
 
 function conditionOf(seen: Observed, type: string) {
-  return conditionsAndProgress(seen, plan(seen)).conditions.find((one) => one.type === type);
+  return statusOf(seen, planned(seen)).conditions.find((one) => one.type === type);
 }
 
 describe('volumes that are smaller than desired', () => {
@@ -38,9 +37,9 @@ describe('volumes that are smaller than desired', () => {
       uid: `claim-${String(ordinal)}`,
       size: '5Gi',
     });
-    expect(plan(observed(3, withSize('5Gi'))).action).toEqual(grow(0));
+    expect(planned(observed(3, withSize('5Gi'))).action).toEqual(grow(0));
     const first = observed(3, { ...withSize('5Gi'), claims: [sized(0, 5), claim(1), claim(2)] });
-    expect(plan(first).action).toEqual(grow(1));
+    expect(planned(first).action).toEqual(grow(1));
   });
 
   it.each([
@@ -49,9 +48,9 @@ describe('volumes that are smaller than desired', () => {
   ])('wait for one that is expanding to %s', (_, growing) => {
     const pending = { ...growing, growth: 'its file system grows when its pod starts' };
     const seen = observed(3, { ...withSize('5Gi'), claims: [pending, claim(1), claim(2)] });
-    expect(plan(seen).action).toBeUndefined();
-    expect(conditionOf(seen, 'StorageReady')).toMatchObject({
-      status: 'False',
+    expect(planned(seen).action).toBeUndefined();
+    expect(problemOf(seen, 'VolumeOutdated')).toContain('are smaller than 5Gi');
+    expect(conditionOf(seen, 'Ready')).toMatchObject({
       reason: 'Growing',
       message: expect.stringContaining('data-c-0: its file system grows when its pod starts'),
     });
@@ -63,9 +62,11 @@ describe('volumes that are smaller than desired', () => {
       group: undefined,
       facts: facts('noLeader'),
     });
-    expect(plan(lost).action).toMatchObject({ type: 'growClaim', ordinal: 0 });
+    expect(planned(lost).action).toMatchObject({ type: 'growClaim', ordinal: 0 });
     const growing = [sized(0, 5, 1), claim(1), claim(2)];
-    expect(plan({ ...lost, claims: growing })).toMatchObject({ stalled: { reason: 'QuorumLost' } });
+    expect(planned({ ...lost, claims: growing })).toMatchObject({
+      stalled: { reason: 'QuorumLost' },
+    });
   });
 
   it('leave the cluster Available and Reconciling, but not Ready', () => {
@@ -77,20 +78,20 @@ describe('volumes that are smaller than desired', () => {
 
   it('are not expanded while another step is due', () => {
     const seen = observed(3, { spec: spec({ replicas: 5, storage: { size: '5Gi' } }) });
-    expect(plan(seen).action?.type).toBe('setReplicas');
+    expect(planned(seen).action?.type).toBe('setReplicas');
   });
 
   it('are not retried after a rejection, and do not block other steps', () => {
     const rejected = { expansionRejection: 'the class does not allow it' };
     const seen = observed(3, { ...withSize('5Gi'), ...rejected });
-    expect(plan(seen)).toMatchObject({ stalled: { reason: 'Rejected' } });
-    expect(plan(seen).action).toBeUndefined();
-    expect(conditionOf(seen, 'StorageReady')).toMatchObject({ reason: 'ExpansionRejected' });
+    expect(planned(seen)).toMatchObject({ stalled: { reason: 'Rejected' } });
+    expect(planned(seen).action).toBeUndefined();
+    expect(problemOf(seen, 'ExpansionRejected')).toContain('does not allow it');
     const larger = observed(3, {
       ...rejected,
       spec: spec({ replicas: 5, storage: { size: '5Gi' } }),
     });
-    expect(plan(larger).action?.type).toBe('setReplicas');
+    expect(planned(larger).action?.type).toBe('setReplicas');
   });
 });
 
@@ -106,7 +107,7 @@ describe('volumes that are not touched', () => {
       { ...withSize('5Gi'), claims: [...grown, quarantined(3)], statefulSet: ofSize() },
     ],
   ])('are those %s', (_, seen) => {
-    expect(plan(observed(3, seen)).action).toBeUndefined();
+    expect(planned(observed(3, seen)).action).toBeUndefined();
   });
 
   function unknown(ordinal: number) {
@@ -127,16 +128,16 @@ describe('a size that is lowered again', () => {
     ['the expansion of every volume is pending', [sized(0, 5, 1), sized(1, 5, 1), sized(2, 5, 1)]],
   ])('is allowed, and needs no action, if %s', (_, claims) => {
     const seen = observed(3, { claims });
-    expect(statusOf(seen, plan(seen)).volumeSize).toBe('1Gi');
-    expect(plan(seen).action).toBeUndefined();
+    expect(statusOf(seen, planned(seen)).volumeSize).toBe('1Gi');
+    expect(planned(seen).action).toBeUndefined();
     expect(conditionOf(seen, 'Ready')?.status).toBe('True');
   });
 
   it('is reported, and does not apply to new members, if all volumes have grown', () => {
     const seen = observed(3, { claims: grown });
-    expect(statusOf(seen, plan(seen)).volumeSize).toBe('5Gi');
+    expect(statusOf(seen, planned(seen)).volumeSize).toBe('5Gi');
     expect(newClaimSize(seen)).toBe('5Gi');
-    expect(conditionOf(seen, 'StorageReady')?.message).toMatch(CANNOT_SHRINK);
+    expect(problemOf(seen, 'VolumeOversized')).toMatch(CANNOT_SHRINK);
   });
 
   it('does not apply to the volumes of a new storage class, and is reported after the move', () => {
@@ -147,11 +148,11 @@ describe('a size that is lowered again', () => {
         claims: grown.map((one) => ({ ...one, storageClass })),
       });
     expect(newClaimSize(ofClass('slow'))).toBe('5Gi');
-    expect(conditionOf(ofClass('fast'), 'StorageReady')?.message).toMatch(CANNOT_SHRINK);
+    expect(problemOf(ofClass('fast'), 'VolumeOversized')).toMatch(CANNOT_SHRINK);
   });
 
   it('does not keep a claim template that is smaller than all volumes', () => {
-    expect(plan(observed(3, { claims: grown })).action?.type).toBe('orphanPods');
+    expect(planned(observed(3, { claims: grown })).action?.type).toBe('orphanPods');
   });
 
   const rolledBack = {
@@ -162,9 +163,9 @@ describe('a size that is lowered again', () => {
   it('does not apply to the new volumes after the loss of all volumes', () => {
     const pending = { ...sized(0, 5), bound: false, blank: true, problem: 'ProvisioningFailed' };
     const seen = observed(3, { ...rolledBack, claims: [pending], pods: [], group: undefined });
-    expect(plan(seen).action).toBeUndefined();
+    expect(planned(seen).action).toBeUndefined();
     expect(newClaimSize(seen)).toBe('5Gi');
-    expect(statusOf(seen, plan(seen)).volumeSize).toBe('5Gi');
+    expect(statusOf(seen, planned(seen)).volumeSize).toBe('5Gi');
   });
 
   it.each([
@@ -173,27 +174,27 @@ describe('a size that is lowered again', () => {
   ])('expands a small volume that %s, before its member joins', (_, small) => {
     const claims = [sized(0, 5), sized(1, 5), small];
     const seen = observed(3, { ...rolledBack, claims, group: group([0, 1]) });
-    expect(plan(seen).action).toMatchObject({ type: 'growClaim', ordinal: 2, size: '5Gi' });
+    expect(planned(seen).action).toMatchObject({ type: 'growClaim', ordinal: 2, size: '5Gi' });
   });
 
   it('still applies while the only volume that has not grown is replaced', () => {
     const seen = observed(3, { claims: grown.slice(1) });
-    expect(statusOf(seen, plan(seen)).volumeSize).toBe('1Gi');
+    expect(statusOf(seen, planned(seen)).volumeSize).toBe('1Gi');
   });
 
   it('replaces a claim template, and then a claim without a volume, of the larger size', () => {
     const stuck = { ...sized(2, 5), bound: false, blank: true, problem: 'ProvisioningFailed' };
     const claims = [claim(0), claim(1), stuck];
     const before = observed(3, { claims, statefulSet: statefulSet(3, { claimSize: '5Gi' }) });
-    expect(plan(before).action?.type).toBe('orphanPods');
+    expect(planned(before).action?.type).toBe('orphanPods');
     const action = { type: 'deleteClaim', ordinal: 2, ifBlank: true };
-    expect(plan(observed(3, { claims })).action).toMatchObject(action);
+    expect(planned(observed(3, { claims })).action).toMatchObject(action);
   });
 
   it('is requested instead of an expansion that has failed', () => {
-    const failed = { ...sized(1, 50, 1), growth: 'the storage driver cannot expand it' };
+    const failed = { ...sized(1, 50, 1), hasFailedToGrow: true };
     const seen = observed(3, { ...withSize('5Gi'), claims: [claim(0), failed, claim(2)] });
-    expect(plan(seen).action).toMatchObject({ type: 'growClaim', ordinal: 1, size: '5Gi' });
+    expect(planned(seen).action).toMatchObject({ type: 'growClaim', ordinal: 1, size: '5Gi' });
   });
 });
 
@@ -212,7 +213,7 @@ describe.each([
       claims: [claim(0, { ...blank, storageClass, problem })],
       facts: facts('notReady:0:pod-0'),
     });
-    return ['StorageReady', 'Stalled'].map((type) => conditionOf(seen, type)?.message);
+    return [problemOf(seen, 'VolumePending'), conditionOf(seen, 'Stalled')?.message];
   }
 
   it('is explained by the lack of a default storage class', () => {
@@ -234,9 +235,9 @@ describe('the StatefulSet', () => {
   const ready = { ...withSize('5Gi'), claims: grown };
 
   it('is recreated, keeping its pods, when all volumes are expanded', () => {
-    expect(plan(observed(3, ready)).action).toEqual({ type: 'orphanPods', uid: 'set' });
+    expect(planned(observed(3, ready)).action).toEqual({ type: 'orphanPods', uid: 'set' });
     const gone = observed(3, { ...ready, statefulSet: undefined });
-    expect(plan(gone).action).toEqual({ type: 'createStatefulSet', replicas: 3 });
+    expect(planned(gone).action).toEqual({ type: 'createStatefulSet', replicas: 3 });
   });
 
   it.each([
@@ -246,7 +247,7 @@ describe('the StatefulSet', () => {
     ['a claim has not been observed', { claims: grown.slice(1) }],
     ['a volume is still expanding', { claims: [sized(0, 5), sized(1, 5), sized(2, 5, 1)] }],
   ])('is not recreated while %s', (_, seen) => {
-    const next = plan(observed(3, { ...ready, ...seen }));
+    const next = planned(observed(3, { ...ready, ...seen }));
     expect(next.action).toBeUndefined();
   });
 
@@ -267,7 +268,7 @@ describe('a local volume that has lost its folder', () => {
   it('is to be deleted with its pod while the others have the data', () => {
     const pods = [pod(0), pod(1), broken(2)];
     const voters = group([0, 1, voter(2, { participating: false })]);
-    const { stalled } = plan(
+    const { stalled } = planned(
       observed(3, { pods, group: voters, facts: facts(notReadyFact(broken(2))) }),
     );
     expect(stalled?.message).toMatch(
@@ -277,7 +278,7 @@ describe('a local volume that has lost its folder', () => {
 
   it('is to be kept without a quorum', () => {
     const pods = [pod(0, { ready: false }), broken(1), broken(2)];
-    const { stalled } = plan(observed(3, { pods, group: undefined, facts: facts('noLeader') }));
+    const { stalled } = planned(observed(3, { pods, group: undefined, facts: facts('noLeader') }));
     expect(stalled?.message).toContain('delete no claim');
   });
 });

@@ -6,7 +6,7 @@ import {
 } from '../../../../../operator/api/conditions/condition-reasons.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
-import { unobservedStatus } from '../../../../../operator/cluster/status/unobserved-status.ts';
+import { failedStatus } from '../../../../../operator/cluster/status/unobserved-status.ts';
 import type { Observed, PodView } from '../../../../../operator/observation/observed.ts';
 import {
   claim,
@@ -18,6 +18,8 @@ import {
   REVISION,
   spec,
 } from '../../../../support/operator/observed.ts';
+import { problemOf } from '../../../../support/operator/planned.ts';
+import type { ClusterProblemKind } from '../../../../../operator/api/conditions/problem-kinds.ts';
 
 const STARTING = { ready: false, report: undefined };
 const SINCE = '2030-01-01T00:00:00Z';
@@ -101,23 +103,24 @@ describe('a group with a leader', () => {
 
   it('reports a lost volume', () => {
     const claims = [claim(0), claim(1, { lost: true }), claim(2)];
-    expect(conditionOf(observed(3, { claims }), 'StorageReady')).toMatch(/^False\/Lost.*data-c-1/);
+    expect(problemOf(observed(3, { claims }), 'VolumeLost')).toContain('data-c-1');
   });
 });
 
 describe('a paused operator', () => {
   const paused = spec({ paused: true });
 
-  it.each<[ConditionType, Partial<Observed>, RegExp]>([
-    ['Ready', { templateHash: 'new' }, /^False\/Paused/],
-    ['Degraded', { group: undefined, facts: facts('noLeader') }, /^True\/MajorityMissing/],
-    [
-      'DataIntact',
-      withPod(1, { report: report(1, { clusterId: 'other' }) }),
-      /^False\/MultipleLineages/,
-    ],
-  ])('keeps %s true to the facts', (type, difference, expected) => {
-    expect(conditionOf(observed(3, { ...difference, spec: paused }), type)).toMatch(expected);
+  it('says that it does not apply a change', () => {
+    expect(conditionOf(observed(3, { templateHash: 'new', spec: paused }), 'Ready')).toMatch(
+      /^False\/Paused/,
+    );
+  });
+
+  it.each<[ClusterProblemKind, Partial<Observed>]>([
+    ['QuorumLost', { group: undefined, facts: facts('noLeader') }],
+    ['LineageInconsistent', withPod(1, { report: report(1, { clusterId: 'other' }) })],
+  ])('still reports %s', (kind, difference) => {
+    expect(problemOf(observed(3, { ...difference, spec: paused }), kind)).not.toBe('');
   });
 });
 
@@ -125,25 +128,29 @@ describe('without a leader', () => {
   const lost = written(observed(3, { group: undefined, facts: facts('noLeader') }));
 
   it('a lost majority stays reported after an operator restart, until there is a leader', () => {
-    expect(conditionOf(observed(3, { group: undefined, status: lost }), 'Degraded')).toMatch(
-      /^True\/MajorityMissing/,
-    );
-    expect(conditionOf(observed(3, { status: lost }), 'Degraded')).toMatch(/^False/);
+    expect(problemOf(observed(3, { group: undefined, status: lost }), 'QuorumLost')).not.toBe('');
+    expect(problemOf(observed(3, { status: lost }), 'QuorumLost')).toBe('');
     expect(conditionOf(observed(3, { group: undefined, status: lost }), 'Stalled')).toMatch(
       /^True/,
     );
   });
 
-  it('the spread is unknown', () => {
-    expect(conditionOf(observed(3, { group: undefined }), 'SpreadDegraded')).toMatch(/^Unknown/);
+  it('a loss that 0.8.0 recorded stays reported, also while the cluster cannot be observed', () => {
+    const former = { type: 'Degraded', status: 'True', reason: 'MajorityMissing' } as const;
+    const conditions = [{ ...former, message: '', lastTransitionTime: SINCE }];
+    const seen = observed(3, { group: undefined, status: { ...observed().status, conditions } });
+    const unobserved = failedStatus(seen, 'timeout');
+    expect(unobserved.conditions.map(({ type }) => type)).not.toContain('Degraded');
+    for (const { problems } of [written(seen), unobserved])
+      expect(problems?.[0]).toMatchObject({ kind: 'QuorumLost', since: SINCE });
   });
 });
 
 it('withdraws every claim of health when the cluster cannot be observed', () => {
-  const status = unobservedStatus(written(observed()), 'timeout');
+  const status = failedStatus(observed(3, { status: written(observed()) }), 'timeout');
   expect(status.leader).toBeUndefined();
   expect(status.members).toHaveLength(3);
-  expect(status.conditions.map(({ type }) => type)).not.toContain('TLSReady');
+  expect(status.conditions.map(({ type }) => type)).not.toContain('SequencesReady');
   expect(status.conditions.filter((one) => one.status !== 'Unknown')).toEqual([]);
   for (const { reasons } of Object.values(CONDITIONS)) expect(reasons).toHaveProperty('Unknown');
 });
@@ -158,12 +165,12 @@ describe('a termination', () => {
   const status = written(observed(3, { terminations: new Map([[1, termination]]) }));
 
   it.each<[string, Partial<Observed>, RegExp]>([
-    ['is reported after its pod is gone', {}, /^True\/Evicted: c-1 .*low on memory/],
+    ['is reported after its pod is gone', {}, /^c-1: low on memory/],
     ['expires', { now: '2030-01-01T01:00:01Z' }, /^$/],
     ['is cleared by a new template', withPod(1, { revision: 'new' }), /^$/],
   ])('%s', (_, difference, expected) => {
     const seen = observed(3, { ...difference, status });
-    expect(conditionOf(seen, 'OutOfResources')).toMatch(expected);
+    expect(problemOf(seen, 'Evicted')).toMatch(expected);
     expect(written(seen).members?.[1]?.lastTermination).toEqual(termination);
   });
 });

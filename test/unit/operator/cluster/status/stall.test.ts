@@ -66,7 +66,7 @@ const FAILING = {
 };
 
 const INVALID_SCHEDULE = {
-  backup: { reason: 'ScheduleInvalid', message: '', summary: undefined },
+  backup: { problem: { kind: 'BackupSettingsInvalid', message: '' }, summary: undefined },
 } as const;
 const monitor = (reason: Monitored['reason']) => ({
   spec: spec({ monitoring: { serviceMonitor: 'Enabled' } }),
@@ -86,7 +86,11 @@ const failingRangeJob = (isProtected: boolean): Partial<Observed> => {
 };
 
 it.each<[string, string, Partial<Observed>]>([
-  ['a failed backup', NEVER, { backup: { reason: 'Failed', message: '', summary: undefined } }],
+  [
+    'a failed backup',
+    NEVER,
+    { backup: { problem: { kind: 'BackupFailed', message: '' }, summary: undefined } },
+  ],
   ['an invalid schedule', 'SettingNotApplied after 0', INVALID_SCHEDULE],
   ['an invalid schedule in a pause', NEVER, { ...INVALID_SCHEDULE, spec: spec({ paused: true }) }],
   ['rejected limits', overdue(2), users({ limitProblem: 'too large' })],

@@ -1,5 +1,4 @@
 import { expect, it } from '@jest/globals';
-import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { observedFacts } from '../../../../../operator/observation/evidence.ts';
 import type { PodObject } from '../../../../../operator/observation/kubernetes-objects.ts';
@@ -13,6 +12,7 @@ import {
   pod,
   voter,
 } from '../../../../support/operator/observed.ts';
+import { planned } from '../../../../support/operator/planned.ts';
 
 function exited(code: string, started = false): PodObject {
   const terminated = { exitCode: 77, message: `atomic-server: no access to /data (${code})` };
@@ -43,7 +43,7 @@ it.each([
     group: group([0, 1, voter(2, { participating: false })]),
   });
   const later = { ...first, facts: facts(...observedFacts(first)) };
-  const next = plan(later);
+  const next = planned(later);
   expect(next.action).toBeUndefined();
   expect(next.stalled?.reason).toBe('VolumeInaccessible');
   expect(next.stalled?.message).toContain(remedy);

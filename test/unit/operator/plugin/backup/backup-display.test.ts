@@ -90,11 +90,9 @@ describe('the schedule of backups', () => {
 
   it('is reported by status and explain if it is invalid', async () => {
     await schedule('0 3 * * 7');
-    expect((await run.run('status', 'c0')).out).toContain(
-      'Stalled (SettingNotApplied): the schedule',
-    );
+    expect((await run.run('status', 'c0')).out).toContain('BackupSettingsInvalid (warning, for');
     const { out } = await run.run('explain', 'c0');
     expect(out).toContain('the day of the week has "7"');
-    expect(out).toContain('correct spec.backup: kubectl edit ac/c0 -n demo');
+    expect(out).toContain('Remedy: correct spec.backup');
   });
 });

@@ -12,7 +12,6 @@ const RESTORE = ['restore', 'c0', '--from', 's3://backups/shop'];
 
 type Condition = readonly [ConditionType, 'True' | 'False', reason: string, message: string];
 
-const RESTORED: Condition = ['Restored', 'True', 'Restored', 'restored 5 counters'];
 const READY: Condition = ['Ready', 'True', 'Running', '3 members are participating'];
 
 // A test that starts no operator writes the status that it needs.
@@ -22,14 +21,15 @@ beforeEach(() => {
 });
 afterEach(() => run.stop());
 
-/** Gives the cluster these conditions, and lets the command observe them. */
-async function report(...reported: readonly Condition[]): Promise<void> {
+/** Gives the cluster this state of its restore and these conditions, and lets the command observe them. */
+async function report(state: string, ...reported: readonly Condition[]): Promise<void> {
   await run.clock.advance(SECOND_MS);
   const lastTransitionTime = run.clock.wallTime().toISOString();
   const conditions = reported.map(([type, status, reason, message]) => {
     return { type, status, reason, message, lastTransitionTime };
   });
-  run.changeCluster({ status: { observedGeneration: 1, conditions } });
+  const restore = { state, source: 'the backup', counters: 5, index: 9 };
+  run.changeCluster({ status: { observedGeneration: 1, clusterID: 'old', restore, conditions } });
   await run.clock.advance(SECOND_MS);
 }
 
@@ -64,9 +64,9 @@ describe('restore', () => {
 
   it('prints each step, and succeeds only when the cluster is restored and ready', async () => {
     const { ended } = run.start(RESTORE);
-    await report(['Restored', 'False', 'Restoring', 'verifying the backup'], READY);
-    await report(RESTORED, ['Ready', 'False', 'Scaling', 'adding c0-1']);
-    await report(RESTORED, READY);
+    await report('Restoring', ['Ready', 'False', 'Creating', 'verifying the backup']);
+    await report('Restored', ['Ready', 'False', 'Scaling', 'adding c0-1']);
+    await report('Restored', READY);
     const { out, err, code } = await ended;
     expect(code).toBe(0);
     expect(err).toMatch(
@@ -76,7 +76,7 @@ describe('restore', () => {
       'atomiccluster.atomicraft.dev/c0 created',
       'Restoring: verifying the backup',
       'Scaling: adding c0-1',
-      'Restored: restored 5 counters',
+      'Restored: restored 5 counters up to log index 9 from the backup',
       'Ready: 3 members are participating',
     ]);
   });
@@ -84,10 +84,7 @@ describe('restore', () => {
   it('fails with the cause when the restore stalls', async () => {
     const { ended } = run.start(RESTORE);
     const cause = 'counters.bin is truncated';
-    await report(
-      ['Restored', 'False', 'Corrupt', cause],
-      ['Stalled', 'True', 'RestoreFailed', cause],
-    );
+    await report('Corrupt', ['Stalled', 'True', 'RestoreFailed', cause]);
     const { err, code } = await ended;
     expect(err).toContain(`c0 is not restored (Corrupt): ${cause}`);
     expect(err).toContain('kubectl delete atomiccluster c0 -n demo');
@@ -96,7 +93,7 @@ describe('restore', () => {
 
   it('does not suggest deleting a cluster that stalls after it was restored', async () => {
     const { ended } = run.start(RESTORE);
-    await report(RESTORED, ['Stalled', 'True', 'PodFailing', 'c0-1 cannot start']);
+    await report('Restored', ['Stalled', 'True', 'PodFailing', 'c0-1 cannot start']);
     const { err, code } = await ended;
     expect(err).toContain('c0 was restored, but is not ready (PodFailing): c0-1 cannot start');
     expect(err).not.toContain('delete');
@@ -105,9 +102,11 @@ describe('restore', () => {
 
   it('fails if the cluster is ready with the data of existing volumes', async () => {
     const { ended } = run.start(RESTORE);
-    await report(['Restored', 'False', 'Adopted', 'the volumes already held data'], READY);
+    await report('Adopted', READY);
     const { err, code } = await ended;
-    expect(err).toContain('nothing was restored into c0: the volumes already held data');
+    expect(err).toContain(
+      'nothing was restored into c0: the volumes already held the data of cluster old',
+    );
     expect((await run.run('status', 'c0')).out).toContain('Restored: nothing; the volumes already');
     expect(code).toBe(1);
   });
@@ -115,7 +114,7 @@ describe('restore', () => {
   it('follows its own unfinished restore when repeated, but rejects a finished one', async () => {
     await run.run(...RESTORE, '--no-wait');
     const { ended } = run.start(RESTORE);
-    await report(RESTORED, READY);
+    await report('Restored', READY);
     expect(await ended).toMatchObject({ out: expect.stringContaining('unchanged'), code: 0 });
     const { err, code } = await run.run(...RESTORE);
     expect(err).toContain('has already been restored from this source');

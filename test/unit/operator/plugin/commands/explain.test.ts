@@ -1,6 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { EVENTS } from '../../../../../operator/controller/event-recorder.ts';
 import { PluginRun } from '../../../../support/operator/plugin-run.ts';
+import { LEASES, type Lease } from '../../../../../operator/controller/lease.ts';
+import type { PodObject } from '../../../../../operator/observation/kubernetes-objects.ts';
+import { PODS } from '../../../../../operator/resources/resource-types.ts';
 
 const SECOND_MS = 1_000;
 
@@ -29,11 +32,12 @@ const UNSCHEDULABLE = {
   conditions: [{ type: 'PodScheduled', status: 'False', message: 'no room' }],
 };
 
-describe('explain', () => {
+describe('status, under its alias explain,', () => {
   it('reports that a settled cluster is running', async () => {
     const lines = await explained();
     expect(lines[0]).toBe('demo/c0: Running, 3 members are participating');
-    expect(section('Events:', lines).join('\n')).toContain('starting the first pod');
+    expect(lines.join('\n')).toBe((await run.run('status', 'c0')).out);
+    expect(lines).not.toContain('Problems:');
   });
 
   it('does not call a running cluster blocked', async () => {
@@ -42,29 +46,26 @@ describe('explain', () => {
     await run.clock.advance(20 * SECOND_MS);
     const lines = await explained();
     expect(lines[0]).toBe('demo/c0: Running, 3 members are participating');
-    expect(lines).not.toContain('Blocked by:');
-    expect(section('Needs attention:', lines)).toEqual([expect.stringContaining('bad checksum')]);
+    expect(section('Problems:', lines)).toEqual([
+      '  StorageCorrupt (resolved): c0-1: bad checksum',
+    ]);
   });
 
-  it('prints the blocker, its age, the unhealthy members and the suggested actions', async () => {
+  it('prints the operation, and each problem once with its age and its remedy', async () => {
     run.breakPod('c0-2', UNSCHEDULABLE);
     run.kubernetes.applyClusters(1, { replicas: 5 });
     await run.clock.advance(90 * SECOND_MS);
     const lines = await explained();
-    expect(lines.slice(0, 12)).toEqual([
-      'demo/c0: Scaling',
-      '',
-      'Blocked by:',
-      '  ScaleUp waiting, for 1m30s: only 2 of 3 voters are participating: waiting for a quorum of 5; pod c0-2: it cannot be scheduled: no room',
-      '  Degraded (MembersMissing), for 1m30s: the cluster can lose its quorum if a participating member fails',
-      '',
-      'Unhealthy members:',
-      '  c0-2: it cannot be scheduled: no room',
-      '',
-      'Suggested actions:',
-      '  see why c0-2 is not running: kubectl describe pod c0-2 -n demo',
-      '',
+    expect(lines[0]).toBe('demo/c0: Scaling');
+    expect(lines).toContain(
+      'ScaleUp for 1m30s: only 2 of 3 voters are participating: waiting for a quorum of 5',
+    );
+    expect(section('Problems:', lines)).toEqual([
+      '  PodNotRunning (info, for 1m30s): pod c0-2: it cannot be scheduled: no room',
+      '    Remedy: see why it is not running: kubectl describe pod c0-2 -n demo',
     ]);
+    expect(lines.filter((line) => /no room|describe pod/.test(line))).toHaveLength(2);
+    expect(section('Events:', lines).join('\n')).toContain('starting the first pod');
   });
 
   it('names the missing member, and gives advice once the quorum counts as lost', async () => {
@@ -72,26 +73,21 @@ describe('explain', () => {
     run.kubernetes.fixReadiness(true, ...pods);
     run.down.add('c0-0');
     await run.clock.advance(10 * SECOND_MS);
-    expect(section('Unhealthy members:', await explained())).toEqual([
-      expect.stringMatching(/^ {2}c0-0: .*connection refused/),
-    ]);
+    expect(await explained()).toContainEqual(expect.stringMatching(/^c0-0: .*connection refused/));
     run.kubernetes.fixReadiness(undefined, ...pods);
     await run.clock.advance(300 * SECOND_MS);
     const lines = await explained();
-    expect(lines.join('\n')).toContain('Stalled (QuorumLost)');
-    expect(section('Suggested actions:', lines)).toEqual([
-      '  restore the nodes and original volumes of a majority, never older copies; delete nothing while a member may still come back',
-      "  check the server's log: kubectl logs c0-0 -n demo",
-    ]);
+    expect(lines[0]).toBe('demo/c0: Stalled (QuorumLost)');
+    expect(section('Problems:', lines).join('\n')).toMatch(
+      /^ {2}QuorumLost .*\n.*original volumes, never older copies[^]*kubectl logs c0-0 -n demo/,
+    );
   });
 
   it('reports hibernation and how to wake the cluster', async () => {
     run.changeCluster({ spec: { hibernate: true } });
     await run.clock.advance(10 * SECOND_MS);
     const lines = await explained();
-    expect(section('Blocked by:', lines)).toEqual([
-      '  Available (Hibernated), for 10s: spec.hibernate is set',
-    ]);
+    expect(lines[0]).toMatch(/^demo\/c0: Hibernated, spec.hibernate is set/);
     expect(section('Suggested actions:', lines)).toEqual([
       '  start the pods: kubectl atomic wake c0 -n demo',
     ]);
@@ -101,13 +97,27 @@ describe('explain', () => {
     await run.stop();
     run.breakPod('c0-2', UNSCHEDULABLE);
     const lines = await explained();
-    expect(lines[1]).toContain('the status may be stale, because no operator pod is ready');
-    expect(section('Unhealthy members:', lines)).toEqual([
-      '  c0-2: it cannot be scheduled: no room',
-    ]);
+    expect(lines[0]).toContain('the status may be stale, because no operator pod is ready');
+    expect(lines).toContain('c0-2: it cannot be scheduled: no room');
     expect(section('Suggested actions:', lines)).toEqual([
       '  see why c0-2 is not running: kubectl describe pod c0-2 -n demo',
     ]);
+  });
+
+  it('says first that the operator has lost its Lease', async () => {
+    const { api } = run.kubernetes;
+    const pod = api.peek<PodObject>(PODS, { namespace: 'system', name: 'operator' });
+    const spec = { containers: [{ name: 'operator', args: ['--lease-name=release'] }] };
+    const operator: PodObject = { metadata: { name: '' }, ...pod, spec };
+    api.put(PODS, operator);
+    const lease: Lease = {
+      metadata: { namespace: 'system', name: 'release' },
+      spec: { renewTime: run.clock.wallTime().toISOString() },
+    };
+    api.put(LEASES, lease);
+    expect((await explained())[0]).toMatch(/^demo\/c0: Running/);
+    await run.clock.advance(61 * SECOND_MS);
+    expect((await explained())[0]).toMatch(/^Warning: .* the operator has lost its Lease/);
   });
 
   it('advises no recovery if the leader has returned while the operator is down', async () => {
@@ -120,7 +130,7 @@ describe('explain', () => {
     expect(section('Suggested actions:', lines)).toEqual([
       expect.stringMatching(/c0-0 now reports that it is the leader.*approve no recovery/),
     ]);
-    expect((await run.run('status', 'c0')).out).toContain('the outage may be over');
+    expect(section('Problems:', lines).join('\n')).not.toContain('Remedy: restore');
   });
 
   it('marks a diagnosis that only a stale status supports', async () => {
@@ -128,12 +138,14 @@ describe('explain', () => {
     await run.clock.advance(20 * SECOND_MS);
     await run.stop();
     run.down.delete('c0-2');
-    expect(section('Unhealthy members:', await explained())).toEqual([
-      '  c0-2: when the operator last checked: its pod is not ready',
-    ]);
+    const lines = await explained();
+    expect(lines[0]).toMatch(/^Warning: the status may be stale/);
+    expect(section('Problems:', lines)[0]).toContain('c0-2: its pod is not ready');
   });
 
   it('shows warnings about pods and volumes, including events with deprecated fields', async () => {
+    run.down.add('c0-2');
+    await run.clock.advance(20 * SECOND_MS);
     const at = (name: string) => ({ metadata: { namespace: 'demo', name } });
     const warning = { type: 'Warning', eventTime: null };
     const putEvent = (name: string, event: object): void => {
@@ -168,13 +180,15 @@ describe('explain', () => {
   });
 
   it('lists missing permissions and does not guess', async () => {
+    run.down.add('c0-2');
+    await run.clock.advance(20 * SECOND_MS);
     run.denied.add('list pods').add('list events').add('get pods/proxy');
     const lines = await explained();
-    expect(section('Unhealthy members:', lines)).toEqual([]);
-    expect(section('Missing permissions:', lines)).toEqual([
-      '  cannot show the pods: permission denied; check with kubectl auth can-i list pods -n demo',
-      '  cannot show whether the operator is running, so the status may be stale: permission denied; check with kubectl auth can-i list pods -A',
-      '  cannot show the events: permission denied; check with kubectl auth can-i list events.events.k8s.io -n demo',
+    expect(lines.filter((line) => line.startsWith('c0-'))).toEqual([]);
+    expect(lines.slice(-3)).toEqual([
+      'cannot show the pods: permission denied; check with kubectl auth can-i list pods -n demo',
+      'cannot show whether the operator is running, so the status may be stale: permission denied; check with kubectl auth can-i list pods -A',
+      'cannot show the events: permission denied; check with kubectl auth can-i list events.events.k8s.io -n demo',
     ]);
   });
 
@@ -184,9 +198,11 @@ describe('explain', () => {
     const { out } = await run.run('explain', 'c0', '-o', 'json');
     expect(JSON.parse(out)).toMatchObject({
       status: 'MembersMissing',
-      blockers: [{ subject: 'Degraded (MembersMissing)' }],
-      members: ['c0-2: its pod is not ready'],
-      advice: ["check the server's log: kubectl logs c0-2 -n demo"],
+      problems: [
+        { kind: 'MemberUnhealthy', remedy: expect.stringContaining('kubectl logs c0-2 -n demo') },
+      ],
+      unhealthy: ['MemberUnhealthy: c0-2: its pod is not ready'],
+      advice: [],
       missingPermissions: [],
     });
   });

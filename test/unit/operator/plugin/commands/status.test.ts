@@ -41,7 +41,7 @@ describe('status of one cluster', () => {
   it('shows the leader and every member', async () => {
     expect(await linesOf('status', 'c0')).toEqual([
       'demo/c0: Running, 3 members are participating',
-      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, committed 3, version 1.0.0, TLS mode Disable',
+      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, committed 3, version 1.0.0, format 1, TLS mode Disable',
       '',
       '  POD   NODE    ROLE      STATE          APPLIED  LAG  VERSION',
       '* c0-0  node-0  Leader    Participating        3    0  1.0.0',
@@ -54,13 +54,14 @@ describe('status of one cluster', () => {
     expect(await linesOf('status')).toEqual(await linesOf('status', 'c0'));
   });
 
-  it('shows an unreachable member and the resulting condition', async () => {
+  it('shows an unreachable member and the resulting problem', async () => {
     run.kubernetes.fixReadiness(true, 'c0-2');
     run.down.add('c0-2');
     await run.clock.advance(20 * SECOND_MS);
-    expect(await linesOf('status', 'c0')).toEqual([
-      'demo/c0: MembersMissing, 2 of 3 members are healthy; c0-2: it is not participating',
-      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 0, committed 3, version 1.0.0, TLS mode Disable',
+    const lines = await linesOf('status', 'c0');
+    expect(lines.slice(0, lines.indexOf('Events:'))).toEqual([
+      'demo/c0: MembersMissing',
+      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 0, committed 3, version 1.0.0, format 1, TLS mode Disable',
       '',
       '  POD   NODE    ROLE      STATE          APPLIED  LAG  VERSION',
       '* c0-0  node-0  Leader    Participating        3    0  1.0.0',
@@ -69,18 +70,24 @@ describe('status of one cluster', () => {
       '',
       'c0-2: cannot read its status page: error trying to reach service: connection refused',
       '',
-      'Degraded (MembersMissing): the cluster can lose its quorum if a participating member fails',
+      'Problems:',
+      '  MemberUnhealthy (info, for 16s): c0-2: it is not participating',
+      "    Remedy: if this lasts, check the server's log: kubectl logs c0-2 -n demo",
+      '',
     ]);
   });
 
-  it('shows a detected problem at once, and its condition when the operator has seen it', async () => {
+  it('shows a detected problem at once, and only once when the operator has seen it', async () => {
     const problem = { kind: 'StorageCorrupt', peer: '', message: 'bad checksum', active: false };
     run.kubernetes.members.problems.set('c0-1', [problem]);
-    expect(await linesOf('status', 'c0')).toContain('c0-1: StorageCorrupt (resolved)');
-    await run.clock.advance(20 * SECOND_MS);
     expect(await linesOf('status', 'c0')).toContain(
-      'DataIntact (Repaired): c0-1 (in the last 15 minutes): bad checksum',
+      'c0-1: StorageCorrupt (resolved): bad checksum',
     );
+    await run.clock.advance(20 * SECOND_MS);
+    const lines = await linesOf('status', 'c0');
+    expect(lines.filter((line) => line.includes('checksum'))).toEqual([
+      '  StorageCorrupt (resolved): c0-1: bad checksum',
+    ]);
   });
 
   it('shows a history conflict with the command that decides it', async () => {
@@ -89,10 +96,11 @@ describe('status of one cluster', () => {
     await run.clock.advance(20 * SECOND_MS);
     const id = run.kubernetes.cluster(0)?.status?.historyConflict?.id ?? 'missing';
     const status = await linesOf('status', 'c0');
-    expect(status[0]).toMatch(new RegExp(`^demo/c0: HistoryConflict, .*accept-history=${id}$`));
+    expect(status[0]).toBe('demo/c0: Stalled (HistoryConflict)');
+    expect(status.filter((line) => line.endsWith(`accept-history=${id}`))).toHaveLength(1);
     expect(status).toContainEqual(expect.stringMatching(/^! c0-2 .* HistoryConflict /));
     expect(await linesOf('explain', 'c0')).toContainEqual(
-      expect.stringMatching(/^ {2}stop the writers and delete no volume/),
+      expect.stringMatching(/^ {4}Remedy: stop the writers and delete no volume/),
     );
   });
 
@@ -109,8 +117,8 @@ describe('status of one cluster', () => {
     await run.clock.advance(20 * SECOND_MS);
     const lines = await linesOf('status', 'c0');
     expect(lines.slice(0, 6)).toEqual([
-      'demo/c0: NoLeader, no leader is confirmed by a quorum; c0-0: its pod is not ready; c0-1: its pod is not ready; c0-2: its pod is not ready',
-      'no leader, quorum 2 of 3, version 1.0.0, TLS mode Disable',
+      'demo/c0: NoLeader',
+      'no leader, quorum 2 of 3, version 1.0.0, format 1, TLS mode Disable',
       '',
       '  POD   NODE    ROLE      STATE           APPLIED  LAG  VERSION',
       '! c0-0  node-0  Follower  Unreachable           -    -  -',
@@ -130,7 +138,9 @@ describe('status of one cluster', () => {
         expect.stringMatching(/^! c0-1 /),
         expect.stringMatching(/^! c0-2 /),
       ]);
-      expect(lines[0]).toContain('c0-1: its disk is empty');
+      expect(lines).toContainEqual(
+        expect.stringMatching(/MemberUnhealthy .*c0-1: its disk is empty/),
+      );
     },
   );
 
@@ -156,7 +166,7 @@ describe('status of one cluster', () => {
     await run.stop();
     run.kubernetes.applyClusters(1, { replicas: 5 });
     run.setOperatorReady('True');
-    expect((await linesOf('status', 'c0'))[1]).toContain(
+    expect((await linesOf('status', 'c0'))[0]).toContain(
       'the status may be stale, because the operator has not observed the latest spec',
     );
   });
@@ -165,8 +175,9 @@ describe('status of one cluster', () => {
     await run.stop();
     run.kubernetes.members.lead(C0, 2);
     run.down.add('c0-0');
-    expect((await linesOf('status', 'c0')).slice(1, 8)).toEqual([
+    expect((await linesOf('status', 'c0')).slice(0, 8)).toEqual([
       expect.stringContaining('Warning: the status may be stale, because no operator pod is ready'),
+      expect.stringMatching(/^demo\/c0: /),
       expect.stringMatching(/^leader c0-2, term 2, quorum 2 of 3, committed /),
       '',
       expect.stringContaining('POD'),
@@ -223,7 +234,7 @@ describe('status with missing permissions', () => {
     run.denied.add('list pods').add('list persistentvolumeclaims');
     const lines = await linesOf('status', 'c0');
     expect(lines[1]).toBe(
-      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, version 1.0.0, TLS mode Disable',
+      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, version 1.0.0, format 1, TLS mode Disable',
     );
     expect(lines[6]).toBe('  c0-2  node-2  Follower  Participating        -    -  1.0.0');
     expect(lines.slice(-3)).toEqual([
@@ -256,7 +267,7 @@ describe('status of several clusters', () => {
 
   it('warns while the operator is down', async () => {
     await run.stop();
-    expect((await linesOf('status')).at(-1)).toContain('the status may be stale');
+    expect((await linesOf('status'))[0]).toContain('the status may be stale');
   });
 
   it('prints a JSON list', async () => {

@@ -24,14 +24,13 @@ describe('a recovery that needs a decision', () => {
   it('is shown by status and explain, with the command to run next', async () => {
     const read =
       'review the lossless alternatives and the plan: kubectl atomic recover plan c0 -n demo';
-    const waits = 'the recovery needs your decision: its plan has not been approved';
-    expect((await linesOf('status', 'c0')).slice(-2)).toEqual([
-      `RecoveryRequired (PlanReady): ${waits}`,
-      read,
-    ]);
     const explained = await linesOf('explain', 'c0');
-    expect(explained.find((line) => line.includes('RecoveryRequired'))).toContain(waits);
-    expect(explained[explained.indexOf('Suggested actions:') + 1]).toBe(`  ${read}`);
+    expect(explained).toEqual(await linesOf('status', 'c0'));
+    const problem = explained.findIndex((line) => line.startsWith('  RecoveryPlanReady (critical'));
+    expect(explained[problem + 1]).toBe(`    Remedy: ${read}`);
+    expect(explained).toContainEqual(
+      expect.stringMatching(/^Recover for .*: see RecoveryPlanReady/),
+    );
     expect(explained.join('\n')).toMatch(/RecoveryPlanned +c0-recovery-1 /);
   });
 
@@ -39,9 +38,7 @@ describe('a recovery that needs a decision', () => {
     await run.follow(commandsIn((await plan()).out)[0] ?? []);
     await run.clock.advance(5 * SECOND_MS);
     const decide = 'reopen for writes, or roll back: kubectl atomic recover status c0 -n demo';
-    expect(await linesOf('status', 'c0')).toContain(decide);
-    const explained = await linesOf('explain', 'c0');
-    expect(explained).toContain(`  ${decide}`);
+    expect(await linesOf('status', 'c0')).toContain(`    Remedy: ${decide}`);
   });
 
   it('is printed as JSON, and watched as lines or on a screen', async () => {

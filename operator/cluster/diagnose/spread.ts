@@ -4,44 +4,37 @@ import type { Observed, PodView } from '../../observation/observed.ts';
 import { podName } from '../../api/names.ts';
 import { movablePods } from '../plan/move.ts';
 import { restartObstacle } from '../plan/new-pods.ts';
-import { type ConditionState, condition } from './condition-state.ts';
+import { explained, finding, type Finding } from './finding.ts';
 
 /** What can fail together. Each is also the name of the pod's field that identifies it. */
 type Domain = 'node' | 'zone';
 
-export function spreadDegraded(observed: Observed): ConditionState {
-  const { yes, unknown } = condition('SpreadDegraded');
+/** Finds a required spread that is not met, and a node or zone whose failure would break the quorum. */
+export function spread(observed: Observed): readonly Finding[] {
   const voters = observed.group?.voters.length;
-  if (voters === undefined) return unknown('Unknown', 'the voters are not known without a leader');
+  if (voters === undefined) return [];
   const shared = observed.hostSpreadDeferred === true ? sharedNodeText(observed) : undefined;
-  if (shared !== undefined) return yes('SharedNode', shared);
+  if (shared !== undefined) return [explained('SpreadUnsatisfied', shared)];
   const unschedulable = observed.pods.find(({ violatesSpread }) => violatesSpread);
-  if (unschedulable !== undefined) {
-    const { ordinal, problem = '' } = unschedulable;
-    const message = `${podName(observed.name, ordinal)}: ${problem}`;
-    return yes('Unschedulable', message);
-  }
-  return domainFailure(observed, voters);
+  if (unschedulable === undefined) return domainFailure(observed, voters);
+  const pod = podName(observed.name, unschedulable.ordinal);
+  return [finding('SpreadUnschedulable', `no node satisfies spec.disruption.spread for ${pod}`)];
 }
 
-function domainFailure(observed: Observed, voters: number): ConditionState {
-  const { yes, no } = condition('SpreadDegraded');
+function domainFailure(observed: Observed, voters: number): readonly Finding[] {
   const tolerated = voters - quorumOf(voters);
-  if (tolerated === 0) {
-    return no('ToleranceZero', 'the group tolerates no failure, wherever its members run');
-  }
-  const margin = marginText(observed, quorumOf(voters));
+  // Such a group tolerates no failure, wherever its members run.
+  if (tolerated === 0) return [];
   const failure = (domain: Domain, { place, names }: Crowd): string =>
-    `${margin}. The failure of ${domain} ${place} would break the quorum, because it runs ` + names;
+    `${marginText(observed, quorumOf(voters))}. The failure of ${domain} ${place} would break ` +
+    `the quorum, because it runs ${names}`;
   const node = crowdOf(observed, 'node', tolerated);
   if (node !== undefined)
-    return yes('OneNode', `${failure('node', node)}; ${nodeRemedy(observed)}`);
+    return [finding('OneNode', failure('node', node), { remedy: nodeRemedy(observed) })];
   const zone = crowdOf(observed, 'zone', tolerated);
-  if (zone === undefined) return no('Spread', margin);
-  if (observed.isSingleZone === true || observed.spec.disruption.spread.zones === 'Ignored') {
-    return no('SingleZone', failure('zone', zone));
-  }
-  return yes('OneZone', `${failure('zone', zone)}; ${ZONE_REMEDY}`);
+  const isAccepted =
+    observed.isSingleZone === true || observed.spec.disruption.spread.zones === 'Ignored';
+  return zone === undefined || isAccepted ? [] : [finding('OneZone', failure('zone', zone))];
 }
 
 /** Describes how many nodes and zones may be lost, whichever they are. */
@@ -78,9 +71,6 @@ function moveRemedy({ pods }: Observed): string {
     : `move one member at a time to a node that has no member (${steps})`;
 }
 
-const ZONE_REMEDY =
-  'move members so that they run in three zones, or set spec.disruption.spread.zones to Ignored';
-
 function nodeRemedy(observed: Observed): string {
   if (movablePods(observed).length === 0) return moveRemedy(observed);
   const obstacle = restartObstacle(observed);
@@ -93,7 +83,7 @@ function nodeRemedy(observed: Observed): string {
 }
 
 /** Explains why `spread.hosts: Required` is deferred; undefined if no voters share a node. */
-export function sharedNodeText(observed: Observed): string | undefined {
+function sharedNodeText(observed: Observed): string | undefined {
   const shared = crowdOf(observed, 'node', 1);
   if (shared === undefined) return undefined;
   return (

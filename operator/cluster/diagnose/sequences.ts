@@ -6,7 +6,8 @@ import {
   type SequencesStatus,
 } from '../../api/cluster/sequences.ts';
 import type { Observed } from '../../observation/observed.ts';
-import { type ConditionState, condition } from './condition-state.ts';
+import { type ConditionState, condition } from '../../api/conditions/condition-state.ts';
+import { explained, finding, type Finding } from './finding.ts';
 
 /** The states that need attention, most urgent first. */
 const PROBLEMS = [
@@ -53,20 +54,26 @@ export function sequencesReady(observed: Observed): ConditionState | undefined {
 }
 
 /**
- * Describes the closed sequences that keep a cluster from being ready. One that has had a range
- * does so only until a Job fails, because the cluster serves all other keys without the bucket.
+ * Finds why SequencesReady is not True. A closed sequence that has had a range blocks Ready only
+ * until a Job fails, because the cluster serves all other keys without the bucket.
  */
-export function closedSequences(observed: Observed): string | undefined {
-  const { sequences } = observed.status;
-  const isAwaited = (rule: RuleStatus): boolean =>
-    rule.state === 'Closed' && (sequences?.failure === undefined || !rule.protected);
-  return sequences?.rules.some(isAwaited) === true ? problemText(sequences) : undefined;
+export function sequenceRules(observed: Observed): readonly Finding[] {
+  const { spec, status } = observed;
+  const state = sequencesReady(observed);
+  if (status.sequences === undefined || state === undefined || state.status === 'True') return [];
+  const { rules, failure } = status.sequences;
+  if (rules.some((rule) => rule.state === 'Closed' && (failure === undefined || !rule.protected)))
+    return [explained('SequenceClosed', problemText(status.sequences))];
+  const desired = new Set(spec.sequences?.map(ruleName));
+  if (rules.some((rule) => !rule.protected && desired.has(ruleName(rule))))
+    return [finding('SequenceUnprotected', state.message)];
+  return [finding('SequenceAtRisk', state.message, { isEarly: state.status === 'Unknown' })];
 }
 
 /** Returns Ready=True with a reason that `kubectl get` shows, if a sequence may be rejecting adds. */
 export function readyExceptSequences({
   status: { sequences },
-}: Observed): ConditionState | undefined {
+}: Observed): (ConditionState & { type: 'Ready' }) | undefined {
   if (sequences === undefined) return undefined;
   const { yes } = condition('Ready');
   const states = new Set(sequences.rules.map(({ state }) => state));

@@ -1,10 +1,23 @@
+// Checks what the servers report about themselves, and why they were terminated.
 import type { Termination } from '../../api/cluster/cluster-status.ts';
 import { podOf, voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { DISK_FULL } from '../../observation/pods/pod-causes.ts';
 import { activeProblem, DATA_PROBLEMS } from '../../observation/group/problems.ts';
-import { podName } from '../../api/names.ts';
-import { desiredSize } from '../../observation/pods/claim-state.ts';
+import { ordinalOf, podName } from '../../api/names.ts';
+import { openConflict } from '../../observation/group/history-conflict.ts';
+import { budgetRemedy } from '../../observation/template/memory-budget.ts';
+import { explained, finding, type Finding } from './finding.ts';
+
+const MIB = 1 << 20;
+
+/** The detected problems that make a member unhealthy, most serious first. */
+export const UNHEALTHY_KINDS = [
+  ...DATA_PROBLEMS,
+  'SyncStalled',
+  'LeaderUnreachable',
+  'LinkBroken',
+] as const;
 
 /** How long a termination is reported after the member has recovered. */
 const TERMINATION_REPORTED_MS = 3_600_000;
@@ -69,7 +82,7 @@ export function lastTermination(observed: Observed, ordinal: number): Terminatio
 }
 
 /** Returns the last termination unless it is old, or the member has a new template since. */
-export function recentTermination(observed: Observed, ordinal: number): Termination | undefined {
+function recentTermination(observed: Observed, ordinal: number): Termination | undefined {
   const termination = lastTermination(observed, ordinal);
   if (termination === undefined) return undefined;
   const { revision = termination.revision } = podOf(observed, ordinal) ?? {};
@@ -78,13 +91,61 @@ export function recentTermination(observed: Observed, ordinal: number): Terminat
   return applies ? termination : undefined;
 }
 
-/** Describes the full disks with the remedy, or returns undefined if there is none. */
-export function fullDisks(observed: Observed): string | undefined {
-  const { pods, name } = observed;
-  const full = pods.filter(({ diskFull }) => diskFull).map(({ ordinal }) => podName(name, ordinal));
-  if (full.length === 0) return undefined;
-  return (
-    `no disk space is left on ${full.join(', ')}: increase spec.storage.size to more than ` +
-    `${desiredSize(observed)}; the storage class must allow volume expansion`
+/** Finds the terminations that `recentTermination` returns. */
+export function terminations(observed: Observed): readonly Finding[] {
+  const { name, pods, status } = observed;
+  const recorded = (status.members ?? []).flatMap((one) => ordinalOf(name, one.name) ?? []);
+  return [...new Set([...pods.map(({ ordinal }) => ordinal), ...recorded])].flatMap((ordinal) => {
+    const termination = recentTermination(observed, ordinal);
+    if (termination === undefined) return [];
+    const { reason, message, time: since } = termination;
+    const subject = podName(name, ordinal);
+    return explained(reason, `${subject}: ${message}`, { subject, since });
+  });
+}
+
+/** Lists what the servers have detected, except what `fullDisks` and `historyConflict` report. */
+export function detectedProblems(observed: Observed): readonly Finding[] {
+  return observed.pods.flatMap(({ ordinal, detected = [] }) =>
+    detected.flatMap(({ kind, active, message }) => {
+      if (kind === 'DiskFull' && active) return [];
+      if (kind === 'HistoryConflict' && openConflict(observed) !== undefined) return [];
+      const subject = podName(observed.name, ordinal);
+      return explained(
+        kind === 'HistoryConflict' ? 'HistoryDiverged' : kind,
+        `${subject}: ${message}`,
+        {
+          subject,
+          isResolved: !active,
+          remedy: kind === 'MemoryFull' ? budgetRemedy(observed.spec) : undefined,
+        },
+      );
+    }),
   );
+}
+
+/** The planner treats these members as unresponsive, so a corrected image still reaches their pods. */
+export function invalidReports({ name, pods }: Observed): readonly Finding[] {
+  return pods.flatMap(({ ordinal, invalidReport }) => {
+    const subject = podName(name, ordinal);
+    return invalidReport === undefined
+      ? []
+      : finding('InvalidReport', `pod ${subject}: ${invalidReport}`, { subject });
+  });
+}
+
+/** A server derives its budget at its start, so with a lower limit it admits keys until it is killed. */
+export function loweredLimits({ name, namespace, pods }: Observed): readonly Finding[] {
+  return pods.flatMap(({ ordinal, report, allowedBudgetBytes = Infinity }) => {
+    const budgetBytes = report?.memoryBudgetBytes ?? 0;
+    if (budgetBytes <= allowedBudgetBytes) return [];
+    const subject = podName(name, ordinal);
+    const cause =
+      `${subject} keeps a memory budget of ${Math.round(budgetBytes / MIB)} MiB, but its present ` +
+      `limit allows ${Math.round(allowedBudgetBytes / MIB)} MiB, so it can run out of memory`;
+    const remedy =
+      `restart it while all members participate: kubectl delete pod ${subject} -n ${namespace}. ` +
+      'To keep the lower limit, set it in spec.pod.resources instead';
+    return finding('MemoryLimitLowered', cause, { subject, remedy });
+  });
 }

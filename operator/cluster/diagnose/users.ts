@@ -2,7 +2,26 @@ import { podName } from '../../api/names.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { membersWithout } from '../../observation/group/users-revision.ts';
 import { budgetRemedy } from '../../observation/template/memory-budget.ts';
-import { type ConditionState, condition } from './condition-state.ts';
+import { type ConditionState, condition } from '../../api/conditions/condition-state.ts';
+import { finding, type Finding } from './finding.ts';
+import { memberProblem } from './members.ts';
+
+/** Finds why UsersReady is False. */
+export function users(observed: Observed): readonly Finding[] {
+  const { users: view, spec } = observed;
+  const { reason, message } = usersReady(observed);
+  if (view !== undefined && reason === 'Propagating') {
+    // A member that is down has a problem of its own.
+    const isDown = (ordinal: number): boolean => memberProblem(observed, ordinal) !== undefined;
+    const isExplained = view.isComplete && membersWithout(observed, view.revision).every(isDown);
+    return isExplained ? [] : [finding('UsersPropagating', message)];
+  }
+  const secrets = (view?.users ?? []).flatMap(({ name: subject, message: cause }) =>
+    cause === undefined ? [] : finding('SecretUnusable', `user ${subject}: ${cause}`, { subject }),
+  );
+  if (view?.limitProblem === undefined) return secrets;
+  return [...secrets, finding('LimitsRejected', view.limitProblem, { remedy: budgetRemedy(spec) })];
+}
 
 /** Computes the UsersReady condition from the users' Secrets and the members' reports. */
 export function usersReady(observed: Observed): ConditionState {

@@ -1,4 +1,4 @@
-import type { ConditionType, ReasonOf } from '../../api/conditions/condition-reasons.ts';
+import type { ConditionType, ReasonOf } from './condition-reasons.ts';
 
 /** A condition without its transition time. */
 export type ConditionState = {
