@@ -68,8 +68,8 @@ func (c *Client) keepReporting() {
 		if failure := c.reportDueUsage(); failure != nil && failure.Code != ErrSessionExpired && failure.Code != ErrClosed {
 			pause = reportPause
 			c.reportsRejected.Do(func() {
-				slog.Warn("atomicraft: the servers do not record usage before its settlement, so a process that dies "+
-					"loses it; they need version 0.9.0 and data format 9", "cause", failure.Message)
+				slog.Warn("atomicraft: a report of usage has failed, so a process that dies may lose what it has not settled "+
+					"(servers record usage from version 0.9.0 and data format 9 on)", "cause", failure.Message)
 			})
 		}
 	}

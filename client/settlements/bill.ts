@@ -245,9 +245,11 @@ export class Bill {
     return { settlement, result };
   }
 
-  /** Whether the settlement or the recorded usage charges anything. */
+  /** Whether the settlement charges anything, or the expiry does after `spend`. */
   #hasAmounts({ amounts }: Settlement): boolean {
-    return amounts.some(Boolean) || this.#usage?.assumed.some(Boolean) === true;
+    if (amounts.some(Boolean)) return true;
+    if (this.#usage === undefined) return false;
+    return this.#terms.keepOnExpiry === true || this.#usage.assumed.some(Boolean);
   }
 
   /** Whether the expiry could charge something other than the settlement does. */

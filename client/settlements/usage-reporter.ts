@@ -120,8 +120,8 @@ export class UsageReporter {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     warn(
-      'the servers do not record usage before its settlement, so a process that dies loses it; ' +
-        `they need version 0.9.0 and data format 9: ${message}`,
+      'a report of usage has failed, so a process that dies may lose what it has not settled ' +
+        `(servers record usage from version 0.9.0 and data format 9 on): ${message}`,
     );
   }
 }

@@ -152,7 +152,7 @@ describe('a late charge', () => {
     expect(await hold.settle([1, 2])).toBe(true);
     // The report, the settlement and the late charge.
     expect(settle).toHaveBeenCalledTimes(3);
-    expect(warnings).toEqual([expect.stringContaining('do not record usage')]);
+    expect(warnings).toEqual([expect.stringContaining('a report of usage has failed')]);
   });
 
   it('tells a caller who settles what was spent that the estimate was kept', async () => {

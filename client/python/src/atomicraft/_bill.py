@@ -161,8 +161,9 @@ class Bill:
             self.lease.find_gone()
 
     def _has_amounts(self, amounts: Amounts) -> bool:
-        """Whether the settlement or the recorded usage charges anything."""
-        return any(amounts) or (self.usage is not None and any(self.usage.assumed))
+        """Whether the settlement charges anything, or the expiry does after `spend`."""
+        usage = self.usage
+        return any(amounts) or (usage is not None and (self._keep_on_expiry or any(usage.assumed)))
 
     def _start(self, amounts: Amounts) -> Pending[bool]:
         if self.lease is not None:

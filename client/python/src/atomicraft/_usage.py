@@ -160,7 +160,8 @@ class UsageReporter:
         if not self._has_warned:
             self._has_warned = True
             self._warn(
-                "the servers do not record usage before its settlement, so a process that dies "
-                f"loses it; they need version 0.9.0 and data format 9: {cause_of(error)}"
+                "a report of usage has failed, so a process that dies may lose what it has not "
+                "settled (servers record usage from version 0.9.0 and data format 9 on): "
+                + cause_of(error)
             )
         return _PAUSE_SECONDS
