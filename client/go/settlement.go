@@ -220,13 +220,14 @@ func (s *settlement) reportFailure() {
 
 func (s *settlement) report(fate fate, cause string) {
 	var keys []string
-	var amounts, recorded, assumed []int64
+	var amounts, estimates, recorded, assumed []int64
 	usage, charged := s.reservation.usageNow(), *cmp.Or(s.chargedKeys.Load(), new([]int))
 	for i, hold := range s.reservation.holds {
 		if slices.Contains(charged, i) {
 			continue
 		}
 		keys, amounts = append(keys, hold.Name), append(amounts, s.amounts[i])
+		estimates = append(estimates, hold.GetAmount())
 		if s.isOwed {
 			recorded, assumed = append(recorded, usage.recorded[i]), append(assumed, usage.assumed[i])
 		}
@@ -237,6 +238,9 @@ func (s *settlement) report(fate fate, cause string) {
 	}
 	if !slices.Equal(recorded, assumed) {
 		attributes = append(attributes, "recordedAtMost", assumed)
+	}
+	if s.reservation.keepsOnExpiry {
+		attributes = append(attributes, "kept", estimates)
 	}
 	// The remedy for a new call does not apply to a settlement.
 	cause = strings.TrimSuffix(positionPrefix.ReplaceAllString(cause, ""), "; create a new one")

@@ -63,17 +63,18 @@ export function unchargedAmounts(
  * @param omitted - the positions of the keys that need no remedy.
  */
 export function settlementText(
-  { id, holds }: Holding,
+  { id, holds, keepOnExpiry }: Holding,
   amounts: readonly bigint[],
   usage: Pick<Usage, 'recorded' | 'assumed'> | undefined,
   omitted: ReadonlySet<number> | undefined,
 ): string {
-  const parts = holds.flatMap(({ key }, at) => {
+  const parts = holds.flatMap(({ key, amount }, at) => {
     if (omitted?.has(at) === true) return [];
     const total = `${JSON.stringify(String(key))}: ${amountAt(amounts, at)}`;
-    if (usage === undefined) return total;
+    const kept = keepOnExpiry === true ? `${amount} kept` : undefined;
+    if (usage === undefined) return kept === undefined ? total : `${total} with ${kept}`;
     const bounds = new Set([amountAt(usage.recorded, at), amountAt(usage.assumed, at)]);
-    return `${total} with ${[...bounds].join(' to ')} recorded`;
+    return `${total} with ${[...bounds].join(' to ')} recorded${kept === undefined ? '' : ` and ${kept}`}`;
   });
   return `the settlement of ${JSON.stringify(id)} (${parts.join(', ')})`;
 }

@@ -56,5 +56,5 @@ def build[Built](message: Callable[..., Built], /, **fields: Any) -> Built:
 
 def checked_length(name: str, items: object, limit: int) -> None:
     if not isinstance(items, Sized) or not 0 < len(items) <= limit:
-        given = len(items) if isinstance(items, Sized) else type(items).__name__
+        given = len(items) if isinstance(items, Sized) else f"{type(items).__name__}, not a list"
         raise AtomicError("invalidArgument", f"{name}: got {given}; give 1 to {limit}")

@@ -336,6 +336,8 @@ class Bill:
             if self.usage is not None:
                 bounds = sorted({self.usage.recorded[at], self.usage.assumed[at]})
                 part += f" with {' to '.join(map(str, bounds))} recorded"
+            if self._keep_on_expiry:
+                part += f" {'and' if self.usage else 'with'} {hold.amount} kept"
             if at not in self._charged_keys:
                 parts.append(part)
         return f"the settlement of {self.id!r} ({', '.join(parts)})"

@@ -5,6 +5,7 @@ import type { Rows } from '../../../../common/counters/rows.ts';
 import type { PeerId, Term } from '../../../raft/index.ts';
 import { asFormat8 } from '../../state/format-8-rows.ts';
 import type { ServiceNode } from '../service-node.ts';
+import { KEEP_FORMAT_VARIABLE } from '../../../../common/model/oldest-release.ts';
 import { shortPeerIds } from '../../../../common/model/peer-id.ts';
 
 /** The format versions of a build. */
@@ -48,7 +49,7 @@ export class FormatCheck {
 function causeOfDelay(keeping: readonly PeerId[], awaited: readonly PeerId[]): string {
   if (keeping.length > 0) {
     const members = shortPeerIds(keeping.join(', '));
-    return `because an administrator has delayed it: remove spec.keepFormat, or --keep-format from ${members}`;
+    return `because an administrator has delayed it: remove spec.keepFormat, or --keep-format and ${KEEP_FORMAT_VARIABLE} from ${members}`;
   }
   const members = shortPeerIds(awaited.join(', '));
   const remedy = members === '' ? 'try again shortly' : `upgrade, start or remove ${members}`;

@@ -144,7 +144,11 @@ function lineOf({ id, ...rest }: ReservationInfo, isJson = false): string {
   const holds = rest.holds.map(({ name, amount }) => `${printableName(name)}=${amount}`);
   const atExpiry = rest.keepOnExpiry ? 'keep' : 'release';
   const fence = rest.fence === undefined ? [] : [`fence ${rest.fence}`];
-  return [printableName(id), ttlText(rest.ttlMs), atExpiry, ...holds, ...fence].join('\t');
+  const used = rest.holds.map(({ recorded = 0n }) => recorded);
+  const usage = used.some(Boolean) ? [`recorded ${used.join(' ')}`] : [];
+  return [printableName(id), ttlText(rest.ttlMs), atExpiry, ...holds, ...usage, ...fence].join(
+    '\t',
+  );
 }
 
 function idCommand(name: string): Command {
