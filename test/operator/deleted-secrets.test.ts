@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
 import { ANNOTATIONS } from '../../operator/api/names.ts';
+import { ApiError } from '../../operator/controller/api-error.ts';
 import { DISRUPTION_BUDGETS, SECRETS } from '../../operator/resources/resource-types.ts';
 import { MEMBERS, UsersRig } from '../support/operator/users-rig.ts';
 
@@ -76,6 +77,23 @@ it('stalls and blocks evictions after a restart, until a fresh request', async (
   await renew('2');
   expect(rig.accepting('default', rig.password('default'))).toEqual(MEMBERS);
   expect(budget()).toHaveProperty('spec.minAvailable', 2);
+});
+
+it('allows no eviction after a failed reconciliation either', async () => {
+  deleteAll();
+  await rig.restartOperator();
+  await rig.clock.advance(30_000);
+  const closed = budget();
+  expect(closed).toHaveProperty('spec.minAvailable', 3);
+  const { kubernetes } = rig;
+  kubernetes.beforeRequest = ({ type }) =>
+    type === SECRETS ? new ApiError('the connection was reset', { code: 0 }) : undefined;
+  await rig.clock.advance(20_000);
+  expect(kubernetes.condition('Stalled')?.status).toBe('Unknown');
+  kubernetes.beforeRequest = () => undefined;
+  await rig.clock.advance(60_000);
+  expect(kubernetes.condition('Stalled')?.reason).toBe('SecretLost');
+  expect(budget()?.metadata.generation).toBe(closed?.metadata.generation);
 });
 
 it('gives Secrets only the labels of commonMetadata', async () => {

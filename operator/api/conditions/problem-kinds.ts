@@ -476,6 +476,8 @@ const TABLE = {
     severity: 'critical',
     remedy: 'restore the Secret or request new credentials; restart no pod until then',
     ...stalls('SecretLost'),
+    // The disruption budget blocks evictions only while this is listed.
+    lasts: true,
   },
   Retrying: {
     meaning: 'A step or a write has failed for a cause that may pass.',
