@@ -20,8 +20,11 @@ beforeEach(() => {
 });
 afterEach(() => run[Symbol.asyncDispose]());
 
-const isNamed = (remedy: string) =>
-  JSON.stringify(run.kubernetes.cluster(0)?.status?.conditions ?? []).includes(remedy);
+function isNamed(remedy: string): boolean {
+  const { conditions, problems } = run.kubernetes.cluster(0)?.status ?? {};
+  return JSON.stringify([conditions, problems]).includes(remedy);
+}
+
 const untilNamed = (remedy: string) => run.until(() => isNamed(remedy));
 
 function applyPolicy(fields: { readonly ignoreBackupsFor?: string } = {}): void {

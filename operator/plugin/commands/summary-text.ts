@@ -35,9 +35,9 @@ export function summaryText(summary: StatusSummary, now: Date): string {
   const { members, operation, problems, notes, advice, missingPermissions } = summary;
   const [head = '', ...rows] = tableText(COLUMNS, members);
   const marked = (row: string, at: number): string => `${markOf(members[at])} ${row}`;
-  // The event of a problem would repeat it.
+  // The event of a problem would repeat it, or give advice that no longer holds.
   const events = summary.events
-    .filter(({ reason }) => !problems.some(({ kind }) => kind === reason))
+    .filter(({ reason, object }) => object !== summary.name || ruleOf(reason) === undefined)
     .map((event) => ({ ...event, age: durationText(now.getTime() - event.atMs) }));
   const lines = [
     ...staleLines(summary.stale),
