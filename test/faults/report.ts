@@ -1,6 +1,5 @@
 import type { ReadConsistency } from '../../client/api/call-types.ts';
-import { updateTable } from '../simulation/report/recorded-tables.ts';
-import type { Column } from '../support/documents/markdown-table.ts';
+import { amountsText, recordResult } from '../simulation/report/recorded-tables.ts';
 import { commit } from '../simulation/report/record.ts';
 import { PARTITIONS, type Counts } from './tally.ts';
 
@@ -34,24 +33,6 @@ export type Report = {
   readonly violation: string;
 };
 
-const COLUMNS: readonly Column[] = [
-  { title: 'Commit' },
-  { title: 'Seed', isNumber: true },
-  { title: 'Servers', isNumber: true },
-  { title: 'Minutes', isNumber: true },
-  { title: 'Kills', isNumber: true },
-  { title: 'Partitions', isNumber: true },
-  { title: 'Pauses', isNumber: true },
-  { title: 'Of 60 s', isNumber: true },
-  { title: 'Membership changes', isNumber: true },
-  { title: 'Slow disks', isNumber: true },
-  { title: 'Other faults', isNumber: true },
-  { title: 'Responses', isNumber: true },
-  { title: 'Unknown', isNumber: true },
-  { title: 'Porcupine', isNumber: true },
-  { title: 'Undecided', isNumber: true },
-  { title: 'Violations', isNumber: true },
-];
 /** Minimum run length in which each common fault is expected many times. */
 const COVERAGE_MINUTES_MIN = 3;
 
@@ -108,36 +89,17 @@ export function missingCoverage(run: Omit<Report, 'violation'>): string {
 /** Replaces the run with as many servers in docs/reference/proof.md. */
 export function record(report: Report): void {
   const { seed, servers, minutes, operations, unknown, faults, porcupine, violation } = report;
-  const longPauses = faults['pauses of 60 s'] ?? 0;
-  const named = [
-    faults.kills ?? 0,
-    partitionsOf(faults),
-    pausesOf(faults),
-    faults['membership changes'] ?? 0,
-    faults['slow disks'] ?? 0,
-  ] as const;
-  const [kills, partitions, pauses, changes, slowDisks] = named;
-  const numbers = [
-    Math.round(minutes),
-    kills,
-    partitions,
-    pauses,
-    longPauses,
-    changes,
-    slowDisks,
-    sum(Object.values(faults)) - sum(named),
-    operations,
+  const amounts = amountsText({
+    minutes,
+    faults: sum(Object.values(faults)),
+    responses: operations,
     unknown,
-    porcupine.checked,
-    porcupine.undecided,
-    violation === '' ? 0 : 1,
-  ];
-  const row = [commit().name, String(seed), String(servers), ...numbers.map(numberText)];
-  updateTable('faults', COLUMNS, (rows) => [...rows.filter((old) => old[2] !== row[2]), row]);
-}
-
-function numberText(value: number): string {
-  return value.toLocaleString('en');
+    'accepted by Porcupine': porcupine.checked,
+    undecided: porcupine.undecided,
+    violations: violation === '' ? 0 : 1,
+  });
+  const run = `${String(servers)} servers under faults`;
+  recordResult(run, commit().name, `Seed ${String(seed)}: ${amounts}`);
 }
 
 function partitionsOf(faults: Counts): number {

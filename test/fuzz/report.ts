@@ -1,5 +1,4 @@
-import { updateTable } from '../simulation/report/recorded-tables.ts';
-import type { Column } from '../support/documents/markdown-table.ts';
+import { amountsText, recordResult } from '../simulation/report/recorded-tables.ts';
 import { commit } from '../simulation/report/record.ts';
 import type { FlipCounts } from './bit-flips.ts';
 import type { Tally } from './decoder.ts';
@@ -14,17 +13,6 @@ export type Report = {
   readonly toPorts: number;
   readonly held: readonly Footprint[];
 };
-
-const COLUMNS: readonly Column[] = [
-  { title: 'Commit' },
-  { title: 'Seed', isNumber: true },
-  { title: 'Flipped bits', isNumber: true },
-  { title: 'Files and messages', isNumber: true },
-  { title: 'Of which rejected', isNumber: true },
-  { title: 'To the ports', isNumber: true },
-  { title: 'Open files' },
-  { title: 'Memory, MiB' },
-];
 
 export function reportText(report: Report): string {
   const { flips, decoders, toPorts, held } = report;
@@ -53,24 +41,19 @@ export function reportText(report: Report): string {
 
 /** Replaces the run in docs/reference/proof.md. */
 export function record(report: Report): void {
-  const { seed, toPorts, held } = report;
-  const { flipped, decoded, rejected } = countsOf(report);
-  // The first round is the warm-up, as in the check for leaks.
-  const [first, last] = [held[1] ?? held[0], held.at(-1)];
-  const row = [
-    commit().name,
-    String(seed),
-    ...[flipped, decoded, rejected, toPorts].map((count) => count.toLocaleString('en')),
-    `${String(first?.descriptors)}, then ${String(last?.descriptors)}`,
-    `${String(first?.heldMiB.toFixed(1))}, then ${String(last?.heldMiB.toFixed(1))}`,
-  ];
-  updateTable('malformed input', COLUMNS, () => [row]);
+  const { flipped, decoded } = countsOf(report);
+  const amounts = amountsText({
+    'flipped bits': flipped,
+    'files and messages': decoded,
+    requests: report.toPorts,
+  });
+  const result = `Seed ${String(report.seed)}: ${amounts}, no bug found`;
+  recordResult('Malformed input', commit().name, result);
 }
 
 function countsOf({ flips, decoders, toPorts }: Report) {
   const sum = (counts: readonly number[]): number => counts.reduce((one, other) => one + other, 0);
   const flipped = sum(flips.flatMap(({ right = 0, rejected = 0 }) => [right, rejected]));
   const decoded = sum(decoders.map(({ inputs }) => inputs));
-  const rejected = sum(decoders.map((tally) => tally.rejected));
-  return { flipped, decoded, rejected, all: flipped + decoded + toPorts };
+  return { flipped, decoded, all: flipped + decoded + toPorts };
 }

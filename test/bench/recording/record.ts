@@ -22,8 +22,6 @@ const SECONDS_MIN = 30;
 
 type Comparison = Measurements & { readonly source: string };
 
-const withMachine = (source: string): string => `${machineLine()}.\n${source}`;
-
 /**
  * Writes the throughputs into the documents below `root`, and into their picture.
  *
@@ -34,7 +32,7 @@ export async function recordThroughput(run: Comparison, root = ROOT): Promise<vo
   // The chart library takes seconds to load.
   const { svgOf } = await import('../report/chart.ts');
   await replaceBlock(join(root, README), 'throughput', headlineOf(run));
-  const expectations = `${withMachine(run.source)}\n\n${expectationsOf(run)}`;
+  const expectations = `${await recordSource('throughput', run.source, root)}\n\n${expectationsOf(run)}`;
   await replaceBlock(join(root, REFERENCE), 'expectations', expectations);
   await replaceBlock(join(root, REFERENCE), 'comparison', comparisonOf(run));
   await writeFile(join(root, 'docs/pictures/performance.svg'), svgOf(chartOf(run)));
@@ -47,7 +45,7 @@ export async function recordThroughput(run: Comparison, root = ROOT): Promise<vo
  */
 export async function recordPauses(run: Comparison, root = ROOT): Promise<void> {
   requireMeasured(PAUSE_ROWS, run);
-  const pauses = `${withMachine(run.source)}\n\n${pausesOf(run)}`;
+  const pauses = `${await recordSource('pauses', run.source, root)}\n\n${pausesOf(run)}`;
   await replaceBlock(join(root, REFERENCE), 'pauses', pauses);
 }
 
@@ -69,8 +67,28 @@ export async function recordLatency(run: Latency, root = ROOT): Promise<void> {
     'latency',
     `At ${perSecond.toLocaleString('en-US')} writes a second for ${seconds} s, with ${total} snapshots, 99.9 % of the calls took at most ${millisecondsOf(p999Us)}.`,
   );
-  const latency = `${withMachine(run.source)}\n\n${latencyTableOf(run)}`;
+  const latency = `${await recordSource('latency', run.source, root)}\n\n${latencyTableOf(run)}`;
   await replaceBlock(join(root, REFERENCE), 'latency', latency);
+}
+
+/**
+ * Lists `part` under its commit and machine, which the reference names once for all parts that
+ * share them. Returns the rest of `source`, which belongs beside the part's figures.
+ */
+async function recordSource(part: string, source: string, root: string): Promise<string> {
+  const file = join(root, REFERENCE);
+  const [commit, ...details] = source.split('; ');
+  const lines = (await readFile(file, 'utf8')).matchAll(/^- (Commit .+): (.+)\.$/gm);
+  const origins = new Map(
+    lines.flatMap(([, origin = '', parts = '']) =>
+      parts.split(', ').map((name) => [name, origin] as const),
+    ),
+  );
+  origins.set(part, `${commit} on ${machineLine()}`);
+  const groups = Map.groupBy(origins.keys(), (name) => origins.get(name));
+  const list = [...groups].map(([origin, parts]) => `- ${origin}: ${parts.join(', ')}.`);
+  await replaceBlock(file, 'sources', list.join('\n'));
+  return details.join('; ').replace(/^./, (first) => first.toUpperCase());
 }
 
 function requireMeasured(rows: readonly Row[], { slots }: Measurements): void {

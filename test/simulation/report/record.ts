@@ -1,17 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { RESULTS_PAGE, updateTable } from './recorded-tables.ts';
-import type { Column } from '../../support/documents/markdown-table.ts';
+import { amountsText, recordResult, RESULTS_PAGE } from './recorded-tables.ts';
 import type { Report } from './report.ts';
-
-const COLUMNS: readonly Column[] = [
-  { title: 'Commit' },
-  { title: 'Seeds' },
-  { title: 'Counted', isNumber: true },
-  { title: 'Simulated hours', isNumber: true },
-  { title: 'Faults', isNumber: true },
-  { title: 'Violations', isNumber: true },
-  { title: 'Hash' },
-];
 
 export type Commit = { readonly name: string; readonly isChanged: boolean };
 
@@ -39,14 +28,15 @@ export function record(
   kind: 'simulations' | 'recoveries',
 ): void {
   const { firstSeed, seeds, counted, countedHours, countedFaults, violations, hash } = report;
-  const row = [
+  const amounts = amountsText({
+    counted,
+    hours: countedHours,
+    faults: countedFaults,
+    violations: violations.length,
+  });
+  recordResult(
+    kind === 'simulations' ? 'Simulation' : 'Simulated recovery',
     commitName,
-    `${String(firstSeed)}..${String(firstSeed + seeds - 1)}`,
-    counted.toLocaleString('en'),
-    countedHours.toFixed(0),
-    countedFaults.toLocaleString('en'),
-    String(violations.length),
-    hash,
-  ];
-  updateTable(kind, COLUMNS, () => [row]);
+    `Seeds ${String(firstSeed)}..${String(firstSeed + seeds - 1)}: ${amounts}; hash ${hash}`,
+  );
 }

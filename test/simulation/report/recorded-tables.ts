@@ -6,10 +6,7 @@ export const RESULTS_PAGE = 'docs/reference/proof.md';
 
 /** The page that holds each table. */
 export const PAGES = {
-  simulations: RESULTS_PAGE,
-  recoveries: RESULTS_PAGE,
-  faults: RESULTS_PAGE,
-  'malformed input': RESULTS_PAGE,
+  results: RESULTS_PAGE,
   mutants: 'test/fixtures/simulation/mutants.md',
 };
 
@@ -31,6 +28,24 @@ export function updateTable(
   const { before, table, after } = findTable(name);
   const rows = change(rowsOf(table));
   writeFileSync(pathOf(name), `${before}\n\n${markdownTable(columns, rows)}\n\n${after}`);
+}
+
+const RESULT_COLUMNS = [{ title: 'Run' }, { title: 'Commit' }, { title: 'Result' }];
+
+/** Replaces the result of the same `run` in docs/reference/proof.md, or adds its first one. */
+export function recordResult(run: string, commit: string, result: string): void {
+  updateTable('results', RESULT_COLUMNS, (rows) => {
+    const row = [run, commit, result];
+    const index = rows.findIndex(([name]) => name === run);
+    return index === -1 ? [...rows, row] : rows.with(index, row);
+  });
+}
+
+/** Formats amounts with their units, as in "31 minutes, 1,200 faults". */
+export function amountsText(amounts: Readonly<Record<string, number>>): string {
+  return Object.entries(amounts)
+    .map(([unit, amount]) => `${Math.round(amount).toLocaleString('en')} ${unit}`)
+    .join(', ');
 }
 
 function findTable(name: TableName): Readonly<Record<'before' | 'table' | 'after', string>> {

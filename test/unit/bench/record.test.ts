@@ -62,7 +62,9 @@ it('records each part with its own commit, and keeps the text of the documents',
   await recordThroughput(runOf(THROUGHPUT_ROWS, 'Commit aaaa'), root);
   await recordPauses(runOf(PAUSE_ROWS, 'Commit bbbb'), root);
   await recordLatency(LATENCY, root);
-  expect(read(REFERENCE).match(/(?<=Commit )\w+/g)).toEqual(['aaaa', 'bbbb', 'cccc']);
+  expect(read(REFERENCE)).toMatch(/^- Commit aaaa on .*: throughput\.$/m);
+  expect(read(REFERENCE)).toMatch(/^- Commit bbbb on .*: pauses\.$/m);
+  expect(read(REFERENCE)).toMatch(/^- Commit cccc on .*: latency\.$/m);
   expect(read(REFERENCE)).toContain('9 + 10 + 9 snapshots');
   expect(read(README)).toContain('with 28 snapshots, 99.9 % of the calls took at most 41.3 ms');
   expect(read(README)).not.toContain('Commit');
@@ -71,6 +73,14 @@ it('records each part with its own commit, and keeps the text of the documents',
     expect(textOf(read(page))).toBe(textOf(readFileSync(page, 'utf8')));
     expect(read(page)).not.toMatch(/NaN|∞/);
   }
+});
+
+it('names a commit and its machine once, however many parts they measured', async () => {
+  const source = 'Commit aaaa; steal time: 3 %.';
+  await recordThroughput(runOf(THROUGHPUT_ROWS, source), root);
+  await recordPauses(runOf(PAUSE_ROWS, source), root);
+  expect(read(REFERENCE).match(/aaaa.*/g)).toEqual([expect.stringMatching(/throughput, pauses/)]);
+  expect(read(REFERENCE).match(/Steal time: 3 %/g)).toHaveLength(2);
 });
 
 it.each([
