@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -105,7 +106,7 @@ func (a *access) tlsFault(ctx context.Context, address string) error {
 			return nil
 		}
 	}
-	config.NextProtos = []string{"h2"}
+	config.NextProtos = append(slices.Clip(config.NextProtos), "h2")
 	ctx, cancel := context.WithTimeout(ctx, silenceMax)
 	defer cancel()
 	connection, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)

@@ -21,6 +21,8 @@ import (
 const (
 	urlForm      = "atomicraft://USER:PASSWORD@HOST:PORT[,HOST:PORT...], or atomicrafts:// for TLS"
 	urlLengthMax = 65536
+	// Offered in ALPN, this gets the members' certificate even if the public one has the dialed name.
+	membersProtocol = "atomicraft-members"
 )
 
 // A peer ID may have an index and a role after its port.
@@ -156,6 +158,10 @@ func (a *access) tlsConfig(address string) (*tls.Config, error) {
 			cause := cmp.Or(errors.Unwrap(err), errors.New("it has no certificate"))
 			return nil, fmt.Errorf("the CA file of the URL or of ATOMIC_TLS_CA_FILE is not usable: %w; give the path of a PEM file", cause)
 		}
+	}
+	if a.serverNames != "" && config.RootCAs != nil {
+		// A clone shares this slice with the application's configuration.
+		config.NextProtos = slices.Concat(config.NextProtos, []string{membersProtocol})
 	}
 	named := slices.IndexFunc(a.addresses, hasHostName)
 	if a.serverNames != "" {

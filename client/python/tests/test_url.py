@@ -45,4 +45,11 @@ class ServerNames(unittest.TestCase):
 
     def test_tries_each_name_of_the_operators_url(self) -> None:
         names = self.names("c.demo.svc:1?serverNames=*.c-peers.demo.svc,c.demo.svc")
-        self.assertEqual(names, ["any.c-peers.demo.svc", "c.demo.svc"])
+        self.assertEqual(names, [None, "any.c-peers.demo.svc"])
+
+    def test_sends_another_host_first_but_requires_a_given_name_too(self) -> None:
+        targets = parse_url("atomicrafts://c.test:1,[::1]:1?serverNames=*.peers.test").targets
+        self.assertEqual(
+            [(target.server_name, target.further_name) for target in targets],
+            [("c.test", "any.peers.test"), ("any.peers.test", None), ("any.peers.test", None)],
+        )

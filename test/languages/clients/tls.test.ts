@@ -4,6 +4,8 @@ import { execFile } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { connect, createServer as createTcpServer } from 'node:net';
+import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { join } from 'node:path';
 import { TestAuthority, writeTlsFolder } from '../../../scripts/certificate-authority.ts';
@@ -24,6 +26,7 @@ const DOOMED_MS = 3_000;
 /** Longer than the test may take, so a call with it must fail before its timeout. */
 const ENDLESS_MS = 3_600_000;
 const LOGIN = 'shop:hunter2';
+const PEERS = '*.peers.demo.test';
 /** The password, or a part of ca-data. */
 const SECRET_OR_DATA = /hunter2|[\w-]{60}/;
 
@@ -79,6 +82,41 @@ async function balancer(...ports: readonly number[]): Promise<string> {
   let turn = 0;
   stage.use(await TcpProxy.listen(port, () => ports[turn++ % ports.length] ?? 0));
   return `127.0.0.1:${port}`;
+}
+
+/** Returns the port of a router that passes on only the connections that name `localhost` (SNI). */
+async function router(target: number): Promise<number> {
+  const port = leasePort();
+  const server = createTcpServer((client) => {
+    client.on('error', () => undefined);
+    client.once('data', (hello) => {
+      client.pause().unshift(hello);
+      if (!hello.includes('localhost')) client.destroy();
+      else pipeline(client, connect(target, '127.0.0.1'), client, () => undefined);
+    });
+  });
+  stage.use({ [Symbol.dispose]: () => void server.close() });
+  await once(server.listen(port, '127.0.0.1'), 'listening');
+  return port;
+}
+
+/** Starts a member with these names, and perhaps with a public certificate for `localhost`. */
+async function member(names: readonly string[], { hasPublic = false } = {}): Promise<number> {
+  const group: ClusterProcess = stage.group({
+    size: 1,
+    flagsOf: () => [
+      ...loginFlags(),
+      `--tls_path=${join(group.folder, 'tls')}`,
+      `--tls_peer_names=${PEERS}`,
+      ...(hasPublic ? [`--tls_public_path=${join(group.folder, 'public')}`] : []),
+    ],
+  });
+  const own = await authority.issue({ names });
+  writeTlsFolder(join(group.folder, 'tls'), { ...own, ca: authority.cert });
+  const { cert, key } = await stranger.issue({ names: ['localhost'] });
+  writeTlsFolder(join(group.folder, 'public'), { cert: cert + stranger.cert, key, ca: '' });
+  await group.start();
+  return group.ports.first;
 }
 
 function command(env: Environment, timeoutMs = PATIENT_MS): Promise<ProgramEnd> {
@@ -150,6 +188,22 @@ describe('the environment', () => {
     await each(drivers, (driver) =>
       until(async () => !(await driver.add(driver.name)).error, 'it is served', OTHER_PROCESSES),
     );
+  });
+});
+
+describe("the Secret's URL with another host", () => {
+  const envOf = (port: number, names = PEERS) => ({
+    ATOMIC_URL: tlsUrl(`localhost:${port}`, caData(authority), names),
+  });
+
+  it("gets the members' certificate although the public one has that host", async () => {
+    await expectService(envOf(await member([PEERS], { hasPublic: true })));
+  });
+
+  it('passes a router that needs the host, and still requires the given names', async () => {
+    const port = await member([PEERS, 'localhost']);
+    await expectService(envOf(await router(port)));
+    await expectFailure(envOf(port, '*.other.demo.test'), /serverNames/);
   });
 });
 

@@ -32,6 +32,9 @@ _FINAL_STATUSES: dict[StatusCode, ErrorCode] = {
 #: The errors with which a server of 0.8.0 rejects a later operation.
 _UNKNOWN_OPERATION = re.compile(r"operations\[\d+\]: (is empty; set one of|the (code|field bits) )")
 
+#: gRPC itself fails a call with this text and UNAUTHENTICATED, before it sends anything.
+_WRONG_AUTHORITY = "call host does not match SSL server name"
+
 TlsFault = Literal["plaintext", "expired", "name", "untrusted"]
 #: gRPC reports a failed handshake only as text. The first match counts.
 _TLS_FAULTS: dict[TlsFault, tuple[str, str]] = {
@@ -44,7 +47,7 @@ _TLS_FAULTS: dict[TlsFault, tuple[str, str]] = {
         "the certificate has expired or is not yet valid; renew it or its CA, or correct the clock",
     ),
     "name": (
-        "Hostname Verification Check failed|is not in peer certificate",
+        f"Hostname Verification Check failed|is not in peer certificate|{_WRONG_AUTHORITY}",
         "the certificate lacks the expected name; connect to a name that it has, or give one as "
         "serverNames",
     ),
@@ -101,7 +104,8 @@ def failure_of_detail(detail: pb.OutcomeDetail) -> Failure:
 
 def failure_of_status(status: StatusCode, text: str, address: str, uses_tls: bool) -> Failure:
     """Converts a status without the server's report. It may come from gRPC or from a proxy."""
-    if status in (StatusCode.UNAUTHENTICATED, StatusCode.PERMISSION_DENIED):
+    is_denial = status in (StatusCode.UNAUTHENTICATED, StatusCode.PERMISSION_DENIED)
+    if is_denial and _WRONG_AUTHORITY not in text:
         return Failure(_FINAL_STATUSES[status], text)
     if status == StatusCode.UNIMPLEMENTED:
         message = f"this client needs Atomicraft 0.8.0 or newer; upgrade the server at {address}"

@@ -67,6 +67,10 @@ class Link:
         options = [*_OPTIONS, local, ("atomicraft.link", uuid.uuid4().hex)]
         if target.server_name is not None:
             options.append(("grpc.ssl_target_name_override", target.server_name))
+        if target.further_name is not None:
+            # gRPC compares this with the certificate before each call, but only if it has a port.
+            port = target.address.rpartition(":")[2]
+            options.append(("grpc.default_authority", f"{target.further_name}:{port}"))
         name = f"dns:///{target.address}"
         if url.uses_tls:
             credentials = grpc.ssl_channel_credentials(trusted_cas(url))

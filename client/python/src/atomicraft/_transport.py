@@ -13,6 +13,7 @@ from ._generated import atomic_pb2 as pb
 from ._link import Link
 from ._origin import Origin
 from ._scheduler import Pending, Pool, Scheduler, until
+from ._target_turns import TargetTurns
 from ._tls_faults import TlsFaults
 from ._url import Target, Url
 
@@ -69,7 +70,7 @@ class Transport:
         self._url = url
         self._pool = Pool(self.scheduler, POOL_THREADS)
         self._links: list[Link] = []
-        self._turn = -1
+        self._targets = TargetTurns(url.targets)
         #: All calls share one dialer, or each of them would open a connection in turn.
         self._is_dialing = False
         self._dial_pace = Pace()
@@ -133,7 +134,7 @@ class Transport:
         # A load balancer may lead to another member each time, so an address gets three tries.
         is_refusal = failure.code != "timeout" and call.deadline != math.inf
         call.refusals = call.refusals + 1 if is_refusal else 0
-        if not failure.is_transient or call.refusals >= 3 * len(self._url.targets):
+        if not failure.is_transient or call.refusals >= 3 * self._targets.address_count:
             call.finish(failure.error(call.may_be_applied))
         else:
             self._last_failure = failure
@@ -206,18 +207,16 @@ class Transport:
                 await until(seconds=self._dial_at - now)
                 continue
             self._probed_at, self._dial_at = now, now + self._dial_pace.delay_after(_SILENCE)
-            self._turn = (self._turn + 1) % len(self._url.targets)
             dialed = self._dialed
-            self.scheduler.spawn(self._probe())
+            self.scheduler.spawn(self._probe(self._targets.next()))
             await until(dialed, seconds=_PATIENCE_SECONDS)
             if not dialed.is_done:
                 self._outage_since = min(self._outage_since, now)
                 self._report(None)
         self._is_dialing, self._outage_since = False, math.inf
 
-    async def _probe(self) -> None:
+    async def _probe(self, target: Target) -> None:
         try:
-            target = self._url.targets[self._turn]
             link = Link(self._url, target, self.origin, self.scheduler, self._pool)
         except AtomicError as error:
             # A CA file that has worked before may be missing only while it is rotated.
@@ -228,6 +227,7 @@ class Transport:
         await until(probe)
         if not (isinstance(probe.outcome, Failure) and probe.outcome.is_of_connection):
             self._tls_faults.record_response()
+            self._targets.record_response(target)
         elif self._url.uses_tls:
             self._record_tls(target, probe.outcome.tls_fault and probe.outcome.message)
         elif probe.outcome.is_unconnected:
@@ -282,6 +282,6 @@ class Transport:
         if tls_fault := self._tls_faults.cause:
             return AtomicError("tlsFailed", tls_fault, may_be_applied)
         last = self._last_failure
-        has_choice = len({target.address for target in self._url.targets}) > 1
+        has_choice = self._targets.address_count > 1
         cause = last.message.removesuffix(_CUT_OFF_REMEDY) if has_choice else last.message
         return AtomicError(last.code, f"{text}: {cause}", may_be_applied, last.reason)

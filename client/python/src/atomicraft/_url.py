@@ -23,8 +23,10 @@ _ADDRESS = re.compile(r"(\[[\da-fA-F:.]+\]|[\w.-]+):(\d{1,5})(?::\d+){0,2}", re.
 @dataclass(frozen=True)
 class Target:
     address: str
-    #: The name that the certificate must have, if it is not the host of the address.
+    #: The name to send (SNI), which the certificate must have, if it is not the address's host.
     server_name: str | None
+    #: A second name that the certificate must have.
+    further_name: str | None = None
 
 
 @dataclass(frozen=True)
@@ -94,13 +96,23 @@ def _targets(text: str, names: list[str]) -> list[Target]:
     if match is None or not 0 < int(match[2]) < 65_536:
         raise _invalid(f"give each host with its port, and an IPv6 address in brackets: {_FORM}")
     address = f"{match[1]}:{match[2]}"
-    # gRPC verifies one name for each connection, so the client tries the names in turn.
-    targets = [Target(address, name.replace("*", "any")) for name in names]
-    labels = match[1].lower().split(".")
-    for patterns in (name.split(".") for name in names if "*" in name):
-        if len(patterns) == len(labels) and all(map(fnmatchcase, labels, patterns, strict=True)):
-            return [Target(address, None), *targets]
-    return targets or [Target(address, None)]
+    host = match[1].strip("[]").lower()
+    if not names:
+        return [Target(address, None)]
+    # gRPC verifies the name that it sends, and knows no patterns, so the client tries several in
+    # turn. The host comes first, because a router may select the server by it.
+    samples = [name.replace("*", "any") for name in names if name != host]
+    others = [Target(address, sample) for sample in samples]
+    if any(_matches(host, name) for name in names):
+        return [Target(address, None), *others]
+    if _is_ip_address(host):
+        return others
+    return [*(Target(address, host, sample) for sample in samples), *others]
+
+
+def _matches(host: str, name: str) -> bool:
+    labels, patterns = host.split("."), name.split(".")
+    return len(labels) == len(patterns) and all(map(fnmatchcase, labels, patterns, strict=True))
 
 
 def _with_first_host_name(targets: tuple[Target, ...]) -> tuple[Target, ...]:

@@ -1,0 +1,27 @@
+"""Chooses the address of the next connection, and the name under which to reach it."""
+
+from collections import deque
+
+from ._url import Target
+
+
+class TargetTurns:
+    """The addresses take turns, and so do the names of each, from the one that has last worked."""
+
+    def __init__(self, targets: tuple[Target, ...]) -> None:
+        self._by_address: dict[str, deque[Target]] = {}
+        for target in targets:
+            self._by_address.setdefault(target.address, deque()).append(target)
+        self._addresses = deque(self._by_address)
+        self.address_count = len(self._addresses)
+
+    def next(self) -> Target:
+        targets = self._by_address[self._addresses[0]]
+        target = targets[0]
+        self._addresses.rotate(-1)
+        targets.rotate(-1)
+        return target
+
+    def record_response(self, target: Target) -> None:
+        targets = self._by_address[target.address]
+        targets.rotate(-targets.index(target))
