@@ -38,7 +38,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-const { list, get, batch } = api.AtomicServiceService;
+const { list, get, batch, session } = api.AtomicServiceService;
 const PAGE = list.requestSerialize(api.ListRequest.create({ pageSize: 1_000 }));
 const GET = get.requestSerialize(api.GetRequest.create({ name: 'key' }));
 
@@ -141,6 +141,33 @@ describe('gRPC connections', () => {
     caller.session.settings({ initialWindowSize: 65_535 });
     for (const { code, response } of await Promise.all(endings)) {
       expect([code, list.responseDeserialize(response).counters.length]).toEqual([0, 128]);
+    }
+  });
+
+  it('hold few unread pages of sessions too', async () => {
+    await using open = new AsyncDisposableStack();
+    const { cluster, server, grpc, fill } = await serverIn(open);
+    await fill();
+    const [other, caller] = [grpc(), grpc({ initialWindowSize: 0 })];
+    const page = { kind: api.OperationBatch_Kind.KIND_LIST, list: { pageSize: 1_000 } };
+    const batches = Array.from({ length: 60 }, (_, number) => ({
+      ...page,
+      number,
+      timeoutMs: 60_000,
+    }));
+    const message = grpcFrame(session.requestSerialize(api.SessionRequest.create({ batches })));
+    const streams = Array.from({ length: 4 }, () => caller.begin(session.path).end(message));
+    const endings = streams.map(endingOf);
+    const usedBytes = () => cluster.metric(server, 'atomic_caller_memory_used_bytes');
+    await cluster.until('the first pages are ready', async () => (await usedBytes()) > 256 * KIB);
+    // Pages are served in order, so this follows all that have started.
+    expect((await other.call(list.path, PAGE)).code).toBe(0);
+    expect(await usedBytes()).toBeLessThan(MIB);
+
+    caller.session.settings({ initialWindowSize: 65_535 });
+    for (const { code, response } of await Promise.all(endings)) {
+      expect(code).toBe(0);
+      expect(response.length).toBeGreaterThan(batches.length * 64_000);
     }
   });
 });
