@@ -27,10 +27,15 @@ function interfaceOf(read: (path: string) => string): string[] {
       .split(/^(?=#+ (?:kubectl )?atomic )/m)
       .flatMap((section) => {
         const [, command = ''] = /^#+ (.*)/.exec(section) ?? [];
-        const names = section.matchAll(
-          /(?<=^\| `(?:-\w, )?)--[\w-]+|(?<=^Other names:.*`)[\w-]+(?=`)/gm,
+        const flags = [...section.matchAll(/(?<=^\| `(?:-\w, )?)--[\w-]+/gm)];
+        // An alias is a command with the same flags.
+        const aliases = [...section.matchAll(/(?<=^Other names:.*`)[\w-]+(?=`)/gm)].map(([alias]) =>
+          command.replace(/\S+$/, alias),
         );
-        return [command, ...[...names].map(([name]) => `${command} ${name}`)];
+        return [command, ...aliases].flatMap((name) => [
+          name,
+          ...flags.map(([flag]) => `${name} ${flag}`),
+        ]);
       }),
   );
   const entryPoints = MANIFESTS.flatMap((path) => {
