@@ -39,6 +39,8 @@ afterAll(() => {
 });
 
 const { list, get, batch, session } = api.AtomicServiceService;
+const { backup } = api.MaintenanceServiceService;
+const BACKUP = backup.requestSerialize(api.BackupRequest.create({ group: 'Atomic' }));
 const PAGE = list.requestSerialize(api.ListRequest.create({ pageSize: 1_000 }));
 const GET = get.requestSerialize(api.GetRequest.create({ name: 'key' }));
 
@@ -63,8 +65,9 @@ async function serverIn(open: AsyncDisposableStack, options: Partial<ClusterProc
     grpc: (settings = {}) => open.use(new GrpcCaller({ port: server.port, tls }, settings)),
     resident: () => measureResident(cluster, server, folder),
     /** Stores the keys of a page of 64 KiB. */
-    fill: async () => {
+    fill: async (database = 0) => {
       using client = redis();
+      await client.call('SELECT', String(database));
       for (let at = 0; at < 128; at++) await client.call('INCR', String(at).padEnd(500, 'k'));
     },
   };
@@ -76,8 +79,9 @@ describe('gRPC connections', () => {
     async () => {
       using cgroup = new MemoryCgroup(256 * MIB);
       await using open = new AsyncDisposableStack();
-      const { cluster, grpc, fill, resident } = await serverIn(open, { hosts: cgroup.hosts });
-      await fill();
+      const options = { hosts: cgroup.hosts, flags: ['--tls_admin_names=admin.test'] };
+      const { cluster, server, grpc, fill, resident } = await serverIn(open, options);
+      for (const database of [0, 1, 2, 3]) await fill(database);
       const admitted: GrpcCaller[] = [];
       for (let next = grpc(); (await next.call(get.path, GET)).code === 0; next = grpc()) {
         admitted.push(next);
@@ -97,6 +101,12 @@ describe('gRPC connections', () => {
       expect(growth / others.length).toBeLessThan(44 * KIB);
       expect(admitted.filter(isRetired)).toHaveLength(0);
 
+      // A backup leaves the largest buffers, and may take longer than a retired connection lasts.
+      const admin = open.use(
+        new GrpcCaller({ port: server.port, tls: await certify('admin.test') }),
+      );
+      expect((await admin.call(backup.path, BACKUP)).response.length).toBeGreaterThan(250_000);
+
       // Large requests leave buffers that only the end of the connection frees.
       const read = { request: { $case: 'get', get: { name: 'k'.repeat(500) } } } as const;
       const operations = Array.from({ length: 120 }, () => read);
@@ -105,6 +115,7 @@ describe('gRPC connections', () => {
       for (const caller of heavy) expect((await caller.call(batch.path, large)).code).toBe(0);
       await cluster.until('some are told to reconnect', () => heavy.some(isRetired));
       expect(admitted.filter((each) => isRetired(each) && !heavy.includes(each))).toHaveLength(0);
+      expect(isRetired(admin)).toBe(false);
       await cluster.until('a new one is served', async () => {
         return (await grpc().call(get.path, GET)).code === 0;
       });

@@ -21,7 +21,7 @@ const RETIRED_GRACE_MS = 10_000;
 export type CallerConnection = CallerIdentity & {
   /** The TCP connection, which is below the TLS layer if there is one. */
   readonly socket: Socket;
-  /** Undefined without TLS, and for members. */
+  /** Undefined without TLS, and for members and administrators. */
   readonly tlsBuffers: TlsBuffers | undefined;
   /** Whether even its calls without credentials count as authenticated in `CallerMemory`. */
   readonly isAuthenticated: boolean;
