@@ -3,8 +3,10 @@ import { durationText } from '../render/text.ts';
 
 type Row = readonly [name: string, text: string];
 
+const REPEATS = 'a counter that loses writes goes back, and issues their numbers again';
+
 /** Describes a plan and its risks for a reader who is new to recoveries. */
-export function planRows(plan: RecoveryPlan, nowMs: number): readonly Row[] {
+export function planRows(plan: RecoveryPlan, nowMs: number, hasSequences: boolean): readonly Row[] {
   const { uncommitted, needsAcceptUnfenced, sequences = '', newerBackup = '' } = plan;
   const { deletedClaims = '' } = plan;
   const unfenced = needsAcceptUnfenced.join(', ');
@@ -15,7 +17,9 @@ export function planRows(plan: RecoveryPlan, nowMs: number): readonly Row[] {
     ...rowIf(newerBackup !== '', 'warning', newerBackup),
     ...rowIf(deletedClaims !== '', 'warning', deletedClaims),
     ['possible data loss', lossText(plan, nowMs)],
-    ...rowIf(sequences !== '', 'sequences', sequences),
+    ...(hasSequences && sequences !== ''
+      ? [['sequences', sequences] as const]
+      : rowIf(plan.kept.what !== 'Everything', 'repeated numbers', REPEATS)),
     ...rowIf(
       unfenced !== '',
       'warning',
@@ -38,7 +42,6 @@ export function approvalRows({ hash, expiresAt }: RecoveryPlan): readonly Row[] 
       'the cluster is read-only at first; until you reopen it for writes, you can roll back ' +
         'to the current state',
     ],
-    ['raises', 'reopen --raise skips numbers, but only spec.sequences prevents repeats'],
     ['plan', `${hash}, must be approved before ${expiresAt}`],
   ];
 }

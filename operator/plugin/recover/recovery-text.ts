@@ -44,7 +44,7 @@ export function recoveryText(
       'Try these first (no data loss):',
       isUndecided(recovery) ? alternativeLines(recovery, cluster) : [],
     ],
-    planSection(recovery, renderContext),
+    planSection(recovery, cluster, renderContext),
     ['Alternatively, recover from a backup:', backupLines(recovery, cluster, renderContext)],
     [
       'Next steps:',
@@ -161,10 +161,14 @@ function backupLines(
   return [...wrapped(alternative), `  ${command}`];
 }
 
-function planSection(recovery: RecoveryObject, { nowMs }: RenderContext): Section {
+function planSection(
+  recovery: RecoveryObject,
+  { spec }: AtomicClusterObject,
+  { nowMs }: RenderContext,
+): Section {
   const { plan } = recovery.status ?? {};
   if (plan === undefined) return ['', []];
-  const rows = planRows(plan, nowMs);
+  const rows = planRows(plan, nowMs, (spec?.sequences ?? []).length > 0);
   if (isUndecided(recovery)) {
     const title =
       plan.backup === undefined ? 'Otherwise, the recovery plan:' : 'The recovery plan:';

@@ -66,6 +66,22 @@ function row(text: string, name: string): string | undefined {
     .trim();
 }
 
+describe('the numbers that a plan can repeat', () => {
+  const sequences = 'protected: default/orders';
+  const lossy = { sequences, kept: { ...planOf(2).kept, what: 'Unknown' as const } };
+
+  it('are explained without sequences and raises to a cluster that has none', () => {
+    expect(planned(lossy)).not.toMatch(/sequence|raise/);
+    expect(row(planned(lossy), 'repeated numbers')).toContain('issues their numbers again');
+  });
+
+  it('exclude the protected sequences', () => {
+    const spec = { sequences: [{ keyspace: 'default', prefix: 'orders', step: 1000 }] };
+    const status = { state: 'Planned' as const, plan: planOf(2, lossy) };
+    expect(row(textOf(status, undefined, { ...CLUSTER, spec }), 'sequences')).toBe(sequences);
+  });
+});
+
 describe('the data loss of a plan', () => {
   it('is none when the disks prove it', () => {
     expect(row(planned({ kept: { what: 'Everything' } }), 'possible data loss')).toBe(
