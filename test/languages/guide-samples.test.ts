@@ -41,6 +41,42 @@ requires('python3')('the samples work in Python', async () => {
   );
 });
 
+requires('python3')('the nightly job in Python stops without its lock, and runs once', async () => {
+  await using stage = new Stage();
+  const group = stage.group({ size: 1 });
+  await group.start();
+  // The short TTL makes the loss show soon, and the key must not change at midnight.
+  const sample = codeBlock('def run_nightly(')
+    .replace('"nightly-report"', '"nightly-report", ttl=ttl')
+    .replace('lock.fence', 'lock')
+    .replace('%Y-%m-%d', 'today');
+  const program = `from collections.abc import Callable, Iterable
+from datetime import UTC, datetime, timedelta
+from multiprocessing.pool import ThreadPool
+from atomicraft import AtomicError, Client
+
+${sample}
+def break_lock(lock):
+    client.settle(lock.token, 0)
+    lock.wait_lost()
+
+with Client(timeout=timedelta(minutes=1)) as client, ThreadPool(3) as replicas:
+    ttl = timedelta(seconds=3)
+    try:
+        run_nightly([break_lock, lambda _: print("continued")])
+    except AtomicError as error:
+        print(error.code)
+    ttl = timedelta(seconds=30)
+    replicas.map(run_nightly, [[lambda _: print("reported")]] * 3)
+`;
+  const command = [await pythonClientInterpreter(), '-c', program] as const;
+  const env = { ATOMIC_URL: `atomicraft://${group.conf}` };
+  // The client's warning follows the standard output.
+  expect(await outputOf(command, '.', env)).toMatch(
+    /^lockLost\nreported\nthe lock .* is lost.*\n$/,
+  );
+});
+
 it('the sample for an outage falls back if the cluster has lost the result of its call', async () => {
   type Sample = { isAllowed: (customer: string, options: object) => Promise<boolean> };
   await using stage = new Stage();

@@ -26,6 +26,7 @@ function completed(block: string): string {
     .replaceAll('\\\n', '')
     .replaceAll(/\b(NEW_PEERS|PEER|SURVIVORS?)\b|\$(CONF|peer)\b|\$pod\S+/g, 'host:8100')
     .replace('$ATOMIC_TLS_PATH', '/tls')
+    .replace('"$value"', '1')
     .replace('atomic-server ...', 'atomic-server')
     .replace('ATOMIC_TO; atomic copy', '$& --from=redis://old --to=redis://new');
 }

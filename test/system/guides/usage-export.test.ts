@@ -9,6 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type AtomicClient } from '../../../client/index.ts';
 import { codeBlock } from '../../support/documents/readme-commands.ts';
 import { functionsOf } from '../../support/documents/recipes.ts';
+import { atomicShell } from '../../support/processes/atomic-shell.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 
 const RECIPE = codeBlock('function exportUsage');
@@ -171,6 +172,31 @@ it("bills what the guide's quota has charged, at a time in the month of the usag
   expect(Number(present?.timestamp)).toBeGreaterThanOrEqual(Number(start));
   expect(Number(present?.timestamp)).toBeLessThanOrEqual(Date.now());
   expect(past?.timestamp?.toISOString()).toBe('2024-02-29T23:59:59.999Z');
+});
+
+it("gets a customer's deleted keys back, and bills no usage twice", async () => {
+  await using client = open();
+  const billing = new Billing();
+  const key = 'quota:2027-01:dan';
+  const run = atomicShell(cluster.folder, { ATOMIC_CONF: cluster.conf });
+  const follow = (commands: string) =>
+    run('bash', '-ec', commands.replaceAll(/kubectl exec \S+ -- |--keyspace=shop/g, ''));
+  await client.add(key, 100n, { ttlMs: 62 * 24 * HOUR_MS });
+  await client.add('quota:2027-01:jordan', 1n);
+  // The group itself stands for the copy of a backup, which is older than the last export.
+  await follow(codeBlock('>deleted.tsv').replace('acme', 'dan'));
+  await exportUsage(client, billing);
+  await Promise.all([key, `exported:${key}`].map((name) => client.delete(name)));
+  await client.add(key, 30n);
+  await exportUsage(client, billing);
+  await client.add(key, 5n);
+
+  await follow(codeBlock('undelete:').repeat(2));
+  await client.set(`exported:${key}`, billing.totalOf('dan'));
+  await exportUsage(client, billing);
+  expect([await client.get(key), billing.totalOf('dan')]).toEqual([135n, 135n]);
+  expect((await client.describe(key)).ttlMs).toBeGreaterThan(61 * 24 * HOUR_MS);
+  expect(await client.get('quota:2027-01:jordan')).toBe(1n);
 });
 
 it('exports exactly what reservations and allowances have charged, while leaders are killed', async () => {
