@@ -1,4 +1,5 @@
 import { extendOperations, type ReserveResult } from '../common/counters/reservations.ts';
+import { messageOf } from '../common/model/error.ts';
 import { TIMER_MS_MAX } from '../common/scheduling/timer-limit.ts';
 import { DIALECT, NO_OPTIONS, UPKEEP } from './api/arguments.ts';
 import type { CallOptions } from './api/call-types.ts';
@@ -82,6 +83,8 @@ export class Reservation implements AsyncDisposable {
   #shortestTtlMs: number;
   /** When the last call that has set the TTL was started. */
   #confirmedAt = 0;
+  /** Why the last renewal since then has failed, if one has. */
+  #renewalFailure: string | undefined;
 
   /** Use `AtomicClient.reserve`. */
   constructor(deps: Dependencies, terms: ReservationTerms) {
@@ -220,6 +223,7 @@ export class Reservation implements AsyncDisposable {
   /** Records that a call which started at `sentAt` has set the TTL. */
   #confirm(sentAt: number): void {
     this.#confirmedAt = sentAt;
+    this.#renewalFailure = undefined;
     this.#trustUntil(trustedEnd(sentAt, this.#shortestTtlMs));
     this.#renewAt(sentAt + this.#shortestTtlMs / RENEWALS_PER_TTL);
   }
@@ -232,15 +236,18 @@ export class Reservation implements AsyncDisposable {
   #renewAt(at: number): void {
     if (!this.#isWatched || !this.#terms.renew) return;
     // A failed extension schedules the next one, until the signal fires.
-    this.#renewal.set(
-      at,
-      () => void untraced(() => this.extend(this.#ttlMs, UPKEEP)).catch(() => undefined),
-    );
+    this.#renewal.set(at, () => {
+      untraced(() => this.extend(this.#ttlMs, UPKEEP)).catch((error: unknown) => {
+        this.#renewalFailure = messageOf(error);
+      });
+    });
   }
 
   readonly #onExpiry = (): void => {
     const jumpMs = this.#deps.clock.jumpMsSince(this.#confirmedAt);
-    this.#lose('expiring', jumpMs > this.#ttlMs * JUMP_SHARE ? jumpText(jumpMs) : undefined);
+    const failure = this.#renewalFailure;
+    const text = failure && `is about to expire, because its last renewal failed: ${failure}`;
+    this.#lose('expiring', jumpMs > this.#ttlMs * JUMP_SHARE ? jumpText(jumpMs) : text);
   };
 
   readonly #onClose = (): void => {

@@ -78,7 +78,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 36
+          title: Schema revision 37
           type: object
           description: A replicated group of atomic counters.
           properties:
@@ -5220,7 +5220,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 36
+          title: Schema revision 37
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5824,7 +5824,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 36
+          title: Schema revision 37
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -6106,7 +6106,7 @@ spec:
                   type: object
                   properties:
                     ids:
-                      maxItems: 256
+                      maxItems: 260
                       type: array
                       items:
                         type: string

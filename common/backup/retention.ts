@@ -5,8 +5,8 @@ export const HOURLY_MAX = 72;
 export const DAILY_MAX = 180;
 /** The number of backups on demand that remain under every retention. */
 export const ON_DEMAND_KEPT = 8;
-/** More than the hourly and daily backups, and few enough for a termination message. */
-const LISTED_MAX = 256;
+/** The backups that can have gaps between them. They are few enough for a termination message. */
+const LISTED_MAX = HOURLY_MAX + DAILY_MAX + ON_DEMAND_KEPT;
 /** IDs are random hex digits, so fewer than 1 in 250 deleted backups resemble one that is listed. */
 const PACKED_ID_LENGTH = 4;
 

@@ -73,8 +73,8 @@ export function healthOf(facts: GroupFacts): Health {
   const voters = members.filter(({ isVoter }) => isVoter).map(({ peer }) => peer);
   if (voters.length === 0) {
     const text =
-      'This server is empty, and belongs to no group yet. Add it with `atomic admin add_peer`. ' +
-      'On Kubernetes, the operator does that.';
+      'This server is empty, and belongs to no group yet. Add it with `atomic admin add_peer`, ' +
+      'or start a group that has never run with `atomic admin bootstrap`. On Kubernetes, the operator does that.';
     return { level: 'warn', title: 'Waiting to be added', text };
   }
   const reachable = voters.filter((peer) => !silent.includes(peer));

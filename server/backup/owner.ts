@@ -101,8 +101,20 @@ export async function checkTakeover(
   throw new BackupError(
     'NotFound',
     `${destination.location} has no owner, so it is not the destination of ${takeOverFrom}; ` +
-      'correct the location, or remove spec.backup.takeOverFrom (--take-over-from) if it is right',
+      'correct the location. If the location is right, remove spec.backup.takeOverFrom (--take-over-from)',
   );
+}
+
+/** Returns what a running cluster is told where `checkTakeover` would refuse a new one. */
+export async function takeoverWarnings(
+  destination: BackupFolder,
+  { takeOverFrom }: Writer,
+): Promise<string[]> {
+  if (takeOverFrom === undefined || (await readOwner(destination)) !== undefined) return [];
+  return [
+    `${destination.location} had no owner, so nothing was taken over from ${takeOverFrom}; ` +
+      'check the location, unless you meant to start a new destination',
+  ];
 }
 
 /**

@@ -12,6 +12,7 @@ import type { AtomicState } from '../atomic/state/atomic-state.ts';
 import { raiseCounters } from '../atomic/state/raise.ts';
 import { isOfRestore, raisedLineage } from '../data-dir/restored-lineage.ts';
 import { findAncestors, withParent } from './ancestry.ts';
+import { BackupError } from './backup-error.ts';
 import { checkedReader, saveBackup } from './backup.ts';
 import { clusterEntries, denialOfLast, isComplete, newBackupName } from './catalog.ts';
 import { latestAmong, positionOf } from './order.ts';
@@ -25,6 +26,8 @@ export type RaiseTask = {
   readonly clusterId: string;
   readonly group: string | undefined;
   readonly rules: readonly Raise[];
+  /** Whether a rule for a keyspace without keys is refused as mistyped. Default: false. */
+  readonly requiresKeyspaces?: boolean;
 };
 
 /** The state of a backup or of a data directory, in memory. */
@@ -56,24 +59,42 @@ export async function findEarlierAttempt(task: RaiseTask): Promise<FoundBackup |
 /** As `saveRaised` for a backup. Returns it unchanged if this task has already raised it. */
 export async function raiseBackup(found: FoundBackup, task: RaiseTask): Promise<FoundBackup> {
   const { folder, manifest, warnings } = found;
-  const { raised, files } = manifest;
+  const { raised } = manifest;
   const isDone =
     raised?.restoreId === task.restoreId && isDeepStrictEqual(raised.rules, task.rules);
   if (isDone) return found;
-  const names = files.map(({ name }) => name);
-  const state = await loadSnapshotStreams(names, checkedReader(folder, files));
+  const state = await loadState(found);
   return saveRaised({ location: folder.location, description: manifest, state, warnings }, task);
+}
+
+/** Reads a backup into memory. */
+export function loadState({ folder, manifest: { files } }: FoundBackup): Promise<AtomicState> {
+  const names = files.map(({ name }) => name);
+  return loadSnapshotStreams(names, checkedReader(folder, files));
+}
+
+/** @throws BackupError NotFound if a rule names a keyspace without keys, while others have some. */
+export function checkKeyspaces(state: AtomicState, rules: readonly Raise[]): void {
+  const names = state.keyspaces.summaries().flatMap(({ name, keys }) => (keys > 0 ? name : []));
+  const unknown = rules.find(({ keyspace }) => !names.includes(keyspace));
+  if (unknown === undefined || names.length === 0) return;
+  throw new BackupError(
+    'NotFound',
+    `the source has no keys in the keyspace ${unknown.keyspace}, so nothing was restored; remove ` +
+      `that raise, or give it one of the source's keyspaces: ${names.join(', ')}`,
+  );
 }
 
 /**
  * Raises the counters of a state and saves it in the new cluster's folder. The backup keeps the
  * start time and the consistency of its source, because it holds the same writes.
  *
- * @throws Error if a counter would overflow; BackupError if the destination cannot be used.
+ * @throws Error if a counter would overflow; BackupError from `checkKeyspaces` or the destination.
  */
 export async function saveRaised(source: LoadedState, task: RaiseTask): Promise<FoundBackup> {
   const { destination, restoreId, clusterId, rules } = task;
   const { description, state } = source;
+  if (task.requiresKeyspaces === true) checkKeyspaces(state, rules);
   const { counters, unmatched } = raiseCounters(state, rules);
   const warnings = [...source.warnings, ...unmatchedWarnings(unmatched)];
   const parent = positionOf(description);

@@ -4,7 +4,7 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { budget } from '../support/budget.ts';
 
 const KILLS = budget({ short: 2, long: 10 });
-const IDS = [1n, 2n, 3n, 4n];
+const IDS = [1, 2, 3, 4].map((n) => `atomic-count:${n}`);
 
 const cluster = new ClusterProcess({ size: 3, electionTimeoutMs: 500 });
 
@@ -16,7 +16,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-type Counted = { readonly id: number; readonly successes: number; readonly unknown: number };
+type Counted = { readonly id: string; readonly successes: number; readonly unknown: number };
 type Summary = { readonly broken: string | null; readonly counters: readonly Counted[] };
 
 /** Parses the last line of the output of `count --json`. */

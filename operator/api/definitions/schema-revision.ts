@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 36,
-  hash: 'd9e8c038cad27af8a939977d647116307314e21e346969a065d86f9c299dc3de',
+  revision: 37,
+  hash: '3d60bf2ed1b5027d392682031318ea56d69d7c71feb6f2bf32d8ca0203529e7e',
 };

@@ -136,7 +136,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       ['--allow-empty', 'also reset an empty disk, which may start a group without data'],
       ['--yes', 'do not ask for confirmation on a terminal'],
     ],
-    run: (client, flags) => resetPeer(client, flags, clientOptionsOf(flags)),
+    run: (client, flags, terminal) => resetPeer(client, flags, clientOptionsOf(flags), terminal),
   },
   snapshot: {
     description: 'Take a snapshot on one member; waits until it is complete.',

@@ -19,7 +19,7 @@ export class CounterBroken extends Error {
  * write with an unknown outcome.
  */
 export class Counter {
-  readonly id: bigint;
+  readonly id: string;
   readonly #client: AtomicClient;
   #value = 0n;
   #startValue: bigint | undefined;
@@ -27,7 +27,7 @@ export class Counter {
   #unknown = 0;
   #maybeAhead = false;
 
-  constructor(client: AtomicClient, id: bigint) {
+  constructor(client: AtomicClient, id: string) {
     this.#client = client;
     this.id = id;
   }

@@ -36,7 +36,10 @@ export class KeyspaceGuard {
     return this.#stored.confirmed().then(
       (summaries) => {
         const isMeant = isNamed && namesWithData(summaries).includes(keyspace);
-        return isMeant ? undefined : refusal(keyspace, isNamed, this.#namesOf(summaries));
+        if (isMeant) return undefined;
+        const marked = (name: string) =>
+          this.#users.hasKeyspace(name) ? name : `${name} (no user)`;
+        return refusal(keyspace, isNamed, this.#namesOf(summaries).map(marked));
       },
       (error: unknown) => unconfirmed(keyspace, error),
     );

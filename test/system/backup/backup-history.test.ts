@@ -98,12 +98,19 @@ it('starts a new cluster with a takeover code only from a destination that has a
     });
   }
   expect(existsSync(typo)).toBe(false);
+  const unknownKeyspace = [...restore, ...raise, `--from=${moved}`, `--into=${moved}`, ...takeover];
+  expect((await cluster.atomic('admin', ...unknownKeyspace)).stderr).toContain(
+    'keyspaces: default',
+  );
+  expect((await cluster.atomic('admin', 'get_owner', `--from=${moved}`)).stdout).toBe(stdout);
   expect(await cluster.atomic('admin', ...restore, `--from=${moved}`, ...takeover)).toMatchObject({
     code: 0,
     stdout: expect.stringContaining('ready to start'),
   });
 
   // A running cluster keeps the code when it gets another destination, and so may its rebuild.
+  const into = ['backup', `--conf=${cluster.conf}`, `--into=${pathOf('later')}`, ...takeover];
+  expect((await cluster.atomic('admin', ...into)).stderr).toContain('had no owner');
   const { location } = await backUp(`--into=${pathOf('later')}`, ...takeover);
   const rebuild = [...restore, `--from=${pathOf('later')}`, `--data-path=${pathOf('again')}`];
   expect((await cluster.atomic('admin', ...rebuild, ...takeover)).stdout).toContain(location);

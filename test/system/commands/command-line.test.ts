@@ -243,13 +243,16 @@ describe('test', () => {
 
 describe('count', () => {
   it('counts for --duration and ends with a summary', async () => {
-    server.state.values.set(2n, 40n);
+    server.state.values.set(1n, 500n).set('atomic-count:2', 40n);
     const exit = await atomic('count', CONF, '--thread_num=2', '--duration=3', '--json', PATIENT);
     expect(exit).toMatchObject({ code: 0, stderr: '' });
     const lines = exit.stdout.split('\n').map((line): unknown => JSON.parse(line));
     const summary = lines.at(-1);
     const successes =
-      (server.state.values.get(1n) ?? 0n) + (server.state.values.get(2n) ?? 0n) - 40n;
+      (server.state.values.get('atomic-count:1') ?? 0n) +
+      (server.state.values.get('atomic-count:2') ?? 0n) -
+      40n;
+    expect(server.state.values.get(1n)).toBe(500n);
     expect(lines[0]).toMatchObject({ type: 'second' });
     expect(summary).toMatchObject({ type: 'summary', successes: Number(successes), adopted: 1 });
     expect(successes).toBeGreaterThan(0n);
@@ -307,12 +310,12 @@ describe('count', () => {
   it('exits with 255 when an acknowledged write was lost', async () => {
     let batches = 0;
     server.script = () => {
-      if (++batches === 50) server.state.values.set(1n, 3n);
+      if (++batches === 50) server.state.values.set('atomic-count:1', 3n);
       return { type: 'apply' };
     };
     const exit = await atomicUntil(100, 'count', CONF);
     expect(exit.code).toBe(255);
-    expect(exit.stderr).toContain('counter 1 holds 3, but must hold 49');
+    expect(exit.stderr).toContain('counter atomic-count:1 holds 3, but must hold 49');
   });
 });
 
@@ -481,6 +484,16 @@ describe('admin', () => {
     const peer = `--peer=127.0.0.1:${PORT}`;
     const exit = await atomic('admin', 'reset_peer', '--group=G', peer, `--new_peers=${PEER}`);
     expect(exit).toMatchObject({ code: 0, stderr: expect.stringContaining('cannot be elected') });
+  });
+
+  it('reset_peer tells a script that the member has a leader', async () => {
+    server.adminReplies.set('getStatus', () => ({
+      response: GetStatusResponse.fromPartial({ peerId: server.peerId, leaderId: PEER }),
+    }));
+    const peer = `--peer=127.0.0.1:${PORT}`;
+    const exit = await atomic('admin', 'reset_peer', '--group=G', peer, `--new_peers=${PEER}`);
+    server.adminReplies.delete('getStatus');
+    expect(exit).toMatchObject({ code: 0, stderr: expect.stringContaining('change_peers may') });
   });
 
   it('join_fresh says where to find the incarnation', async () => {

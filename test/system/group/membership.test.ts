@@ -89,8 +89,8 @@ function load(): { end(): Promise<void> } {
       expect(JSON.parse(counted.stdout.trimEnd().split('\n').at(-1) ?? '')).toMatchObject({
         broken: null,
         counters: [
-          { id: '1', startValue: '0' },
-          { id: '2', startValue: '0' },
+          { id: 'atomic-count:1', startValue: '0' },
+          { id: 'atomic-count:2', startValue: '0' },
         ],
       });
       expect([benched.code, counted.code]).toEqual([0, 0]);
@@ -156,7 +156,7 @@ async function rejectsInvalidChanges(): Promise<void> {
 }
 
 async function survivesLossOfQuorum(): Promise<void> {
-  const value = (await cluster.atomic('get', '1', CONF, '--timeout_ms=20000')).stdout;
+  const value = (await cluster.atomic('get', 'atomic-count:1', CONF, '--timeout_ms=20000')).stdout;
   const survivor = await leader();
   const others = [1, 3, 4].filter((number) => number !== survivor).map((n) => cluster.server(n));
   await Promise.all(others.map((server) => cluster.kill(server)));
@@ -164,7 +164,7 @@ async function survivesLossOfQuorum(): Promise<void> {
   expect(await cluster.atomic('exchange', '9', '1', CONF)).not.toMatchObject({ code: 0 });
   const to = `--new_peers=${peer(survivor)}`;
   expect(await admin('reset_peer', `--peer=${peer(survivor)}`, to)).toMatch(/^Reset the voters/);
-  expect(await cluster.atomic('get', '1', CONF, '--timeout_ms=20000')).toMatchObject({
+  expect(await cluster.atomic('get', 'atomic-count:1', CONF, '--timeout_ms=20000')).toMatchObject({
     stdout: value,
   });
   expect(await members()).toEqual([peer(survivor)]);

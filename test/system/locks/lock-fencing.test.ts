@@ -81,13 +81,10 @@ it('continues in a new group with a rule, also if its first range is granted by 
   const rule = { keyspace: 'default', prefix: 'fence:', step: 100 };
   const flags = ['--initial-state=new', `--sequences=${JSON.stringify([rule])}`];
   await replaceData(() => undefined, flags);
-  await admin(
-    'grant_range',
-    '--keyspace=default',
-    '--prefix=fence:',
-    '--from=0',
-    `--to=${10 ** 15}`,
-  );
+  const grant = ['grant_range', '--keyspace=default', '--prefix=fence:', '--from=0'];
+  const { stderr } = await cluster.atomic('admin', ...grant, '--to=9', `--conf=${cluster.conf}`);
+  const [, suggested = ''] = /follow the clock.*(--to=\d+)/.exec(stderr) ?? [];
+  await admin(...grant, suggested);
   await expectRise();
 });
 

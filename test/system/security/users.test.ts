@@ -239,7 +239,9 @@ describe('an administrator', () => {
       expect(await atomic(...line.split(' '), '--timeout-ms=60000')).toEqual({
         code: 3,
         stdout: '',
-        stderr: expect.stringMatching(`${cause}.* --keyspace: .*shop`),
+        stderr: expect.stringMatching(
+          `${cause}.* --keyspace: .*former \\(no user\\).*shop(?! \\()`,
+        ),
       });
     }
   });

@@ -272,6 +272,13 @@ describe('renewal', () => {
     expect(signal.aborted).toBe(false);
   });
 
+  it('names the failure of the last renewal', async () => {
+    const { signal, extend } = reserved({ renew: true });
+    extend.mockRejectedValue(new Error('wrong password'));
+    await pass(TTL_MS);
+    expect(String(signal.reason)).toMatch(/last renewal failed: wrong password$/);
+  });
+
   it.each([
     ['finds the reservation gone', () => Promise.resolve(false), TTL_MS / 3],
     ['keeps failing', () => Promise.reject(UNKNOWN), 0.9 * TTL_MS],

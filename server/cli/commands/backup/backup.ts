@@ -17,7 +17,12 @@ import {
 } from '../../../backup/catalog.ts';
 import { startDownload } from '../../../backup/download.ts';
 import { historyFields, missingBackupOf, type HistoryFlags } from '../../../backup/history.ts';
-import { checkOwner, claimDestination, type Writer } from '../../../backup/owner.ts';
+import {
+  checkOwner,
+  claimDestination,
+  takeoverWarnings,
+  type Writer,
+} from '../../../backup/owner.ts';
 import { paceAt, pacedFiles, pacedValidation, type Pace } from '../../../backup/pacing.ts';
 import { applyRetention } from '../../../backup/retention.ts';
 import { rivalWarning } from '../../../backup/selection.ts';
@@ -240,16 +245,16 @@ async function saveTo(folder: BackupFolder, run: BackupRun): Promise<SavedBackup
 async function saveInto(destination: BackupFolder, run: BackupRun): Promise<SavedBackup> {
   const { keep: count, keepHourly: hourly, keepDaily: daily, clusterId: expectedId } = run.flags;
   await checkOwner(destination, run.flags);
+  const ofTakeover = await takeoverWarnings(destination, run.flags);
   const earlier = await earlierBackups(destination, run.flags);
   const started = new Date();
   await using source = await openSource(run);
   const clusterFolder = destination.child(checkedClusterId(source, expectedId));
   const name = newBackupName(started);
   const writer = await clusterFolder.child(name).openWriter();
-  const saved = withMissingBackup(
-    await save(source, writer, run.flags, { started, destination, earlier }),
-    earlier,
-  );
+  const written = await save(source, writer, run.flags, { started, destination, earlier });
+  const warnings = [...ofTakeover, ...written.warnings];
+  const saved = withMissingBackup({ ...written, warnings }, earlier);
   if (count === undefined) return saved;
   const rules = { count, hourly, daily, onDemandNames: run.flags.onDemandNames };
   const retention = await applyRetention(clusterFolder, { name, ...rules });

@@ -39,7 +39,11 @@ prefix matches every key, and a numeric ID matches by its decimal digits. A
 prefix that matches nothing gives a warning. Rates, texts, values with a
 fraction, hashes and expired keys are not raised. TTLs, reservations and the
 results of request IDs do not change. If a sum exceeds the int64 range, the
-command names the key and saves nothing.`;
+command names the key and saves nothing.
+
+If a raise names a keyspace without keys while others have some, the command
+fails and lists those. With --termination-log, as in the operator's Jobs, it only
+gives the warning.`;
 
 export const FIND_BACKUP_HELP = `
 The latest backup is selected by its history, here and in a restore:

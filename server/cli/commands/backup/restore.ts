@@ -69,6 +69,7 @@ type Raising = {
   readonly rules: readonly Raise[];
   readonly into: string;
   readonly clusterId: string;
+  readonly requiresKeyspaces: boolean;
 };
 
 type RestoreRun = {
@@ -235,16 +236,16 @@ async function stage(run: RestoreRun): Promise<RestoreRequest | EmptyOutcome> {
   await checkBeforeClaim(run);
   if (raising === undefined)
     return stageSource(run, { dataPath, newGroup, group, raise: undefined });
-  const { rules, into, clusterId } = raising;
+  const { into, ...task } = raising;
   using location = await locationOf(into, flags, signal);
   await claimDestination(location.folder, flags);
   const { restoreId } = newGroup;
-  const raise = { destination: location.folder, restoreId, clusterId, group, rules };
+  const raise = { ...task, destination: location.folder, restoreId, group };
   return await stageSource(run, { dataPath, newGroup, group, raise });
 }
 
 /** A cluster that cannot be restored must not lock out the one that wrote the backups. */
-async function checkBeforeClaim({ flags, signal }: RestoreRun): Promise<void> {
+async function checkBeforeClaim({ flags, raising, signal }: RestoreRun): Promise<void> {
   const { from, ifPresent = false, into = ifPresent ? from : undefined } = flags;
   if (from === undefined || into === undefined) return;
   using destination = await locationOf(into, flags, signal);
@@ -252,9 +253,15 @@ async function checkBeforeClaim({ flags, signal }: RestoreRun): Promise<void> {
   const isNewOwner = await checkOwner(destination.folder, flags);
   if (!isNewOwner) return;
   using source = await locationOf(from, flags, signal);
-  if (!ifPresent || (await describeContent(source.folder))) await findBackup(source.folder);
-  // With --into, the mistyped location can also be the source.
-  else await checkTakeover(source.folder, flags);
+  if (ifPresent && (await describeContent(source.folder)) === undefined) {
+    // With --into, the mistyped location can also be the source.
+    await checkTakeover(source.folder, flags);
+    return;
+  }
+  const found = await findBackup(source.folder);
+  if (raising?.requiresKeyspaces !== true) return;
+  const { checkKeyspaces, loadState } = await import('../../../backup/raised-backup.ts');
+  checkKeyspaces(await loadState(found), raising.rules);
 }
 
 async function stageSource(
@@ -276,7 +283,8 @@ async function stageSource(
   return await stageLocation(source.folder, { ...target, ranges });
 }
 
-function raisingOf({ raise, into, clusterId = '' }: RestoreFlags): Raising | undefined {
+function raisingOf(flags: RestoreFlags): Raising | undefined {
+  const { raise, into, clusterId = '', terminationLog } = flags;
   if (raise === undefined && into === undefined) return undefined;
   if (raise === undefined || into === undefined || !isPlainName(clusterId)) {
     throw new ExitError(
@@ -285,7 +293,9 @@ function raisingOf({ raise, into, clusterId = '' }: RestoreFlags): Raising | und
       EXIT.badInput,
     );
   }
-  return { rules: rulesOf(raise), into, clusterId };
+  // A Job's raises stand in a manifest before any key exists, and must not stall an unattended rebuild.
+  const requiresKeyspaces = terminationLog === undefined;
+  return { rules: rulesOf(raise), into, clusterId, requiresKeyspaces };
 }
 
 function rulesOf(text: string): Raise[] {

@@ -175,6 +175,9 @@ function grantCommand(terminal: Terminal): Command {
   });
 }
 
+/** The clock's fencing numbers rise by this much in almost three hours. */
+const CLOCK_MARGIN = 10n ** 9n;
+
 function grantOf(flags: GrantFlags, rules: readonly SequenceStatus[]): RangeGrant {
   const { keyspace, prefix, to } = flags;
   const status = rules.find((rule) => rule.keyspace === keyspace && rule.prefix === prefix);
@@ -191,10 +194,15 @@ function grantOf(flags: GrantFlags, rules: readonly SequenceStatus[]): RangeGran
   const { from = ceiling } = flags;
   if (from < ceiling)
     throw new ExitError(`--from must be at least the rule's ceiling, ${ceiling}`, EXIT.badInput);
-  if (to <= largest(from, highest))
-    throw new ExitError(`--to must be above ${largest(from, highest)}`, EXIT.badInput);
+  const floor = largest(from, highest);
+  if (to <= floor) {
+    const advice = followsClock(status)
+      ? `; fencing numbers follow the clock until the first range, so leave a margin, as with --to=${floor + CLOCK_MARGIN}`
+      : '';
+    throw new ExitError(`--to must be above ${floor}${advice}`, EXIT.badInput);
+  }
   // Nobody can give the clock's fencing number in a flag, because it keeps rising.
-  const start = followsClock(status) ? largest(from, highest) : from;
+  const start = followsClock(status) ? floor : from;
   return { keyspace, prefix, token, from: start, to, isRecorded: false };
 }
 

@@ -24,6 +24,8 @@ type CountFlags = CounterFlags & {
 
 type Worker = Counter | DemoCounter;
 
+/** braft's atomic_client writes the IDs from 1 on, which may be an application's counters. */
+const KEY_PREFIX = 'atomic-count:';
 const REPORT_EVERY_MS = 1_000;
 /** With --log-each-request, each worker pauses this long after a response, as in braft. */
 const LOGGED_PAUSE_MS = 1_000;
@@ -32,12 +34,12 @@ const FAILURE_PAUSE_MS = 50;
 /** Maximum failures printed per report interval. Further failures are only counted. */
 const WARNINGS_PER_REPORT_MAX = 3;
 
-/** Creates `atomic count` (braft atomic_client), with one worker per ID from 1 to thread_num. */
+/** Creates `atomic count` (braft atomic_client), with one worker per counter. */
 export function countCommand(terminal: Terminal): Command {
   const command = withCounterFlags(new Command('count'), 1_000)
     .summary('Increment counters continuously and check each response.')
     .description(
-      'Increment the counters with the IDs 1 to --thread-num by compare-exchange, and check ' +
+      `Increment the counters ${KEY_PREFIX}1, ${KEY_PREFIX}2, ... by compare-exchange, and check ` +
         "every response, as braft's atomic_client does. Ctrl-C prints a summary and exits with " +
         '0; an unexpected counter value exits with 255.',
     )
@@ -78,7 +80,7 @@ class CountRun {
     this.#counters = Array.from({ length: flags.threadNum }, (_, at) =>
       flags.add === true
         ? new DemoCounter(client, `demo:${at + 1}`)
-        : new Counter(client, BigInt(at + 1)),
+        : new Counter(client, `${KEY_PREFIX}${at + 1}`),
     );
     const signals = [terminal.stopSignal(), this.#broken.signal];
     this.#stop = AbortSignal.any(signals);

@@ -11,6 +11,7 @@ import type { PeerId } from '../../../../common/model/ids.ts';
 import { shortPeerIds } from '../../../../common/model/peer-id.ts';
 import { terminalPrompt } from '../../../../common/process/prompt.ts';
 import { ExitError, EXIT } from '../../exit-code.ts';
+import type { Terminal } from '../../terminal.ts';
 
 type ResetFlags = {
   readonly peer: string;
@@ -31,6 +32,7 @@ export async function resetPeer(
   client: MembershipClient,
   { peer, newPeers, allowEmpty = false, yes = false }: ResetFlags,
   options: MembershipClientOptions,
+  terminal: Pick<Terminal, 'warn'>,
 ): Promise<{ readonly text: string; readonly json: object; readonly warning?: string }> {
   const reset: Reset = {
     peer: peerOf('peer', peer),
@@ -38,6 +40,12 @@ export async function resetPeer(
     // The reset itself reports a member that cannot be reached.
     before: await client.getStatus(peer).catch(() => undefined),
   };
+  const leader = shortPeerIds(reset.before?.leaderId ?? '');
+  if (leader !== '' && !changesNothing(reset)) {
+    terminal.warn(
+      `atomic: warning: the member has the leader ${leader}, so change_peers may suffice`,
+    );
+  }
   if (!yes) await confirm(reset);
   await client.resetPeer(peer, newPeers, { allowEmpty });
   const warning = await confirmSoleVoter(peer, newPeers, options).then(
@@ -53,27 +61,30 @@ export async function resetPeer(
 }
 
 /** Without a terminal it asks nothing, as braft_cli does. */
-async function confirm({ peer, voters, before }: Reset): Promise<void> {
+async function confirm({ peer, voters }: Reset): Promise<void> {
   const ask = terminalPrompt();
   if (ask === undefined) return;
-  const leader = before?.leaderId ?? '';
   const lines = [
     `This forces the voters ${voters.join(',')} on ${peer}, and cannot be undone.`,
     'Acknowledged writes that the new voters have not received are lost.',
-    ...(leader === '' ? [] : [`The member has the leader ${leader}, so change_peers may suffice.`]),
     'Reset it? [y/N] ',
   ];
   if (/^y(es)?$/i.test((await ask(shortPeerIds(lines.join('\n'))))?.trim() ?? '')) return;
   throw new ExitError('the reset was not confirmed, and nothing has changed', EXIT.failed);
 }
 
-function outcomeText({ peer, voters, before }: Reset): string {
+function changesNothing({ voters, before }: Reset): boolean {
+  if (before === undefined || before.outgoingPeers.length > 0) return false;
+  return before.peers.toSorted().join() === voters.toSorted().join();
+}
+
+function outcomeText(reset: Reset): string {
+  const { peer, voters, before } = reset;
   const list = voters.join(',');
   if (before === undefined) return `${peer} has the voters ${list}`;
-  const { peers, outgoingPeers } = before;
-  const isSame = outgoingPeers.length === 0 && peers.toSorted().join() === voters.toSorted().join();
-  if (isSame) return `${peer} already had the voters ${list}, so nothing has changed`;
-  return `Reset the voters of ${peer} from ${peers.join(',') || 'none'} to ${list}`;
+  if (changesNothing(reset))
+    return `${peer} already had the voters ${list}, so nothing has changed`;
+  return `Reset the voters of ${peer} from ${before.peers.join(',') || 'none'} to ${list}`;
 }
 
 /** As in braft, a member accepts a configuration that excludes it. */

@@ -6,9 +6,10 @@ const PEERS = ['a:1', 'b:1', 'c:1'];
 it('misses no leader while no server belongs to a group', () => {
   const status = { problems: [], unavailableVoters: [], readonly: false };
   const members = [{ peer: 'a:1', isVoter: false, status }];
-  expect(healthOf({ group: 'G', leader: null, term: 0, members }).title).toBe(
-    'Waiting to be added',
-  );
+  expect(healthOf({ group: 'G', leader: null, term: 0, members })).toMatchObject({
+    title: 'Waiting to be added',
+    text: expect.stringMatching(/add_peer.*bootstrap/),
+  });
 });
 
 it.each([

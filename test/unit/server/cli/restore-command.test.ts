@@ -65,6 +65,17 @@ describe('atomic admin restore', () => {
     });
   });
 
+  it("refuses a raise in a keyspace that the source lacks, except in the operator's Job", async () => {
+    const rules = '--raise=[{"keyspace":"alice","prefix":"","amount":5}]';
+    const flags = [FROM, '--cluster-id=c', rules, `--into=${join(folder, 'backups')}`];
+    const terminal = { stopSignal: () => new AbortController().signal } as Terminal;
+    const args = [`--data-path=${dataPath}`, '--restore-id=a', ...flags];
+    await expect(restoreCommand(terminal).parseAsync(args, { from: 'user' })).rejects.toThrow(
+      /no keys in the keyspace alice.*keyspaces: default$/,
+    );
+    expect(await restore(...flags)).toMatchObject({ ok: true, raised: { counters: 0 } });
+  });
+
   it('replaces the files of an attempt that was killed', async () => {
     await restore(FROM);
     const complete = await readFile(join(dataPath, 'restore/counters.bin'));

@@ -23,7 +23,7 @@ it('shortens a long failure to valid JSON that keeps the cause and the remedy', 
 });
 
 it.each([
-  [252, []],
+  [260, []],
   [68, Array.from({ length: 5 }, () => `cause ${'é'.repeat(900)} remedy`)],
 ])('reports %i kept backups in the space that sidecars leave', async (count, warnings) => {
   await using folder = await SnapshotFolder.create();
@@ -38,6 +38,7 @@ it.each([
   expect(bytes.length).toBeLessThan(1_500);
   const result = jobResultSchema.options[0].parse(JSON.parse(bytes.toString()));
   const kept = unpackKept(result.packedKept ?? { ids: '', until: '' });
+  expect(kept.until).toBe(all.at(-1));
   expect(all.filter((name) => isMissingFrom(kept, name))).toEqual([all[50]]);
   expect(result.warnings.join('\n')).toMatch(/^(cause .* remedy\n?)*$/);
   expect(result.warnings.length > 0).toBe(warnings.length > 0);
