@@ -78,7 +78,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 37
+          title: Schema revision 38
           type: object
           description: A replicated group of atomic counters.
           properties:
@@ -4480,9 +4480,6 @@ spec:
                 term:
                   description: The leader's term.
                   type: integer
-                quorum:
-                  description: Number of voters in a quorum.
-                  type: integer
                 faultTolerance:
                   description: Number of additional voter failures that the group can tolerate.
                   type: integer
@@ -4542,14 +4539,10 @@ spec:
                   description: Label selector of the pods.
                   type: string
                   maxLength: 1024
-                endpoint:
-                  description: Address that clients connect to.
+                nodes:
+                  description: The node of each scheduled pod, as POD=NODE with commas between, for users who cannot list pods.
                   type: string
-                  maxLength: 320
-                respEndpoint:
-                  description: Address that Redis clients connect to, while the Service has that port.
-                  type: string
-                  maxLength: 320
+                  maxLength: 10240
                 watermark:
                   description: Last recorded commit position; bounds the data loss of a disaster recovery.
                   type: object
@@ -4935,13 +4928,13 @@ spec:
                         type: string
                         maxLength: 64
                       role:
+                        description: Raft role of a member that is neither the leader nor a follower.
                         type: string
                         enum:
                           - Leader
                           - Follower
                           - Learner
                           - None
-                        description: Raft role of the member.
                       state:
                         type: string
                         enum:
@@ -4963,10 +4956,6 @@ spec:
                         description: Version that the member runs.
                         type: string
                         maxLength: 128
-                      node:
-                        description: Node that the member runs on.
-                        type: string
-                        maxLength: 253
                       message:
                         description: What is wrong with the member, if the cause is known.
                         type: string
@@ -5024,7 +5013,6 @@ spec:
                           - revision
                     required:
                       - name
-                      - role
                       - state
                       - votes
                 operation:
@@ -5220,7 +5208,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 37
+          title: Schema revision 38
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -5824,7 +5812,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 37
+          title: Schema revision 38
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

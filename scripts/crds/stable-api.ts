@@ -21,6 +21,7 @@ export const STABLE_API = {
     status: [
       'conditions',
       'configurationIndex',
+      'dataFormat',
       'faultTolerance',
       'imageRepository',
       'leader',

@@ -96,6 +96,20 @@ it('allows no eviction after a failed reconciliation either', async () => {
   expect(budget()?.metadata.generation).toBe(closed?.metadata.generation);
 });
 
+it('allows no eviction after a pause either', async () => {
+  deleteAll();
+  await rig.restartOperator();
+  await rig.clock.advance(30_000);
+  const closed = budget();
+  expect(closed).toHaveProperty('spec.minAvailable', 3);
+  for (const paused of [true, false]) {
+    rig.kubernetes.applyClusters(1, { paused });
+    await rig.clock.advance(20_000);
+  }
+  expect(rig.kubernetes.condition('Stalled')?.reason).toBe('SecretLost');
+  expect(budget()?.metadata.generation).toBe(closed?.metadata.generation);
+});
+
 it('gives Secrets only the labels of commonMetadata', async () => {
   await rig.apply({ commonMetadata: { labels: { team: 'a' }, annotations: { copy: 'all' } } });
   for (const { metadata } of rig.kubernetes.api.peekAll(SECRETS))

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { SEVERITIES } from '../conditions/problem-kinds.ts';
 import { backupSummarySchema, restoreStatusSchema } from './backup-spec.ts';
 import { sequencesStatusSchema } from './sequences.ts';
 import { TLS_MODES } from './tls.ts';
@@ -15,8 +14,10 @@ const memberSchema = z.object({
   name: z.string().max(63).meta({ description: "Name of the member's pod." }),
   incarnation: optionalText(64, "Unique ID of the member's disk."),
   role: z
+    // Operators before 0.9.0 also wrote the roles of voters.
     .enum(['Leader', 'Follower', 'Learner', 'None'])
-    .meta({ description: 'Raft role of the member.' }),
+    .optional()
+    .meta({ description: 'Raft role of a member that is neither the leader nor a follower.' }),
   state: z
     .enum([
       'Participating',
@@ -37,7 +38,6 @@ const memberSchema = z.object({
     }),
   votes: z.boolean().meta({ description: 'Whether the member is a voter.' }),
   version: optionalText(128, 'Version that the member runs.'),
-  node: optionalText(253, 'Node that the member runs on.'),
   message: optionalText(1024, 'What is wrong with the member, if the cause is known.'),
   problems: z
     .array(
@@ -69,6 +69,9 @@ const memberSchema = z.object({
     .optional()
     .meta({ description: 'The last time that the server was terminated for lack of resources.' }),
 });
+
+/** Most urgent first. `info` is normal for a while, as during an update, and causes no event. */
+export const SEVERITIES = ['critical', 'warning', 'info'] as const;
 
 const problemSchema = z.object({
   kind: z.string().max(64).meta({ description: 'Kind of the problem, such as DiskFull.' }),
@@ -144,7 +147,6 @@ export const atomicClusterStatusSchema = z
     voters: z.int().optional().meta({ description: 'Number of voters.' }),
     leader: optionalText(63, "Name of the leader's pod."),
     term: z.int().optional().meta({ description: "The leader's term." }),
-    quorum: z.int().optional().meta({ description: 'Number of voters in a quorum.' }),
     faultTolerance: z
       .int()
       .optional()
@@ -206,10 +208,9 @@ export const atomicClusterStatusSchema = z
       'When the certificate that all members present, or its CA, expires.',
     ),
     selector: optionalText(1024, 'Label selector of the pods.'),
-    endpoint: optionalText(320, 'Address that clients connect to.'),
-    respEndpoint: optionalText(
-      320,
-      'Address that Redis clients connect to, while the Service has that port.',
+    nodes: optionalText(
+      10_240,
+      'The node of each scheduled pod, as POD=NODE with commas between, for users who cannot list pods.',
     ),
     watermark: z
       .object({

@@ -1,11 +1,9 @@
 // The kinds of `status.problems`. The conditions, the events, the gauge, some alerts, the reference
 // and the output of `kubectl atomic status` all take what a kind means from this table.
+import type { SEVERITIES } from '../cluster/cluster-status.ts';
 import { INGRESS_REMEDY } from '../cluster/network-policy.ts';
 import type { ReasonOf } from './condition-reasons.ts';
 import { atOnce, overdue, type StallReason, type StallRule } from './stall-rules.ts';
-
-/** Most urgent first. `info` is normal for a while, as during an update, and causes no event. */
-export const SEVERITIES = ['critical', 'warning', 'info'] as const;
 
 /** When a problem sets Stalled. Helm fails a release at once, so work that may end it comes first. */
 export const STALL_TIMES = {
@@ -177,7 +175,8 @@ const TABLE = {
     remedy: 'wait for the members to elect a leader',
   },
   OperatorConflict: {
-    meaning: 'Two installations of the operator manage this cluster, so neither changes it.',
+    meaning:
+      'Two installations of the operator manage this cluster, so neither changes its members.',
     severity: 'warning',
     remedy:
       'let only one installation manage a namespace: kubectl get deploy -A -l app.kubernetes.io/name=atomic-operator',

@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 37,
-  hash: '3d60bf2ed1b5027d392682031318ea56d69d7c71feb6f2bf32d8ca0203529e7e',
+  revision: 38,
+  hash: 'bcb740f5b498683651c543533c23815484919ef0aa3b80e50b600292771404a4',
 };

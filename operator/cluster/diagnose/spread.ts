@@ -2,8 +2,7 @@ import { quorumOf } from '../../api/cluster/voters.ts';
 import { voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { podName } from '../../api/names.ts';
-import { movablePods } from '../plan/move.ts';
-import { restartObstacle } from '../plan/new-pods.ts';
+import { movablePods, restartObstacle } from '../../observation/pods/restarts.ts';
 import { explained, finding, type Finding } from './finding.ts';
 
 /** What can fail together. Each is also the name of the pod's field that identifies it. */

@@ -26,6 +26,17 @@ export function eventMessageOf(name: string, action: Action, operation: Plan['op
   }
 }
 
+/** Returns whether the success of an action is too routine for an event. */
+export function isRoutine(action: Action, operation: Plan['operation']): boolean {
+  // A later fence means that another instance of the operator has taken over.
+  if (action.type === 'claimFence') return action.fence === 1;
+  // The change of the voters that follows has an event that names the same members.
+  if (action.type === 'setReplicas') return operation?.type === 'ScaleUp';
+  if (action.type === 'createStatefulSet')
+    return operation?.type === 'Bootstrap' && action.replicas === 1;
+  return action.type === 'recordClusterId';
+}
+
 const MEMBERSHIP_CALLS: Partial<Record<Action['type'], string>> = {
   addPeer: 'add_peer',
   removePeer: 'remove_peer',

@@ -14,7 +14,7 @@ import type { Action, Outcome, Plan } from '../plan/action.ts';
 import { leadsToNewPods, stopsPods } from '../plan/new-pods.ts';
 import { isMembershipAction } from '../plan/membership-action.ts';
 import { gate } from '../plan/waiting.ts';
-import { eventMessageOf, logFieldsOf, recordAction } from './action-event.ts';
+import { eventMessageOf, isRoutine, logFieldsOf, recordAction } from './action-event.ts';
 import { isBudgetOpen, mayIgnoreBudget } from './closed-budget.ts';
 import { execute } from './execute.ts';
 import { finding } from '../diagnose/finding.ts';
@@ -92,7 +92,8 @@ export class ActionExecutor {
       if (error instanceof StaleObservation || !(error instanceof Error)) throw error;
       return this.#failed({ ...next, action }, error, inputs.observed, run);
     }
-    recordAction(action, 'Normal', eventMessageOf(owner.name, action, next.operation), run);
+    if (!isRoutine(action, next.operation))
+      recordAction(action, 'Normal', eventMessageOf(owner.name, action, next.operation), run);
     return next;
   }
 

@@ -1,6 +1,6 @@
 import type { V1Pod, V1PodTemplateSpec } from '@kubernetes/client-node';
 import { isDeepStrictEqual } from 'node:util';
-import { movablePods } from '../plan/move.ts';
+import { movablePods } from '../../observation/pods/restarts.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { referenceTo, type Json, type Resource } from '../../controller/kubernetes-object.ts';

@@ -1,11 +1,11 @@
 import { podName } from '../../api/names.ts';
-import { mostUpToDate, SPARE_VOTERS_MIN } from '../../observation/group/membership.ts';
-import type { Observed, PodView } from '../../observation/observed.ts';
+import { mostUpToDate } from '../../observation/group/membership.ts';
+import type { Observed } from '../../observation/observed.ts';
 import { isAtRest } from '../../observation/pods/placement.ts';
 import { activeProblem, DATA_PROBLEMS } from '../../observation/group/problems.ts';
 import { outdatedPods } from '../../observation/template/template-state.ts';
 import type { Outcome, Plan } from './action.ts';
-import { restartObstacle } from './new-pods.ts';
+import { movablePods, restartObstacle } from '../../observation/pods/restarts.ts';
 import { act } from './waiting.ts';
 
 /** How long the group must have been at rest, and a node free, before the first attempt. */
@@ -27,15 +27,6 @@ export function planMove(observed: Observed): Plan | undefined {
   const to = ordinal === group.leader ? mostUpToDate(others) : undefined;
   if (to !== undefined) return act('Repair', message, { type: 'transferLeader', to });
   return { ...act('Repair', message, { type: 'evictPod', ordinal, uid }), movesVoter: true };
-}
-
-/** Returns the pods that the operator would move. */
-export function movablePods({ spec, pods }: Pick<Observed, 'spec' | 'pods'>): readonly PodView[] {
-  const isAllowed =
-    spec.disruption.spread.hosts !== 'Ignored' &&
-    spec.updateStrategy.type !== 'OnDelete' &&
-    spec.replicas >= SPARE_VOTERS_MIN;
-  return isAllowed ? pods.filter(({ hasFreeNode }) => hasFreeNode) : [];
 }
 
 /** Returns `status.moveAttempts`. The count ends when the group is at rest with nothing to move. */

@@ -1,5 +1,4 @@
 import type { Observed } from '../../observation/observed.ts';
-import { isUsable } from '../../observation/pods/pod-tls.ts';
 import type { Action } from './action.ts';
 
 /** The StatefulSet controller replaces a pod that is evicted or deleted. */
@@ -30,12 +29,4 @@ export function leadsToNewPods(
 ): boolean {
   if (action.type === 'setReplicas') return action.replicas > (statefulSet?.replicas ?? 0);
   return POD_STARTING_ACTIONS.includes(action.type);
-}
-
-/** Returns why the successor of a working pod would not start; undefined if no reason is known. */
-export function restartObstacle({ podRejection, spec, certificate }: Observed): string | undefined {
-  if (podRejection?.cause === 'template') return 'its new pod would be rejected';
-  if (spec.tls === undefined) return undefined;
-  if (!isUsable(certificate)) return 'its new pod would have no usable certificate';
-  return certificate?.risksPublic ? 'its new pod would have no public certificate' : undefined;
 }

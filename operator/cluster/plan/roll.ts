@@ -25,7 +25,7 @@ import {
   isTemplatePending,
   outdatedPods,
 } from '../../observation/template/template-state.ts';
-import { restartObstacle } from './new-pods.ts';
+import { restartObstacle } from '../../observation/pods/restarts.ts';
 import { obstacleOf } from '../diagnose/pods.ts';
 import { isOverdue, restartMessage } from './pod-repair.ts';
 import { gate, REQUEUE_LATER_MS, act } from './waiting.ts';

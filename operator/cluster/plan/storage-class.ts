@@ -20,7 +20,7 @@ import {
 } from '../../observation/group/membership.ts';
 import type { ClaimView, GroupView, Observed, PodView } from '../../observation/observed.ts';
 import type { Plan } from './action.ts';
-import { restartObstacle } from './new-pods.ts';
+import { restartObstacle } from '../../observation/pods/restarts.ts';
 import { CONFIRMATION_MS } from './replacement.ts';
 import { notSettled } from './roll.ts';
 import { planDeletedClaim, planKeepingData, planLeaving, planScale } from './scale.ts';

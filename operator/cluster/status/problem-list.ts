@@ -1,6 +1,6 @@
 // Turns findings into `status.problems`, and into the messages of the conditions.
-import type { ClusterProblem } from '../../api/cluster/cluster-status.ts';
-import { PROBLEMS, SEVERITIES } from '../../api/conditions/problem-kinds.ts';
+import { SEVERITIES, type ClusterProblem } from '../../api/cluster/cluster-status.ts';
+import { PROBLEMS } from '../../api/conditions/problem-kinds.ts';
 import { recordedProblems } from '../../api/conditions/recorded-problems.ts';
 import type { ClusterName } from '../../api/names.ts';
 import type { Observed } from '../../observation/observed.ts';

@@ -1,16 +1,15 @@
 import { resetsOf, shortLineage } from '../../../common/model/lineage-path.ts';
 import type { AtomicClusterStatus, MemberState } from '../../api/cluster/cluster-status.ts';
-import { quorumOf } from '../../api/cluster/voters.ts';
-import { PORTS, podName, selectorLabels } from '../../api/names.ts';
+import { podName, selectorLabels } from '../../api/names.ts';
 import type { Operation, Outcome } from '../plan/action.ts';
 import { moveAttemptsOf } from '../plan/move.ts';
 import { reachedSize } from '../../observation/pods/claim-state.ts';
 import type { ConditionState } from '../../api/conditions/condition-state.ts';
 import { diagnose, diagnoseApplied } from '../diagnose/diagnose.ts';
-import type { Finding } from '../diagnose/finding.ts';
+import { explained, type Finding } from '../diagnose/finding.ts';
 import { competingOperators } from '../diagnose/group.ts';
 import { hasEmptiedDisk, lastTermination, memberProblem } from '../diagnose/members.ts';
-import { hasCreatedMonitor } from '../../api/conditions/recorded-problems.ts';
+import { hasCreatedMonitor, recordedProblems } from '../../api/conditions/recorded-problems.ts';
 import { summaryOf } from './conditions.ts';
 import { problemList } from './problem-list.ts';
 import { restoreStatusOf } from './restore-state.ts';
@@ -51,7 +50,7 @@ export function statusOf(
 ): ComputedStatus {
   const observed = withoutStoppedVoters(raw);
   const problems = [...diagnosed, ...problemsMet(outcome, diagnosed), ...diagnoseApplied(observed)];
-  const { name, namespace, status, group, pods } = observed;
+  const { name, status, group, pods } = observed;
   const clusterID = clusterIdOf(observed);
   const backup = observed.backup === undefined ? status.backup : observed.backup.summary;
   return {
@@ -68,10 +67,6 @@ export function statusOf(
     selector: Object.entries(selectorLabels(name))
       .map(([label, value]) => `${label}=${value}`)
       .join(','),
-    endpoint: `${name}.${namespace}.svc:${PORTS.grpc}`,
-    ...(observed.exposesResp === true && {
-      respEndpoint: `${name}.${namespace}.svc:${PORTS.resp}`,
-    }),
     ...historyOf(observed),
     ...usersOf(observed),
     ...(status.renewals !== undefined && { renewals: status.renewals }),
@@ -101,13 +96,27 @@ function verdictOf(
 ): ComputedStatus {
   const { conditions, operation, progress, isStalled } = summaryOf(observed, outcome, problems);
   const restore = restoreStatusOf(observed, outcome, isStalled);
+  const listed = [...problems, ...lostSecretsOfPause(observed)];
   return {
     ...(restore !== undefined && { restore }),
     ...operationOf(observed, operation),
     ...(progress !== undefined && { progress }),
-    ...(problems.length > 0 && { problems: problemList(observed, problems) }),
+    ...(listed.length > 0 && { problems: problemList(observed, listed) }),
     conditions,
   };
+}
+
+/**
+ * Keeps the lost Secrets listed while the operator is paused and does not check them. Otherwise the
+ * disruption budget, which follows the list, would allow an eviction when the pause ends.
+ */
+function lostSecretsOfPause({ spec, status }: Observed): readonly Finding[] {
+  if (!spec.paused) return [];
+  return recordedProblems(status)
+    .filter(({ kind }) => kind === 'SecretLost')
+    .map(({ message, subject }) =>
+      explained('SecretLost', message, subject === undefined ? {} : { subject }),
+    );
 }
 
 function releaseOf({
@@ -175,10 +184,16 @@ function withoutStoppedVoters(observed: Observed): Observed {
 function placementStatus(
   observed: Observed,
   outcome: Outcome,
-): Pick<AtomicClusterStatus, 'volumeSize' | 'moveAttempts'> {
+): Pick<AtomicClusterStatus, 'nodes' | 'volumeSize' | 'moveAttempts'> {
+  const nodes = observed.pods
+    .toSorted((a, b) => a.ordinal - b.ordinal)
+    .flatMap(({ ordinal, node }) =>
+      node === undefined ? [] : `${podName(observed.name, ordinal)}=${node}`,
+    );
   const volumeSize = reachedSize(observed);
   const moveAttempts = moveAttemptsOf(observed, outcome);
   return {
+    ...(nodes.length > 0 && { nodes: nodes.join(',') }),
     ...(volumeSize !== undefined && { volumeSize }),
     ...(moveAttempts !== undefined && { moveAttempts }),
   };
@@ -210,14 +225,13 @@ function groupStatus(observed: Observed): Partial<AtomicClusterStatus> {
   if (group === undefined) {
     // Report the last recorded size of the active group; the leader is unknown.
     const voters = recordedVoters(observed).length;
-    return { ...(voters > 0 && { voters, quorum: quorumOf(voters) }), ...kept };
+    return { ...(voters > 0 && { voters }), ...kept };
   }
   const voters = group.voters.length;
   return {
     voters,
     ...(group.leader !== undefined && { leader: podName(name, group.leader) }),
     term: group.term,
-    quorum: quorumOf(voters),
     faultTolerance: Math.max(0, faultTolerance(group)),
     ...(isActiveLineage(observed) ? { configurationIndex: group.configurationIndex } : kept),
   };
@@ -329,10 +343,10 @@ function memberOf(observed: Observed, ordinal: number): MemberState {
   return {
     name,
     ...(incarnation !== undefined && { incarnation }),
-    role: isVoter ? voterRoleOf(observed, ordinal) : nonVoterRoleOf(observed, pod),
+    ...(!isVoter && { role: nonVoterRoleOf(observed, pod) }),
     state: stateOf(observed, ordinal, pod),
     votes: isActiveLineage(observed) ? isVoter : voted,
-    ...nodeAndVersion(observed, pod, before),
+    ...versionOf(observed, pod, before),
     ...diagnosisOf(observed, ordinal),
   };
 }
@@ -351,26 +365,18 @@ function diagnosisOf(
   };
 }
 
-function nodeAndVersion(
+function versionOf(
   { spec, statefulSet }: Observed,
   pod: PodView | undefined,
   before: MemberState | undefined,
-): Pick<MemberState, 'node' | 'version'> {
-  const { node, report } = pod ?? {};
+): Pick<MemberState, 'version'> {
   const isHibernated = spec.hibernate || statefulSet?.replicas === 0;
-  const { version = '' } = report ?? (isHibernated ? before : undefined) ?? {};
-  return {
-    ...(version !== '' && { version }),
-    ...(node !== undefined && { node }),
-  };
+  const { version = '' } = pod?.report ?? (isHibernated ? before : undefined) ?? {};
+  return version === '' ? {} : { version };
 }
 
 function nonVoterRoleOf(observed: Observed, pod: PodView | undefined): MemberState['role'] {
   return pod !== undefined && learnerOf(observed, pod) !== undefined ? 'Learner' : 'None';
-}
-
-function voterRoleOf({ group }: Observed, ordinal: number): MemberState['role'] {
-  return group?.leader === ordinal ? 'Leader' : 'Follower';
 }
 
 function stateOf(

@@ -1,3 +1,4 @@
+import { quorumOf } from '../../api/cluster/voters.ts';
 import { conditionOf } from '../../api/conditions/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
@@ -58,7 +59,8 @@ async function summaryView(
 }
 
 function summaryRow({ metadata, status = {} }: AtomicClusterObject): SummaryRow {
-  const { leader, term, voters, quorum, faultTolerance, version, operation } = status;
+  const { leader, term, voters, faultTolerance, version, operation } = status;
+  const quorum = voters === undefined ? undefined : quorumOf(voters);
   const ready = conditionOf(status, 'Ready');
   return {
     namespace: metadata.namespace ?? '',

@@ -59,12 +59,13 @@ export function memberSummaries(observation: ClusterObservation): readonly Membe
   return ordinalsOf(observation).map((ordinal) => {
     const pod = podName(observation.name, ordinal);
     const recorded = observation.cluster.status?.members?.find(({ name }) => name === pod);
-    const { node, role, state, votes, version, message, problems } = recorded ?? {};
+    const { role = 'Follower', state, votes, version, message, problems } = recorded ?? {};
     const hasStopped = state === 'Participating' && isUnreachable(observation, ordinal);
     return {
       pod,
-      ...omitUndefined({ node, role, state, votes, version, message, problems }),
-      ...(role === 'Leader' && { role: 'Follower' }),
+      ...omitUndefined({ node: recordedNode(observation, pod) }),
+      ...(recorded !== undefined && { role: role === 'Leader' ? 'Follower' : role }),
+      ...omitUndefined({ state, votes, version, message, problems }),
       ...(ordinal === leader?.ordinal && { role: 'Leader' }),
       ...(hasStopped && { state: 'Unreachable' }),
       ...reportedProblems(observation, ordinal),
@@ -73,6 +74,11 @@ export function memberSummaries(observation: ClusterObservation): readonly Membe
       ...omitUndefined({ lastContactMs: leader && lastContactOf(observation, ordinal, leader) }),
     };
   });
+}
+
+function recordedNode({ cluster }: ClusterObservation, pod: string): string | undefined {
+  const places = cluster.status?.nodes?.split(',').map((place) => place.split('='));
+  return places?.find(([name]) => name === pod)?.[1];
 }
 
 function ordinalsOf({ name, cluster, pods = [] }: ClusterObservation): readonly number[] {

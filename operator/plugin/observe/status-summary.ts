@@ -1,5 +1,6 @@
 import { atomicClusterSpecSchema } from '../../api/cluster/cluster-spec.ts';
 import type { AtomicClusterStatus, ClusterProblem } from '../../api/cluster/cluster-status.ts';
+import { quorumOf } from '../../api/cluster/voters.ts';
 import { conditionOf } from '../../api/conditions/condition.ts';
 import { recordedProblems, RECOVERY } from '../../api/conditions/recorded-problems.ts';
 import { adoptedText, restoredText } from '../../api/cluster/restore-states.ts';
@@ -90,7 +91,8 @@ function groupSummary(
   observation: ClusterObservation,
   members: readonly MemberSummary[],
 ): Partial<StatusSummary> {
-  const { voters, quorum, faultTolerance, readyReplicas = 0 } = observation.cluster.status ?? {};
+  const { voters, faultTolerance, readyReplicas = 0 } = observation.cluster.status ?? {};
+  const quorum = voters === undefined ? undefined : quorumOf(voters);
   const leader = leaderOf(observation);
   if (leader === undefined) return omitUndefined({ voters, quorum });
   const { ordinal, term, committedIndex } = leader;

@@ -101,8 +101,8 @@ describe('a move to another node pool', () => {
       await apply(inPool('new'));
       await cluster.ready(3);
     });
-    const { members = [] } = await cluster.status();
-    expect(members.filter(({ node }) => node === 'n1')).toEqual([]);
+    const pods = await Promise.all([0, 1, 2].map((ordinal) => cluster.pod(ordinal)));
+    expect(pods.map((pod) => pod?.spec.nodeName)).not.toContain('n1');
   });
 });
 

@@ -54,7 +54,6 @@ describe('an AtomicCluster on a real cluster', () => {
         voters: 1,
         leader: 'counters-0',
         faultTolerance: 0,
-        quorum: 1,
       });
       const protocols = '-o=jsonpath={.spec.ports[*].appProtocol}';
       expect(await cluster.kubectl('get', 'svc/counters', protocols)).toBe('kubernetes.io/h2c tcp');

@@ -157,7 +157,8 @@ describe('a cluster with a pod template override', () => {
 // These tests use the same cluster, because creating another one takes longer than they do.
 describe('a stock Redis client with TLS and a password', () => {
   it('counts through the Service during a rolling restart, each call once', async () => {
-    expect((await cluster.status()).respEndpoint).toBe(`counters.${NAMESPACE}.svc:6379`);
+    const ports = '-o=jsonpath={.spec.ports[*].port}';
+    expect(await cluster.kubectl('get', 'svc/counters', ports)).toContain('6379');
     const before = await podUids();
     const { reconnections } = await redis.whileCounting(async () => {
       await cluster.patch({ pod: { annotations: { restarted: 'once' } } });

@@ -106,7 +106,6 @@ describe('the Redis protocol port of a running cluster', () => {
     await cluster.patch({ resp: { enabled: false }, updateStrategy: { type: 'LeaderLast' } });
     await cluster.ready(3);
     expect(await servicePorts()).toBe('8100');
-    expect(await cluster.status()).not.toHaveProperty('respEndpoint');
     expect(JSON.stringify((await cluster.pod(0))?.spec)).not.toContain('resp');
   });
 });

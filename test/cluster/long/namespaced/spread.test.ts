@@ -18,7 +18,12 @@ const spread = (policies: object) => ({ disruption: { spread: policies } });
 /** Returns the node of each member, with the member's state if it is not a voter. */
 async function placement(cluster: ClusterUnderTest): Promise<readonly string[]> {
   const { members = [] } = await cluster.status();
-  return members.map(({ node = 'no node', votes, state }) => (votes ? node : `${node}: ${state}`));
+  return Promise.all(
+    members.map(async ({ name, votes, state }) => {
+      const node = (await cluster.pod(Number(name.split('-').at(-1))))?.spec.nodeName ?? 'no node';
+      return votes ? node : `${node}: ${state}`;
+    }),
+  );
 }
 
 beforeAll(async () => {

@@ -41,7 +41,7 @@ async function runFor(seconds: number): Promise<void> {
   for (let second = 0; second < seconds; second++) await clock.advance(1_000);
 }
 
-/** Returns the places that announce or open the port. */
+/** Returns the places that open the port. */
 function exposures(): readonly string[] {
   const { api } = kubernetes;
   const hasPort = ({ spec }: WithSpec) => JSON.stringify(spec).includes('"port":6379');
@@ -50,11 +50,10 @@ function exposures(): readonly string[] {
       .filter(hasPort)
       .map(({ metadata }) => `${type.kind} ${metadata.name}`),
   );
-  const endpoint = kubernetes.cluster(0)?.status?.respEndpoint;
-  return [...objects.sort(), ...(endpoint === undefined ? [] : [endpoint])];
+  return objects.sort();
 }
 
-const EXPOSED = ['NetworkPolicy c0', 'Service c0', 'Service c0-leader', 'c0.demo.svc:6379'];
+const EXPOSED = ['NetworkPolicy c0', 'Service c0', 'Service c0-leader'];
 
 describe('the Redis protocol port', () => {
   it('is exposed unless it is disabled, and enabling it restores the template', async () => {

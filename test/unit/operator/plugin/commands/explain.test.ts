@@ -65,7 +65,7 @@ describe('status, under its alias explain,', () => {
       '    Remedy: see why it is not running: kubectl describe pod c0-2 -n demo',
     ]);
     expect(lines.filter((line) => /no room|describe pod/.test(line))).toHaveLength(2);
-    expect(section('Events:', lines).join('\n')).toContain('starting the first pod');
+    expect(section('Events:', lines).join('\n')).toContain('bootstrapping the first member');
   });
 
   it('names the missing member, and gives advice once the quorum counts as lost', async () => {
