@@ -65,6 +65,8 @@ export type Observed = {
   readonly group: GroupView | undefined;
   /** Names this installation of the operator, by the namespace and name of its Lease. */
   readonly installation?: string;
+  /** True if the last read of the members' shared Secret found none. */
+  readonly lacksAuthSecret?: boolean;
   /** The fence that this operator has claimed; undefined until it has claimed one. */
   readonly fence: number | undefined;
   /** Why Kubernetes recently rejected expanding a volume to the desired size. */

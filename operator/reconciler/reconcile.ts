@@ -145,6 +145,7 @@ export class ClusterReconciler {
       restore,
       backup,
       installation,
+      lacksAuthSecret: memory.secret.isMissing,
     };
 
     // Diagnose, plan at most one action, and act.

@@ -111,7 +111,7 @@ describe('in a namespace that denies all ingress', () => {
     kubernetes.applyClusters(1, { networkPolicy: { allowedSources: [] } });
     for (let second = 0; second < 20; second++) await run.step();
     expect(kubernetes.condition('Ready')?.message).toMatch(
-      /is not responding yet; c0-0: its pod is not ready$/,
+      /it is not responding yet; c0-0: its pod is not ready$/,
     );
   });
 });

@@ -305,7 +305,7 @@ const TABLE = {
     meaning: 'The new pod template failed and was rolled back.',
     severity: 'warning',
     remedy:
-      'correct the spec. To try the same template again, change spec.updateStrategy, for example its canaryDeadline; the update then starts once all voters participate',
+      'correct the spec: check the last change of spec.version, spec.image, spec.pod or spec.podTemplate. To try the same template again, change spec.updateStrategy, for example its canaryDeadline; the update then starts once all voters participate',
     ...stalls('RolloutFailed'),
   },
   IncompatibleRelease: {
@@ -363,6 +363,11 @@ const TABLE = {
     remedy: 'make the change in the AtomicCluster instead, or undo it',
     ...stalls('StatefulSetEdited'),
     explains: ['PodFailing', 'Rejected'],
+  },
+  FormatNotKept: {
+    meaning: 'The data has a newer format than spec.keepFormat, so older versions cannot read it.',
+    severity: 'warning',
+    remedy: 'remove spec.keepFormat',
   },
   MemoryLimitLowered: {
     meaning: "A pod's memory limit was lowered in place, but its server keeps the old budget.",
@@ -477,6 +482,12 @@ const TABLE = {
     ...stalls('SecretLost'),
     // The disruption budget blocks evictions only while this is listed.
     lasts: true,
+  },
+  AuthSecretMissing: {
+    meaning:
+      "The members' shared Secret was deleted, and spec.paused keeps it from being restored.",
+    severity: 'warning',
+    remedy: 'restart no pod, and run kubectl atomic resume NAME -n NAMESPACE',
   },
   Retrying: {
     meaning: 'A step or a write has failed for a cause that may pass.',

@@ -10,8 +10,8 @@ import { sequenceRules } from './sequences.ts';
 import { backups, serviceMonitor } from './settings.ts';
 import { spread } from './spread.ts';
 import { deletedClaims, fullDisks, volumes } from './storage.ts';
-import { failedTemplate, invalidSpec, releases, templateEdit } from './template.ts';
-import { users } from './users.ts';
+import { failedTemplate, invalidSpec, keptFormat, releases, templateEdit } from './template.ts';
+import { authSecret, users } from './users.ts';
 
 const CHECKS: readonly Check[] = [
   historyConflict,
@@ -29,6 +29,7 @@ const CHECKS: readonly Check[] = [
   failedTemplate,
   templateEdit,
   releases,
+  keptFormat,
   rejectedPod,
   unhealthyMembers,
   invalidReports,
@@ -36,6 +37,7 @@ const CHECKS: readonly Check[] = [
   terminations,
   loweredLimits,
   certificate,
+  authSecret,
   spread,
   sequenceRules,
   backups,

@@ -19,6 +19,19 @@ const RESOURCES_REMEDY =
 /** Matches the kubelet's events for a local or hostPath volume whose folder does not exist. */
 const MISSING_FOLDER = /path "[^"]*" does not exist|hostPath type check failed/;
 
+/** Remedies for what the kubelet or the scheduler reports about a pod. */
+const KNOWN_FIXES = [
+  {
+    cause: /ErrImage|ImagePullBackOff|InvalidImageName/,
+    remedy: 'correct spec.version or spec.image, or let the node pull that image',
+  },
+  {
+    cause: /node\(s\) were unschedulable/,
+    remedy:
+      "if the node of the pod's volume is cordoned, run kubectl uncordon NODE; otherwise uncordon or add any node that suits the pod",
+  },
+] as const;
+
 /** Why Kubernetes does not run a pod. The text ends with the remedy if the cause has one of its own. */
 type Obstacle = { readonly text: string; readonly hasRemedy: boolean };
 
@@ -74,11 +87,14 @@ function obstructedPod(
   const subject = podName(observed.name, pod.ordinal);
   const details = { subject, isEarly: isInactive(observed) };
   if (pod.lacksVolumeAccess === true) return explained('VolumeInaccessible', text, details);
-  if (isFailing(observed, pod))
-    return (hasRemedy ? explained : finding)('PodFailing', text, details);
+  const fix = KNOWN_FIXES.find(({ cause }) => cause.test(pod.problem ?? ''));
+  if (isFailing(observed, pod)) {
+    if (hasRemedy) return explained('PodFailing', text, details);
+    return finding('PodFailing', text, { ...details, ...(fix && { remedy: fix.remedy }) });
+  }
   if (isExplained(pod)) return undefined;
   const remedy = `see why it is not running: kubectl describe pod ${subject} -n ${observed.namespace}`;
-  return finding('PodNotRunning', text, { subject, remedy });
+  return finding('PodNotRunning', text, { subject, remedy: fix?.remedy ?? remedy });
 }
 
 function isExplained(pod: PodView): boolean {

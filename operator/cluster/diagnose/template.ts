@@ -36,3 +36,11 @@ export function releases(observed: Observed): readonly Finding[] {
   const isEarly = (observed.specRejection ?? obstacleOf(observed)) !== undefined;
   return [explained('UnsupportedRelease', unsupported, { isEarly })];
 }
+
+export function keptFormat({ spec, group, status }: Observed): readonly Finding[] {
+  const { keepFormat = Infinity } = spec;
+  const format = group?.dataFormat ?? status.dataFormat ?? 0;
+  if (format <= keepFormat) return [];
+  const cause = `spec.keepFormat is ${keepFormat}, but the data already has format ${format}, which older versions cannot read`;
+  return [finding('FormatNotKept', cause)];
+}

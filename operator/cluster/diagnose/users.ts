@@ -1,4 +1,4 @@
-import { podName } from '../../api/names.ts';
+import { authSecretName, podName } from '../../api/names.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { membersWithout } from '../../observation/group/users-revision.ts';
 import { budgetRemedy } from '../../observation/template/memory-budget.ts';
@@ -55,4 +55,11 @@ export function usersReady(observed: Observed): ConditionState {
     'Applied',
     `${members} the users revision ${view.revision}; anonymous callers ${anonymous}`,
   );
+}
+
+/** An operator that is not paused recreates the Secret as soon as it finds it missing. */
+export function authSecret({ name, spec, lacksAuthSecret }: Observed): readonly Finding[] {
+  if (!spec.paused || lacksAuthSecret !== true) return [];
+  const cause = `the Secret ${authSecretName(name)} was deleted, so a restarted pod cannot start`;
+  return [finding('AuthSecretMissing', cause)];
 }

@@ -210,7 +210,9 @@ export function planLeaving(
   const staying = present.filter((ordinal) => !leaving.includes(ordinal));
   if (!hasQuorumWithout(observed, leaving, staying.length)) {
     const text = `${names(name, staying)} would have no quorum without ${names(name, leaving)}`;
-    return gate('ScaleDown', `${text}: waiting for them to participate`);
+    const dependable = dependableVoters(observed).map(({ ordinal }) => ordinal);
+    const awaited = staying.filter((ordinal) => !dependable.includes(ordinal));
+    return gate('ScaleDown', `${text}: waiting for ${names(name, awaited)} to participate`);
   }
   const remaining = group.voters.filter(({ ordinal }) => staying.includes(ordinal));
   if (!hasLastingQuorum(observed, { ...group, voters: remaining })) {

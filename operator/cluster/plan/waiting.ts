@@ -14,7 +14,10 @@ export const REQUEUE_IDLE_MS = 5_000;
 /** Returns a plan that waits for a pod. The diagnosis says why the pod is not ready. */
 export function waiting(type: OperationType, name: string, pod: PodView | undefined): Plan {
   const state = pod?.deleting === true ? 'is terminating' : 'is not responding yet';
-  return gate(type, `waiting for pod ${name}: ${pod === undefined ? 'does not exist yet' : state}`);
+  return gate(
+    type,
+    `waiting for pod ${name}: it ${pod === undefined ? 'does not exist yet' : state}`,
+  );
 }
 
 /** Returns a plan that does nothing until the problem is gone. */

@@ -2,6 +2,7 @@
 import { conditionOf } from '../../api/conditions/condition.ts';
 import { isHibernating, recordedProblems } from '../../api/conditions/recorded-problems.ts';
 import { podName } from '../../api/names.ts';
+import { TERMINATION_OVERDUE } from '../../observation/kubernetes-view.ts';
 import { leaderOf, memberSummaries } from './member-summary.ts';
 import type { ClusterObservation, MemberPod } from './observe-cluster.ts';
 
@@ -40,7 +41,7 @@ function podAdvice(observation: ClusterObservation, pod: MemberPod): string | un
   const isSilent = memberSummaries(observation).some(
     (one) => one.pod === known && (one.state === 'Unreachable' || one.state === 'DiskCorrupt'),
   );
-  if (deleting && isSilent && node !== undefined) {
+  if (isSilent && isStuckOnNode(pod) && node !== undefined) {
     return (
       `if node ${node} is permanently gone, delete it: kubectl delete node ${node}; if it is ` +
       `powered off, taint it: kubectl taint node ${node} ` +
@@ -58,4 +59,9 @@ function podAdvice(observation: ClusterObservation, pod: MemberPod): string | un
   const of = `${known} -n ${namespace}`;
   if (error !== undefined) return `see why ${known} is not running: kubectl describe pod ${of}`;
   return isSilent ? `check the server's log: kubectl logs ${of}` : undefined;
+}
+
+/** Every pod is silent for a while as it terminates, so that alone says nothing about its node. */
+function isStuckOnNode({ deleting, problem, nodeUnreachable }: MemberPod): boolean {
+  return deleting && (problem === TERMINATION_OVERDUE || nodeUnreachable === true);
 }

@@ -16,7 +16,10 @@ import { operatorOutage, staleWarning } from '../kube/staleness.ts';
 import { eventsOf, type ClusterEvent } from '../kube/events.ts';
 
 /** What Kubernetes reports about a member's pod. */
-export type MemberPod = Pick<PodView, 'ordinal' | 'node' | 'deleting' | 'problem'>;
+export type MemberPod = Pick<
+  PodView,
+  'ordinal' | 'node' | 'deleting' | 'problem' | 'nodeUnreachable'
+>;
 
 /** An AtomicCluster, and what Kubernetes and the members report about it now. */
 export type ClusterObservation = {

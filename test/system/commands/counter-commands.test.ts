@@ -120,7 +120,7 @@ describe('the counter commands', () => {
   });
 
   it('show a TTL, and exit with 5 for an absent key', async () => {
-    expect(await atomic('expire', 'timed', '1s')).toMatchObject(failed(5, 'does not exist'));
+    expect(await atomic('expire', 'timed', '1m 1.5s')).toMatchObject(failed(5, 'does not exist'));
     await atomic('exchange', 'timed', '1', '--ttl=2d12h30m');
     expect((await atomic('ttl', 'timed')).stdout).toMatch(/^2d 12h /);
     expect(await jsonOf('ttl', 'timed')).toMatchObject({ value: '1', ttlMs: expect.any(Number) });

@@ -33,7 +33,8 @@ const DURATION_UNITS_MS = new Map([
   ['h', 3_600_000],
   ['d', 86_400_000],
 ]);
-const DURATION_PART = /(\d{1,15})(ms|s|m|h|d) ?/g;
+/** Seconds can have a fraction, as in the TTLs that the commands print. */
+const DURATION_PART = /(\d{1,15}(?:\.\d{1,3}(?=s))?)(ms|s|m|h|d) ?/g;
 
 /** The word for "no TTL", in arguments and in output. */
 export const NO_TTL = 'none';
@@ -144,7 +145,7 @@ export function duration(text: string): number {
   }
   let ms = 0;
   for (const [, amount, unit = ''] of text.matchAll(DURATION_PART)) {
-    ms += Number(amount) * (DURATION_UNITS_MS.get(unit) ?? NaN);
+    ms += Math.round(Number(amount) * (DURATION_UNITS_MS.get(unit) ?? NaN));
   }
   if (ms >= 1 && ms <= TTL_MS_MAX) return ms;
   throw new InvalidArgumentError('expected a duration from 1ms to 100 years (36525d).');

@@ -4,7 +4,7 @@ import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { failedStatus } from '../../../../../operator/cluster/status/unobserved-status.ts';
 import { statusEvents } from '../../../../../operator/cluster/status/status-events.ts';
 import { PROBLEM_KINDS, type ProblemKind } from '../../../../../common/model/problem.ts';
-import { observed, pod, report } from '../../../../support/operator/observed.ts';
+import { group, observed, pod, report, spec } from '../../../../support/operator/observed.ts';
 import { problemOf } from '../../../../support/operator/planned.ts';
 
 function statusWith(kind?: ProblemKind, active = true) {
@@ -81,3 +81,28 @@ it('reports a memory limit that was lowered in place, with a restart as the reme
   expect(withLimit(2 ** 25)).toMatch(/^c-1 .* 128 MiB.* 32 MiB.*kubectl delete pod c-1 -n demo/);
   expect([2 ** 27, 2 ** 28, Infinity].map(withLimit)).toEqual(['', '', '']);
 });
+
+it.each([
+  ['ErrImagePull: not found', 'correct spec.version or spec.image'],
+  ['it cannot be scheduled: 1 node(s) were unschedulable', 'kubectl uncordon NODE'],
+])('names the fix for a pod that reports %p', (problem, fix) => {
+  const pods = [pod(0), pod(1), pod(2, { ready: false, report: undefined, problem })];
+  expect(problemOf(observed(3, { pods }), 'PodNotRunning')).toContain(fix);
+});
+
+it.each([
+  [8, ['FormatNotKept']],
+  [9, []],
+  [undefined, []],
+])(
+  'with spec.keepFormat %p, data of format 9 is Ready with the problems %p',
+  (keepFormat, kinds) => {
+    const seen = observed(3, {
+      spec: spec({ keepFormat }),
+      group: { ...group([0, 1, 2]), dataFormat: 9 },
+    });
+    const { problems = [], conditions } = statusOf(seen, plan(seen));
+    expect(problems.map(({ kind }) => kind)).toEqual(kinds);
+    expect(conditions.find(({ type }) => type === 'Ready')?.status).toBe('True');
+  },
+);

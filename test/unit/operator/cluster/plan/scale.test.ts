@@ -70,7 +70,9 @@ describe('shrinking', () => {
 
   it('removes no member when the remaining ones have no quorum', () => {
     const seen = { group: group([0, silent(1), 2]) };
-    expect(plan(observed(3, { ...size(2), ...seen })).action).toBeUndefined();
+    const next = plan(observed(3, { ...size(2), ...seen }));
+    expect(next.action).toBeUndefined();
+    expect(next.operation?.message).toContain(': waiting for c-1 to participate');
   });
 });
 

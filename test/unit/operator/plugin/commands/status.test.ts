@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ApiError } from '../../../../../operator/controller/api-error.ts';
+import { PODS, SECRETS } from '../../../../../operator/resources/resource-types.ts';
 import { PluginRun } from '../../../../support/operator/plugin-run.ts';
 
 const C0 = { namespace: 'demo', name: 'c0' };
@@ -25,6 +26,18 @@ describe('status of a paused cluster', () => {
     expect((await linesOf('status', 'c0'))[0]).toContain('remove spec.paused');
   });
 
+  it('lists a deleted shared Secret until the cluster is resumed', async () => {
+    await run.settle();
+    run.changeCluster({ spec: { paused: true } });
+    await run.clock.advance(SECOND_MS);
+    await run.kubernetes.api.delete(SECRETS, { ...C0, name: 'c0-auth' });
+    await run.clock.advance(20 * SECOND_MS);
+    expect((await linesOf('status', 'c0')).join('\n')).toContain('the Secret c0-auth was deleted');
+    run.changeCluster({ spec: { paused: false } });
+    await run.clock.advance(20 * SECOND_MS);
+    expect(await linesOf('status', 'c0')).not.toContain('Problems:');
+  });
+
   it('names the pause that holds up a change', async () => {
     await run.settle(1, { replicas: 1 });
     run.changeCluster({ spec: { paused: true, replicas: 3 } });
@@ -48,6 +61,24 @@ describe('status of one cluster', () => {
       '  c0-1  node-1  Follower  Participating        3    0  1.0.0',
       '  c0-2  node-2  Follower  Participating        3    0  1.0.0',
     ]);
+  });
+
+  it.each([
+    [20, false],
+    [-60, true],
+  ])('with %d s left for a pod to terminate, doubts its node: %p', async (seconds, doubts) => {
+    await run.stop();
+    run.down.add('c0-2');
+    const { api } = run.kubernetes;
+    const pod = api.peek(PODS, { ...C0, name: 'c0-2' });
+    if (pod === undefined) throw new Error('c0-2 has no pod');
+    const deletionTimestamp = new Date(+run.clock.wallTime() + seconds * SECOND_MS).toISOString();
+    api.put(PODS, {
+      ...pod,
+      metadata: { ...pod.metadata, deletionTimestamp, finalizers: ['test/hold'] },
+    });
+    const lines = await linesOf('status', 'c0');
+    expect(lines.join('\n').includes('kubectl delete node node-2')).toBe(doubts);
   });
 
   it('needs no name if the namespace has only one cluster', async () => {
