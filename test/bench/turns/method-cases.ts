@@ -120,6 +120,16 @@ const COUNTER_CASES = [
     (n) => api.SettleRequest.create({ reservationId: idOf(n % FEW), amounts: [2n] }),
     FEW_RESERVATIONS,
   ),
+  method(
+    COUNTERS.reportUsage,
+    (n) => ({
+      usages: times(512, (at) => ({
+        reservationId: idOf(at % FEW),
+        totals: [BigInt(n + 2)],
+      })),
+    }),
+    FEW_RESERVATIONS,
+  ),
   write(COUNTERS.extend, () => api.ExtendRequest.create({ reservationId: idOf(0), ttl })),
   method(COUNTERS.lock, (n) => lock(longKey(n + 1), n), ROOMY),
   // The key has a TTL, so it counts as a lock that is taken.

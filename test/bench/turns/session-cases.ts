@@ -96,6 +96,26 @@ const ROW_CASES = [
     bystanderTimeoutMs: 5_000,
   }),
   operations('extend', extend),
+  operations(
+    'report',
+    (n) => [
+      { type: 'report', key: idOf(n % FEW), parts: 1n },
+      { type: 'settlement', key: 0n, amount: BigInt(n + 2) },
+    ],
+    FEW_RESERVATIONS,
+  ),
+  operations('draw', () => [
+    { type: 'draw', key: 0n, parts: BigInt(SHORT_KEYS.length), amount: 1n },
+    ...SHORT_KEYS.map((key): RowOperation => ({ type: 'source', key, max: PLENTY })),
+  ]),
+  operations(
+    'once',
+    (n) => [
+      { type: 'once', key: `once:${n}`, hashStart: 1n, hashEnd: BigInt(n), ttlMs },
+      ...add(n),
+    ],
+    { ...ROOMY, shapes: ['small transactions'] },
+  ),
 ];
 
 const list = (prefix: string): Partial<OperationBatch> => ({
