@@ -1,4 +1,4 @@
-import { onProcessEnd } from '../../common/process/process-end.ts';
+import { onProcessEnd } from '../process/process-end.ts';
 import { briefly } from '../waiting/briefly.ts';
 import { Stock, type Group, type Terms } from './stock.ts';
 

@@ -1,5 +1,5 @@
 import process from 'node:process';
-import { onProcessExit } from '../../common/process/process-end.ts';
+import { onProcessExit } from '../process/process-end.ts';
 
 const NAME = 'AtomicraftWarning';
 

@@ -28,7 +28,7 @@ import {
   type Amounts,
   type Holding,
 } from './amounts.ts';
-import { delayProcessEnd, onProcessEnd, onProcessExit } from '../../common/process/process-end.ts';
+import { delayProcessEnd, onProcessEnd, onProcessExit } from '../process/process-end.ts';
 import type { Settlements } from './settlements.ts';
 import { Usage } from './usage.ts';
 

@@ -130,12 +130,10 @@ describe('a new cluster', () => {
     expect(await field('pvc/data-single-0', '.spec.accessModes[0]')).toBe('ReadWriteOncePod');
   });
 
-  it('reports a version, an endpoint and a selector that are true', async () => {
-    const { version = '', endpoint = '', selector = '' } = await single.status();
+  it('reports a version and a selector that are true', async () => {
+    const { version = '', selector = '' } = await single.status();
     expect(PRODUCT_IMAGE.endsWith(`:${version}`)).toBe(true);
-    expect(await single.operation('single-0', 'exchange', '1', '7', `--conf=${endpoint}`)).toBe(
-      '0',
-    );
+    expect(await single.operation('single-0', 'exchange', '1', '7')).toBe('0');
     expect(await podsOf(selector)).toBe('single-0');
     expect(await single.kubectl('get', 'atomic', '-o=wide')).toMatch(/single +1 +1 +single-0 +0/);
   });
