@@ -1,38 +1,23 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
 import { BASELINE, CLIENTS, FEATURES, SHAPES, type Selection } from './clients/cells.ts';
-import type { CallersAt } from './clients/group.ts';
 import { PARTS, WORKLOAD_NAMES, type Part, type Workload } from './comparison/workloads.ts';
-import { LATENCY_LENGTH } from './modes/latency.ts';
+import { TIMINGS, type Timing } from './modes/timing.ts';
 import { RECORDED_PARTS, type RecordedPart } from './recording/parts.ts';
 
-export type Flags = Omit<Selection, 'clients'> & {
-  readonly clients?: Selection['clients'];
-  readonly callersAt: CallersAt;
-  readonly only?: readonly (Part | Workload)[];
-  readonly baseline?: string;
-  readonly starts: number;
-  readonly record?: true | RecordedPart;
-  readonly latency?: true;
-  readonly turns?: RegExp;
-  readonly rounds: number;
-  readonly slotSeconds: number;
-  readonly warmUpSeconds: number;
-  readonly json?: string;
-  readonly markdown?: string;
-};
+export type Flags = Omit<Selection, 'clients'> &
+  Partial<Timing> & {
+    readonly clients?: Selection['clients'];
+    readonly only?: readonly (Part | Workload)[];
+    readonly baseline?: string;
+    readonly starts: number;
+    readonly record?: true | RecordedPart;
+    readonly latency?: true;
+    readonly turns?: RegExp;
+    readonly json?: string;
+    readonly markdown?: string;
+  };
 
-/**
- * The speed of a shared machine changes within seconds, so short slots give the best ratios. With the
- * first build of etcd, the run must take less than ten minutes on two slow cores.
- */
-const COMPARISON_DEFAULTS = { rounds: 6, slotSeconds: 0.3, warmUpSeconds: 0.1 };
-const CLIENTS_DEFAULTS = { rounds: 6, slotSeconds: 0.18, warmUpSeconds: 0.1 };
-const LATENCY_DEFAULTS = {
-  rounds: 1,
-  slotSeconds: LATENCY_LENGTH.durationMs / 1_000,
-  warmUpSeconds: LATENCY_LENGTH.warmUpMs / 1_000,
-};
 /** With fewer, the error is too wide to show most regressions. */
 const BASELINE_STARTS = 8;
 
@@ -61,22 +46,19 @@ function positiveSeconds(text: string): number {
 }
 
 /** Each of these flags requires `--clients`. */
-const CLIENTS_FLAGS = ['features', 'shapes', 'callersAt'];
+const CLIENTS_FLAGS = ['features', 'shapes'];
 const COMPARISON_FLAGS = ['only', 'baseline', 'starts'];
-const SLOT_FLAGS = ['rounds', 'slotSeconds', 'warmUpSeconds'];
 
 /** Returns the mutually exclusive modes that replace the comparison. */
 function modeOptions(): readonly Option[] {
   const modes = [
     new Option(
       '--record [part]',
-      'measure each published figure for 30 s, or the latency for five minutes, and write it into README.md, docs/reference/performance.md and their picture; default: all parts',
-    )
-      .choices(RECORDED_PARTS)
-      .conflicts(SLOT_FLAGS),
+      'measure the published figures, and write them into README.md, docs/reference/performance.md and their picture; default: all parts',
+    ).choices(RECORDED_PARTS),
     new Option(
       '--clients [list]',
-      `time every feature through these clients, beside the Go and Python packages of ${BASELINE.version} and redis-py on a synced Valkey; requires Go and Python`,
+      `time every feature through these clients, beside the clients and servers of ${BASELINE.version}, and beside ioredis, go-redis and redis-py on a synced Valkey; requires Go and Python`,
     )
       .preset(CLIENTS.join(','))
       .argParser(words(CLIENTS)),
@@ -102,23 +84,20 @@ function clientsOptions(): readonly Option[] {
     new Option('--features <list>', 'the calls of --clients')
       .argParser(words(FEATURES))
       .default(FEATURES, FEATURES.join(',')),
-    new Option('--shapes <list>', 'the callers, keys and connections of --clients')
+    new Option('--shapes <list>', 'the callers and keys of --clients')
       .argParser(words(SHAPES))
       .default(SHAPES, SHAPES.join(',')),
-    new Option('--callers-at <members>', 'the members that Go and Python call with --clients')
-      .choices(['leader', 'followers'])
-      .default('leader'),
   ];
 }
 
-function defaultsOf(name: keyof typeof COMPARISON_DEFAULTS): string {
-  return `(default: ${COMPARISON_DEFAULTS[name]} in the comparison, ${CLIENTS_DEFAULTS[name]} with --clients, ${LATENCY_DEFAULTS[name]} with --latency)`;
+function defaultsOf(name: keyof Timing): string {
+  return `(default: ${TIMINGS.comparison[name]} in the comparison, ${TIMINGS.clients[name]} with --clients, ${TIMINGS.latency[name]} with --latency)`;
 }
 
 function commandLine(): Command {
   const command = new Command('npm run bench --')
     .description(
-      'Benchmark three real servers on this machine, with every write synced to disk. By default, compares them with Valkey and etcd in under ten minutes; this requires Go. Fails for a failed call or a wrong total. Each flag from --record to --turns selects a different measurement. docs/reference/performance.md describes the method.',
+      'Benchmark three real servers on this machine, with TLS, a password, and every write synced to disk. By default, compares them with Valkey and etcd in under ten minutes; this requires Go. Fails for a failed call or a wrong total. Each flag from --record to --turns selects a different measurement. docs/reference/performance.md describes the method.',
     )
     .option(
       '--only <list>',
@@ -148,14 +127,14 @@ function commandLine(): Command {
     )
     .option(
       '--warm-up-seconds <n>',
-      `unmeasured load before each measurement, or with --clients before a workload's first ${defaultsOf('warmUpSeconds')}`,
+      `unmeasured load before each measurement, or with --clients the least for each group before the first ${defaultsOf('warmUpSeconds')}`,
       seconds,
     )
     .option('--json <file>', 'write the results to this file')
     .option('--markdown <file>', 'write the tables to this file');
 }
 
-/** Parses the command line and adds the defaults. Exits the process if the flags are invalid. */
+/** Parses the command line. Exits the process if the flags are invalid. */
 export function readFlags(): Flags {
   const command = commandLine().parse();
   const isSet = (name: string): boolean => command.getOptionValueSource(name) === 'cli';
@@ -165,15 +144,7 @@ export function readFlags(): Flags {
     const flag = `--${option.name()}`;
     command.error(`error: ${flag} requires --clients; add that or remove ${flag}`);
   }
-  const defaults = {
-    ...COMPARISON_DEFAULTS,
-    ...(isSet('clients') && CLIENTS_DEFAULTS),
-    ...(isSet('latency') && LATENCY_DEFAULTS),
-    starts: isSet('baseline') ? BASELINE_STARTS : 1,
-  };
-  for (const [name, value] of Object.entries(defaults)) {
-    if (!isSet(name)) command.setOptionValue(name, value);
-  }
+  if (!isSet('starts')) command.setOptionValue('starts', isSet('baseline') ? BASELINE_STARTS : 1);
   const flags = command.opts<Flags>();
   if (flags.baseline !== undefined && flags.starts < 2) {
     command.error('error: --baseline cannot estimate its error from one start; raise --starts');

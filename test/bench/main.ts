@@ -5,30 +5,26 @@ import { measureComparison } from './comparison/starts.ts';
 import { PARTS, workloadsOf } from './comparison/workloads.ts';
 import { readFlags, type Flags } from './flags.ts';
 import { measureLatency } from './modes/latency.ts';
-import type { Outcome } from './modes/mode.ts';
+import type { ModeOptions, Outcome } from './modes/mode.ts';
+import { timingOf, type TimedMode } from './modes/timing.ts';
 import { measureTurns } from './modes/turns.ts';
 import { measureAndRecord } from './recording/parts.ts';
 import { machineLine, requireRealDisk } from './report/machine.ts';
 import { SERVERS } from './systems/target.ts';
-
-const MILLISECONDS = 1_000;
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
 };
 
 async function measure(flags: Flags, stop: AbortSignal): Promise<Outcome> {
-  const { rounds, clients, features, shapes, starts, baseline: baselineCommit } = flags;
+  const { clients, features, shapes, starts, baseline: baselineCommit } = flags;
   print(`${SERVERS} servers, with their data under ${requireRealDisk()}`);
-  const length = {
-    warmUpMs: Math.round(flags.warmUpSeconds * MILLISECONDS),
-    durationMs: Math.round(flags.slotSeconds * MILLISECONDS),
-  };
-  const options = { length, rounds, stop, print };
-  if (flags.record !== undefined) return measureAndRecord(options, flags.record);
+  const optionsOf = (mode: TimedMode): ModeOptions => ({ ...timingOf(mode, flags), stop, print });
+  if (flags.record !== undefined) return measureAndRecord(optionsOf, flags.record);
   if (clients !== undefined)
-    return measureClients(options, { clients, features, shapes }, flags.callersAt);
-  if (flags.latency === true) return measureLatency(options);
+    return measureClients(optionsOf('clients'), { clients, features, shapes });
+  if (flags.latency === true) return measureLatency(optionsOf('latency'));
+  const options = optionsOf('comparison');
   if (flags.turns !== undefined) return measureTurns({ ...options, filter: flags.turns });
   const workloads = workloadsOf(flags.only ?? PARTS);
   return measureComparison({ ...options, workloads, starts, baselineCommit });
@@ -56,7 +52,8 @@ async function main(): Promise<void> {
   }
   if (markdown !== undefined) await writeFile(markdown, `${machine}\n\n${table}\n`);
   stop.signal.throwIfAborted();
-  if (failures > 0) throw new Error(`failed calls, wrong results or regressions: ${failures}`);
+  if (failures > 0)
+    throw new Error(`failed calls, wrong results, missed targets or regressions: ${failures}`);
 }
 
 await main().catch((error: unknown) => {

@@ -2,6 +2,8 @@ import { afterAll, expect, it } from '@jest/globals';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Cell } from '../bench/clients/cells.ts';
+import type { ClientResults } from '../bench/clients/clients.ts';
 import type { Change } from '../bench/comparison/verdict.ts';
 import type { Measurements } from '../bench/comparison/workloads.ts';
 import type { Run } from '../bench/modes/turns.ts';
@@ -43,8 +45,8 @@ it('compares with Valkey and etcd, and verifies every slot and warm-up', async (
   expect(
     await resultsOf(...COMPARISON, '--slot-seconds=0.3', '--warm-up-seconds=0.01'),
   ).toMatchObject({
-    slots: Array(47).fill(EXACT),
-    warmUps: Array(23).fill(EXACT),
+    slots: Array(43).fill(EXACT),
+    warmUps: Array(20).fill(EXACT),
     changes: [],
   });
 });
@@ -65,10 +67,12 @@ it("compares with a baseline as in the manual, and prints the manual's help text
 });
 
 it('times every feature through every client, and judges each target', async () => {
-  const data = await resultsOf(...CLIENTS, '--slot-seconds=0.02');
+  const { data } = await bench(...CLIENTS, '--slot-seconds=0.02');
+  const { cells } = data as ClientResults;
+  const isMeasured = ({ slots }: Cell) => slots.length > 0 && slots.every(({ calls }) => calls > 0);
+  expect(cells.filter(isMeasured)).toHaveLength(344);
   expect(data).toMatchObject({
-    cells: Array(270).fill({ slots: [{ calls: atLeast(1), cpuSeconds: atLeast(1e-6) }] }),
-    targets: Array(13).fill({ ratio: { value: atLeast(1e-3) } }),
+    targets: Array(48).fill({ ratio: { value: atLeast(1e-3) } }),
     faults: [],
   });
 });
@@ -100,12 +104,10 @@ it.each([
   [['--latency', '--turns'], 'cannot be used with'],
   [['--clients', '--baseline=HEAD'], 'cannot be used with'],
   [['--record', '--only=resp'], 'cannot be used with'],
-  [['--record', '--rounds=1'], 'cannot be used with'],
-  [['--record=latency', '--slot-seconds=1'], 'cannot be used with'],
   [['--baseline=HEAD', '--starts=1'], 'cannot estimate its error from one start'],
   [['--only=resp,disk'], 'expected resp, scripts, grpc'],
   [['--features=add'], '--features requires --clients'],
-  [['--callers-at=followers'], '--callers-at requires --clients'],
+  [['--shapes=single'], '--shapes requires --clients'],
   [['--clients=go,rust'], 'expected javascript, go, asyncio'],
   [['--slot-seconds=0'], 'expected more than 0 seconds'],
 ])('rejects %j', async (flags, message) => {

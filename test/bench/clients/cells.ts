@@ -1,40 +1,44 @@
-// What `--clients` measures. A cell is one feature through one client, under one shape of load.
+// What `--clients` measures. A row is one feature through one client, under one shape of load. It has
+// a cell for each system that can do it.
+import { stepsOf, type Step } from './valkey-steps.ts';
+import { SPENDS } from './drivers/calls.ts';
 
 /** The names that `--clients` takes, in the order of the tables. */
 export const CLIENTS = ['javascript', 'go', 'asyncio', 'threads', 'redis', 'command'] as const;
 export type Client = (typeof CLIENTS)[number];
 
-/** The release whose packages run beside those of this tree. */
-export const BASELINE = { version: '0.8.0', commit: '7a6c9a82' };
-
-/** The clients, and what they are compared with. */
-export type Caller = Client | 'old-go' | 'old-asyncio' | 'old-threads' | 'redis-py';
-
-export const CALLER_TITLES: Readonly<Record<Caller, string>> = {
-  javascript: 'JavaScript',
-  go: 'Go',
-  asyncio: 'Python, asyncio',
-  threads: 'Python, threads',
-  redis: 'Redis port',
-  command: 'Command, one caller',
-  'old-go': `Go ${BASELINE.version}`,
-  'old-asyncio': `Python ${BASELINE.version}, asyncio`,
-  'old-threads': `Python ${BASELINE.version}, threads`,
-  'redis-py': 'redis-py, synced Valkey',
+/** `peer` is the stock client of the same language, which calls Valkey. */
+export const CLIENT_TERMS: Readonly<Record<Client, { title: string; peer?: string }>> = {
+  javascript: { title: 'JavaScript', peer: 'ioredis' },
+  go: { title: 'Go', peer: 'go-redis' },
+  asyncio: { title: 'Python, asyncio', peer: 'redis-py' },
+  threads: { title: 'Python, threads', peer: 'redis-py' },
+  redis: { title: 'Redis port' },
+  command: { title: 'Command' },
 };
 
-export const BASELINE_OF: Readonly<Partial<Record<Caller, Caller>>> = {
-  go: 'old-go',
-  asyncio: 'old-asyncio',
-  threads: 'old-threads',
+/** The release whose clients and servers run beside those of this tree. */
+export const BASELINE = { version: '0.8.0', commit: '7a6c9a82' };
+
+/** This tree is in the middle, so that its slot is next to both others. */
+const SYSTEMS = ['baseline', 'own', 'valkey'] as const;
+export type System = (typeof SYSTEMS)[number];
+
+export const SYSTEM_TITLES: Readonly<Record<System, string>> = {
+  baseline: BASELINE.version,
+  own: 'Atomicraft',
+  valkey: 'Valkey',
 };
 
 /** The names that `--features` takes, in the order of the tables. */
 export const FEATURES = [
   'add',
   'request-id',
+  'once',
   'transaction',
+  'draw',
   'reserve',
+  'spend',
   'lock',
   'get',
   'throttle',
@@ -49,8 +53,11 @@ export type Feature = (typeof FEATURES)[number];
 export const FEATURE_TERMS: Readonly<Record<Feature, { title: string; amount: number }>> = {
   add: { title: 'Add', amount: 1 },
   'request-id': { title: 'Add with a request ID', amount: 1 },
+  once: { title: 'Add with `once`', amount: 1 },
   transaction: { title: 'Transaction of 3', amount: 3 },
+  draw: { title: 'Draw from 2 sources', amount: 1 },
   reserve: { title: 'Reserve and settle', amount: 1 },
+  spend: { title: `Reserve, ${SPENDS} × \`spend\`, release`, amount: SPENDS },
   lock: { title: 'Lock and unlock', amount: 0 },
   get: { title: 'Get', amount: 0 },
   throttle: { title: 'Throttle', amount: 0 },
@@ -61,7 +68,7 @@ export const FEATURE_TERMS: Readonly<Record<Feature, { title: string; amount: nu
 };
 
 /** The names that `--shapes` takes. */
-export const SHAPES = ['shared', 'single', 'million', 'tls'] as const;
+export const SHAPES = ['shared', 'single', 'million'] as const;
 export type Shape = (typeof SHAPES)[number];
 
 type ShapeTerms = {
@@ -69,15 +76,12 @@ type ShapeTerms = {
   readonly callers: number;
   /** A multiple of `callers`, so that no two callers start a call at the same key. */
   readonly keys: number;
-  /** A brief shape gets half the rounds, and the command and the baselines only add. */
-  readonly isBrief: boolean;
 };
 
 export const SHAPE_TERMS: Readonly<Record<Shape, ShapeTerms>> = {
-  shared: { title: '64 callers, 64 keys', callers: 64, keys: 64, isBrief: false },
-  single: { title: 'One caller, 64 keys', callers: 1, keys: 64, isBrief: false },
-  million: { title: '64 callers, a million keys', callers: 64, keys: 1_000_000, isBrief: true },
-  tls: { title: '64 callers, 64 keys, TLS', callers: 64, keys: 64, isBrief: true },
+  shared: { title: '64 callers', callers: 64, keys: 64 },
+  single: { title: 'One caller', callers: 1, keys: 64 },
+  million: { title: '64 callers, a million keys', callers: 64, keys: 1_000_000 },
 };
 
 export type Selection = {
@@ -91,7 +95,11 @@ export type Selection = {
  * Call n of caller c is at the key `(firstKey + c + n * callers) * 7919 % keys`.
  */
 export type Plan = {
+  /** A driver keeps a client for each. For our Redis port, it has one URL for each member, with spaces between. */
+  readonly url: string;
   readonly feature: Feature;
+  /** What a call sends to Valkey. Empty for our servers. */
+  readonly steps: readonly Step[];
   readonly callers: number;
   readonly keys: number;
   readonly firstKey: number;
@@ -108,33 +116,38 @@ export type Slot = {
   readonly cpuSeconds: number;
 };
 
-export type CellId = { readonly shape: Shape; readonly feature: Feature; readonly caller: Caller };
-/** `slots` has one for each round, up to the first that failed. */
-export type Cell = CellId & { readonly slots: Slot[] };
+export type Row = { readonly shape: Shape; readonly feature: Feature; readonly client: Client };
+export type Cell = Row & {
+  readonly system: System;
+  /** Up to the first that failed. Slot n starts at member n, counted from the leader and in a circle. */
+  readonly slots: (Slot & { /** The leader's first. */ readonly serverCpuUs: readonly number[] })[];
+};
 
-/** Returns the selected cells and those that they are compared with, which are their neighbours. */
+/** Returns the cells of the selected rows. Those of a row are neighbours. */
 export function cellsOf({ clients, features, shapes }: Selection): readonly Cell[] {
-  const callers = clients.flatMap((client): readonly Caller[] => {
-    const baseline = BASELINE_OF[client];
-    if (baseline === undefined) return [client];
-    return client === 'threads' ? [baseline, client, 'redis-py'] : [baseline, client];
-  });
   return shapes
     .flatMap((shape) => features.map((feature) => ({ shape, feature })))
-    .flatMap((row) => callers.map((caller): Cell => ({ ...row, caller, slots: [] })))
-    .filter(isMeasured);
+    .flatMap((line) => clients.map((client) => ({ ...line, client })))
+    .flatMap((row) => SYSTEMS.map((system): Cell => ({ ...row, system, slots: [] })))
+    .filter((cell) => hasFeature(cell) && hasSystem(cell));
 }
 
-function isMeasured({ shape, feature, caller }: CellId): boolean {
-  const { callers, isBrief } = SHAPE_TERMS[shape];
-  if (caller === 'redis-py') return !isBrief && (feature === 'add' || feature === 'get');
-  if (isBrief && (caller === 'command' || caller.startsWith('old-'))) return feature === 'add';
-  if (caller === 'command') return shape === 'single' && feature !== 'contended-lock';
-  if (feature === 'contended-lock') return callers > 1;
-  if (feature === 'request-id') return caller !== 'redis';
-  return feature !== 'start';
+const NOT_IN_COMMAND_OR_PORT: readonly Feature[] = ['once', 'draw', 'spend'];
+
+function hasFeature({ shape, feature, client }: Row): boolean {
+  if (shape === 'million') return feature === 'add' && client !== 'command';
+  if (feature === 'contended-lock' && shape === 'single') return false;
+  if (client === 'command') return shape === 'single' && !NOT_IN_COMMAND_OR_PORT.includes(feature);
+  if (client !== 'redis') return feature !== 'start';
+  return ![...NOT_IN_COMMAND_OR_PORT, 'request-id', 'start'].includes(feature);
 }
 
-export function titleOf({ shape, feature, caller }: CellId): string {
-  return `${CALLER_TITLES[caller]}: ${FEATURE_TERMS[feature].title} (${SHAPE_TERMS[shape].title})`;
+function hasSystem({ shape, feature, client, system }: Cell): boolean {
+  if (system !== 'valkey') return system === 'own' || feature !== 'draw';
+  const hasPeer = CLIENT_TERMS[client].peer !== undefined;
+  return hasPeer && shape !== 'million' && stepsOf(feature, 1).length > 0;
+}
+
+export function titleOf({ shape, feature, client }: Row): string {
+  return `${CLIENT_TERMS[client].title}: ${FEATURE_TERMS[feature].title} (${SHAPE_TERMS[shape].title})`;
 }

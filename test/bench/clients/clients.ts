@@ -1,146 +1,118 @@
-// Times every feature through every client. Each client runs in a process of its own, and the
-// released Go and Python packages run the same drivers in the slot next to this tree's.
-//
-// The shapes `million` and `tls` get half the rounds, and there the command and the released
-// packages only add. A list reads all 64 keys, or the first 1,000 of the million. A slot lasts
-// until its last call has ended. The processor time is that of the client's whole process.
+// Times every feature through every client, in the slot between those of the last release and of
+// Valkey. Each client runs in a process of its own, and its processor time is that of the whole
+// process. A slot lasts until its last call has ended. Users cannot choose the leader, so each member
+// comes first in the URL in a third of the slots.
 //
 // The drivers check each response, and the counters must grow by exactly the calls' amounts. A
-// missed must fails the run, and a missed aim does not. A cell that is slower than the release does
-// not either, because of 40 equal cells one is named by chance: repeat it with more rounds.
+// missed must fails the run, and a missed aim does not. A row that is slower than the release does
+// not either, because of 40 equal rows one is named by chance: repeat it with more rounds.
 import { randomInt } from 'node:crypto';
-import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../../../common/model/error.ts';
 import { orderIn } from '../modes/alternation.ts';
 import type { ModeOptions, Outcome } from '../modes/mode.ts';
 import { watchRun } from '../report/source.ts';
-import type { DriverProcess } from '../systems/driver-process.ts';
-import { HANG_GUARD_MS } from '../systems/target.ts';
-import {
-  cellsOf,
-  FEATURE_TERMS,
-  SHAPE_TERMS,
-  titleOf,
-  type Caller,
-  type Cell,
-  type Plan,
-  type Selection,
-  type Shape,
-  type Slot,
-} from './cells.ts';
-import { startGroup, type CallersAt } from './group.ts';
-import { prepareDrivers, type Launcher } from './programs.ts';
+import { SERVERS } from '../systems/target.ts';
+import { cellsOf, SHAPE_TERMS, type Cell, type Selection, type System } from './cells.ts';
 import { reportOf } from './report.ts';
-import { slowerCells, targetsOf } from './targets.ts';
+import { SlotRunner } from './slots.ts';
+import { hasMust, slowerRows, targetsOf } from './targets.ts';
 
-/** With more keys, reading their sum takes longer than a slot. */
-const KEYS_SUMMED_AFTER_EACH_SLOT_MAX = 1_000;
+/** A row with a must gets this many slots in each round, for an error below 10 %. */
+const SLOTS_OF_A_MUST = 6;
+/** A call of the command takes longer than a slot, so it has fewer. */
+const ROUNDS_PER_COMMAND = 3;
+/** Valkey has no compiler, so only its clients need this share of the warm-up. */
+const VALKEY_WARM_UP = 0.2;
 
-type Run = ModeOptions & {
-  readonly callersAt: CallersAt;
-  readonly launchers: ReadonlyMap<Caller, Launcher>;
-  /** Collects the failed cells and the wrong totals. */
-  readonly faults: string[];
+export type ClientResults = {
+  readonly source: string;
+  readonly cells: readonly Cell[];
+  readonly faults: readonly string[];
 };
 
-/** @throws Error if the selection has no cell, or a driver cannot be built. */
+/** @throws Error if the selection has no cell, or a driver or a system cannot be started. */
 export async function measureClients(
   options: ModeOptions,
   selection: Selection,
-  callersAt: CallersAt,
-): Promise<Outcome> {
+): Promise<Outcome<ClientResults>> {
   const cells = cellsOf(selection);
   if (cells.length === 0) {
     throw new Error('these clients are not measured with these features and shapes; select others');
   }
   const describeRun = await watchRun();
-  await using running = new AsyncDisposableStack();
-  const callers = new Set(cells.map(({ caller }) => caller));
-  const launchers = await prepareDrivers(callers, running, options.print);
-  const faults: string[] = [];
-  for (const [shape, ofShape] of Map.groupBy(cells, (cell) => cell.shape)) {
-    try {
-      await measureShape(shape, ofShape, { ...options, callersAt, launchers, faults });
-    } catch (error) {
-      // What has been measured is reported even so.
-      faults.push(`${SHAPE_TERMS[shape].title}: ${messageOf(error)}`);
-      if (options.stop.aborted) break;
+  await using runner = new SlotRunner();
+  await runner.start(cells, options);
+  const { faults } = runner;
+  const loadedMs = { baseline: 0, own: 0, valkey: 0 };
+  // The snapshots of many keys would slow down the other shapes, so those come first.
+  const stages = Map.groupBy(cells, ({ shape }) => SHAPE_TERMS[shape].keys);
+  try {
+    for (const [keys, stage] of [...stages].toSorted(([a], [b]) => a - b)) {
+      const systems = new Set(stage.map(({ system }) => system));
+      options.print(`${keys} keys: warming up`);
+      for (const system of systems) await runner.fill(system, keys);
+      await warmUp(stage, runner, loadedMs, options);
+      await runRounds(stage, runner, options);
+      for (const system of systems) await runner.checkTotal(system, `${keys} keys`);
     }
+  } catch (error) {
+    // What has been measured is reported even so.
+    faults.push(messageOf(error));
   }
-  const [targets, slower] = [targetsOf(cells), slowerCells(cells)];
-  const missed = targets.filter(({ must }) => must?.verdict === 'MISSED');
   const source = describeRun(
-    `${options.rounds} rounds of ${options.length.durationMs / 1_000} s`,
-    `Go and Python call ${callersAt === 'leader' ? 'the leader' : 'a follower'}`,
+    `${options.rounds} rounds of ${options.length.durationMs / 1_000} s, and ${SLOTS_OF_A_MUST} times as many in the rows with a must`,
     '± is a 95 % confidence interval',
   );
-  return {
-    table: `${source}\n\n${reportOf({ cells, targets, slower, faults })}`,
-    data: { cells, targets, slower, faults },
-    failures: faults.length + missed.length,
-  };
+  const data = { source, cells, faults, targets: targetsOf(cells), slower: slowerRows(cells) };
+  const missed = data.targets.filter(({ must }) => must?.verdict === 'MISSED');
+  return { table: `${source}\n\n${reportOf(data)}`, data, failures: faults.length + missed.length };
 }
 
-/** Adds slots to the cells, with new servers and drivers. @throws Error if the group fails. */
-async function measureShape(
-  shape: Shape,
+/** Returns the slots of a round. The further ones of the musts are spread among the other rows. */
+function turnsIn(round: number, cells: readonly Cell[]): readonly Cell[] {
+  const musts = cells.filter(hasMust);
+  const due = cells.filter(
+    (cell) => !hasMust(cell) && (cell.client !== 'command' || round % ROUNDS_PER_COMMAND === 1),
+  );
+  const rows = [...Map.groupBy(due, (one) => `${one.shape} ${one.feature} ${one.client}`).values()];
+  const share = Math.ceil(rows.length / SLOTS_OF_A_MUST);
+  return Array.from({ length: SLOTS_OF_A_MUST }, (_, part) => [
+    ...orderIn(part, musts),
+    ...orderIn(round, rows.slice(part * share, (part + 1) * share).flat()),
+  ]).flat();
+}
+
+/** Runs one round without recording it, and more until each system has had its warm-up. */
+async function warmUp(
   cells: readonly Cell[],
-  { rounds: allRounds, length, stop, print, callersAt, launchers, faults }: Run,
+  runner: SlotRunner,
+  loadedMs: Record<System, number>,
+  { length: { warmUpMs, durationMs }, stop }: ModeOptions,
 ): Promise<void> {
-  const { title, callers, keys, isBrief } = SHAPE_TERMS[shape];
-  await using running = new AsyncDisposableStack();
-  print(`${title}: starting`);
-  const group = await startGroup(running, { keys, usesTls: shape === 'tls', callersAt }, stop);
-  const drivers = new Map<Caller, DriverProcess>();
-  const failed = new Set<Cell>();
-  let expected = BigInt(keys);
-
-  const checkTotal = async (where: string): Promise<void> => {
-    const total = await group.total();
-    if (total !== expected) faults.push(`${where}: the total is wrong by ${total - expected}`);
-    expected = total;
-  };
-  const runSlot = async (cell: Cell, round: number): Promise<void> => {
-    const { caller, feature } = cell;
-    const driver = drivers.get(caller) ?? running.use(launchers.get(caller)?.(group));
-    if (driver === undefined) throw new Error(`no driver was built for ${caller}`);
-    drivers.set(caller, driver);
-    const plan: Plan = {
-      feature,
-      callers: caller === 'command' ? 1 : callers,
-      keys,
-      firstKey: randomInt(keys),
-      durationMs: round === 0 ? length.warmUpMs : length.durationMs,
-    };
-    const slot = await Promise.race([driver.send<Slot>(plan), hangOf(plan)]);
-    // The driver of redis-py checks Valkey's total itself.
-    if (caller !== 'redis-py') expected += BigInt(slot.calls * FEATURE_TERMS[feature].amount);
-    if (keys <= KEYS_SUMMED_AFTER_EACH_SLOT_MAX) await checkTotal(titleOf(cell));
-    if (round > 0) cell.slots.push(slot);
-  };
-
-  const rounds = isBrief ? Math.ceil(allRounds / 2) : allRounds;
-  for (let round = length.warmUpMs > 0 ? 0 : 1; round <= rounds; round++) {
-    print(`${title}: ${round === 0 ? 'warming up' : `round ${round} of ${rounds}`}`);
-    for (const cell of orderIn(round, cells).filter((one) => !failed.has(one))) {
+  const isCold = ({ system }: Cell): boolean =>
+    loadedMs[system] < warmUpMs * (system === 'valkey' ? VALKEY_WARM_UP : 1);
+  let turns = warmUpMs > 0 ? turnsIn(0, cells) : [];
+  for (; turns.length > 0; turns = turns.filter(isCold)) {
+    for (const cell of turns) {
       stop.throwIfAborted();
-      try {
-        await runSlot(cell, round);
-      } catch (error) {
-        faults.push(`${titleOf(cell)}: ${messageOf(error)}`);
-        failed.add(cell);
-        // The other cells go on with a new driver, and without the calls that this one left open.
-        await drivers.get(cell.caller)?.[Symbol.asyncDispose]();
-        drivers.delete(cell.caller);
-        expected = await group.total();
-      }
+      await runner.run(cell, randomInt(SERVERS), durationMs);
+      loadedMs[cell.system] += durationMs;
     }
   }
-  await checkTotal(title);
-  print(`${title}: peak memory in MiB, the leader's first: ${(await group.peaksMib()).join(', ')}`);
 }
 
-async function hangOf({ durationMs }: Plan): Promise<never> {
-  await pause(durationMs + HANG_GUARD_MS, undefined, { ref: false });
-  throw new Error(`a call has not ended ${HANG_GUARD_MS / 1_000} s after its slot`);
+async function runRounds(
+  cells: readonly Cell[],
+  runner: SlotRunner,
+  { rounds, length, stop, print }: ModeOptions,
+): Promise<void> {
+  for (let round = 1; round <= rounds; round++) {
+    const startedAt = performance.now();
+    for (const cell of turnsIn(round, cells)) {
+      stop.throwIfAborted();
+      const slot = await runner.run(cell, cell.slots.length, length.durationMs);
+      if (slot !== undefined) cell.slots.push(slot);
+    }
+    print(`round ${round} of ${rounds}: ${Math.round((performance.now() - startedAt) / 1_000)} s`);
+  }
 }

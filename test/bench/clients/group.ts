@@ -1,85 +1,123 @@
-import { mkdtempDisposableSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+// The servers that the drivers call.
+import { readFileSync } from 'node:fs';
+import { Redis } from 'ioredis';
 import { connect, type AtomicClient } from '../../../client/index.ts';
-import { TestAuthority, writeTlsFolder } from '../../../scripts/certificate-authority.ts';
-import { writeUsersFile } from '../../support/processes/users.ts';
+import { buildCommit } from '../../support/releases/commit-build.ts';
+import type { ModeOptions } from '../modes/mode.ts';
+import { sumOf } from '../report/estimate.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
-import { memoryOf } from '../systems/process-usage.ts';
-import { HANG_GUARD_MS } from '../systems/target.ts';
+import { redisUrlOf, urlOf, type Credentials, type User } from '../systems/credentials.ts';
+import { HANG_GUARD_MS, SERVERS } from '../systems/target.ts';
+import { findValkey, ValkeyServers } from '../systems/valkey-servers.ts';
+import { BASELINE, SHAPE_TERMS, type Row, type System } from './cells.ts';
+import { SCRIPTS } from './valkey-steps.ts';
 
-const HOST = '127.0.0.1';
-const MEMBER_NAME = 'member.test';
-const USER = { name: 'bench', password: 'the-password-of-the-benchmark' };
 const FILL_IN_FLIGHT = 2_048;
+/** A group starts with this many counters. */
+export const FEW_KEYS = SHAPE_TERMS.shared.keys;
+const FEW_NAMES = Array.from({ length: FEW_KEYS }, (_, at) => `key:${at}`);
 
-export type CallersAt = 'leader' | 'followers';
-
-type Terms = Readonly<{ keys: number; usesTls: boolean; callersAt: CallersAt }>;
-
-/** A group that has the counters of a plan. */
 export type Group = {
-  /** It lists all members. Go and Python call the first, and JavaScript finds the leader. */
-  readonly url: string;
-  /** The leader's Redis port. With TLS, its parameter `ca` is the file of the authority. */
-  readonly redisUrl: string;
-  /** Reads the sum of the counters. */
-  readonly total: () => Promise<bigint>;
-  /** Returns the peak resident memory of each member in MiB, the leader's first. */
-  readonly peaksMib: () => Promise<number[]>;
+  readonly pids: readonly number[];
+  /** Returns the `url` of a plan, and the servers' processes with the leader's first. */
+  readonly locate: (row: Row, slot: number) => Promise<{ url: string; pids: readonly number[] }>;
+  /** Runs the load of a slot. */
+  readonly serve: <Result>(row: Row, load: () => Promise<Result>) => Promise<Result>;
+  /** Adds 1 to each of the counters `key:0` to `key:<keys - 1>`. */
+  readonly fill: (keys: number) => Promise<void>;
+  /** Reads the sum of these counters. */
+  readonly total: (keys: number) => Promise<number>;
 };
 
-/** Starts a group, and sets its counters `key:0` to `key:<keys - 1>` to 1. */
-export async function startGroup(
-  running: AsyncDisposableStack,
-  { keys, usesTls, callersAt }: Terms,
-  stop: AbortSignal,
+type Context = ModeOptions & {
+  /** Stops the group. */
+  readonly running: AsyncDisposableStack;
+  readonly credentials: Credentials;
+};
+
+/** Starts the servers of a system, without counters. */
+export function startGroup(system: System, context: Context): Promise<Group> {
+  return system === 'valkey' ? startValkey(context) : startOurs(system, context);
+}
+
+async function startOurs(
+  system: System,
+  { running, credentials, stop, print }: Context,
 ): Promise<Group> {
-  const security = usesTls ? await secure(running) : undefined;
-  const flags = security?.flags ?? [];
-  const servers = running.use(await AtomicraftServers.start({ resp: true, flags }));
-  const urlOf = (scheme: string, hosts: string): string =>
-    security === undefined
-      ? `${scheme}://${hosts}`
-      : `${scheme}s://${USER.name}:${USER.password}@${hosts}?ca=${encodeURIComponent(security.ca)}`;
-  const leader = await servers.cluster.leader();
-  const followers = servers.cluster.servers.filter((one) => one !== leader);
-  const members = callersAt === 'leader' ? [leader, ...followers] : [...followers, leader];
-  const url = urlOf('atomicraft', members.map(({ port }) => `${HOST}:${port}`).join(','));
-  const client = running.use(connect({ url, timeoutMs: HANG_GUARD_MS }));
-  let next = 0;
-  const fill = async (): Promise<void> => {
-    while (next < keys && !stop.aborted) await client.add(`key:${next++}`);
+  const release = system === 'baseline' ? await buildCommit(BASELINE.commit, print) : undefined;
+  const options = {
+    resp: true,
+    flags: credentials.flags,
+    ...(release && { program: release.server }),
   };
-  await Promise.all(Array.from({ length: FILL_IN_FLIGHT }, fill));
-  const { respPort } = await servers.cluster.leader();
-  const peaksMib = async (): Promise<number[]> => {
-    const { leader, followers } = await servers.pids();
-    return [leader, ...followers].map((pid) => memoryOf(pid).residentPeak);
+  const { cluster } = running.use(await AtomicraftServers.start(options));
+  const clientOf = (user: User): AtomicClient => {
+    const url = urlOf(cluster.servers, credentials, user);
+    return (release?.client.connect ?? connect)({ url, timeoutMs: HANG_GUARD_MS });
   };
-  const redisUrl = urlOf('redis', `${HOST}:${respPort}`);
-  return { url, redisUrl, total: () => totalOf(client), peaksMib };
+  // A listing also passes the keys without its prefix, so it gets a keyspace without markers of events.
+  await using lister = clientOf('lister');
+  await Promise.all(FEW_NAMES.map((name) => lister.add(name)));
+  const client = running.use(clientOf('default'));
+  const membersFrom = (first: number) =>
+    Array.from({ length: SERVERS }, (_, at) => cluster.server((first + at) % SERVERS));
+  const pidsFrom = (first: number) => membersFrom(first).map(({ child }) => child.pid ?? NaN);
+  return {
+    pids: pidsFrom(0),
+    locate: async (row, slot) => {
+      const leader = (await cluster.leader()).number;
+      const members = membersFrom(leader + slot);
+      const user = row.feature === 'list' ? 'lister' : 'default';
+      const url =
+        row.client === 'redis'
+          ? members.map(({ respPort }) => redisUrlOf(respPort, user)).join(' ')
+          : urlOf(members, credentials, user);
+      return { url, pids: pidsFrom(leader) };
+    },
+    serve: (_, load) => load(),
+    fill: async (keys) => {
+      let next = 0;
+      const fill = async (): Promise<void> => {
+        while (next < keys && !stop.aborted) await client.add(`key:${next++}`);
+      };
+      await Promise.all(Array.from({ length: FILL_IN_FLIGHT }, fill));
+    },
+    total: async (keys) => {
+      if (keys > FEW_KEYS) return listedTotalOf(client);
+      return sumOf((await Promise.all(FEW_NAMES.map((name) => client.get(name)))).map(Number));
+    },
+  };
 }
 
-/** The clients log in with a password, because Python's cannot present a certificate. */
-async function secure(
-  running: AsyncDisposableStack,
-): Promise<{ readonly flags: readonly string[]; readonly ca: string }> {
-  const folder = running.use(mkdtempDisposableSync(join(tmpdir(), 'clients-bench-'))).path;
-  const authority = await TestAuthority.create('clients');
-  const [tls, users] = [join(folder, 'tls'), join(folder, 'users.json')];
-  const identity = await authority.issue({ names: [MEMBER_NAME, HOST] });
-  writeTlsFolder(tls, { ...identity, ca: authority.cert });
-  await writeUsersFile(users, [USER]);
-  const flags = [`--tls_path=${tls}`, `--tls_peer_names=${MEMBER_NAME}`, `--users_file=${users}`];
-  return { flags, ca: join(tls, 'ca.crt') };
-}
-
-async function totalOf(client: AtomicClient): Promise<bigint> {
+async function listedTotalOf(client: AtomicClient): Promise<number> {
   // A listing may repeat a key.
-  const values = new Map<string, bigint>();
+  const values = new Map<string, number>();
   for await (const { name, value } of client.list({ prefix: 'key:', pageSize: 1_000 })) {
-    values.set(name, value);
+    values.set(name, Number(value));
   }
-  return [...values.values()].reduce((sum, value) => sum + value, 0n);
+  return sumOf([...values.values()]);
+}
+
+/** Valkey is measured only with `FEW_KEYS`. */
+async function startValkey({ running, credentials, print }: Context): Promise<Group> {
+  const servers = running.use(new ValkeyServers(await findValkey(print), credentials));
+  await servers.healthy();
+  const url = redisUrlOf(servers.primaryPort);
+  const redis = new Redis(url, { tls: { ca: readFileSync(credentials.files.ca) } });
+  running.defer(() => {
+    redis.disconnect();
+  });
+  for (const script of Object.values(SCRIPTS)) await redis.script('LOAD', script);
+  const { leader, followers } = await servers.pids();
+  const pids = [leader, ...followers];
+  return {
+    pids,
+    locate: () => Promise.resolve({ url, pids }),
+    serve: ({ shape, feature }, load) =>
+      shape === 'single' || feature === 'get' ? load() : servers.withoutStalls(load),
+    fill: async () => {
+      await Promise.all(FEW_NAMES.map((name) => redis.incr(name)));
+    },
+    total: async () => sumOf((await redis.mget(FEW_NAMES)).map(Number)),
+  };
 }

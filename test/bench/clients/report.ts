@@ -1,44 +1,30 @@
-import { estimateOf, withError } from '../report/estimate.ts';
+// The tables of `--clients`, in Markdown.
+import { estimateOf, sumOf, withError } from '../report/estimate.ts';
 import { table } from '../report/table.ts';
+import { SERVERS } from '../systems/target.ts';
 import {
   BASELINE,
-  BASELINE_OF,
-  CALLER_TITLES,
+  CLIENT_TERMS,
   FEATURE_TERMS,
   SHAPE_TERMS,
+  SYSTEM_TITLES,
   titleOf,
   type Cell,
+  type Row,
+  type System,
 } from './cells.ts';
-import { compare, rateOf, type Comparison, type Goal, type Target } from './targets.ts';
+import type { ClientResults } from './clients.ts';
+import { cellOf, comparisonsOf, rateOf, slowerRows, targetsOf, type Goal } from './targets.ts';
 
 const MICROSECONDS = 1_000_000;
 
-type Results = {
-  readonly cells: readonly Cell[];
-  readonly targets: readonly Target[];
-  readonly slower: readonly Comparison[];
-  readonly faults: readonly string[];
-};
-
-/** Returns the tables of a run in Markdown. The first section is the one for the documents. */
-export function reportOf({ cells: all, targets, slower, faults }: Results): string {
-  const cells = all.filter(({ slots }) => slots.length > 0);
-  const isBaseline = ({ caller }: Cell): boolean => Object.values(BASELINE_OF).includes(caller);
-  const current = cells.filter((cell) => !isBaseline(cell));
-  const withBaseline = (cell: Cell): Comparison | undefined =>
-    compare(cells, cell, BASELINE_OF[cell.caller]);
-  const changes = tablesOf(cells.filter(withBaseline), (cell) => {
-    const change = withBaseline(cell);
-    return change === undefined ? '' : withError(change.ratio);
-  });
-  const slowerLines = slower.map((one) => `- ${titleOf(one)}: ${withError(one.ratio)}`);
+/** Returns all tables of a run. Those that decide its exit code come last. */
+export function reportOf({ cells, faults }: Omit<ClientResults, 'source'>): string {
   const sections = {
-    "Calls a second, and the client's processor time for each": tablesOf(current, figuresOf),
-    [`The packages of ${BASELINE.version}`]: tablesOf(cells.filter(isBaseline), figuresOf),
-    [`Throughput, divided by that of ${BASELINE.version}`]: changes,
-    Targets: targets.length === 0 ? '' : targetTable(targets),
-    [`Slower than ${BASELINE.version}, beyond the error`]:
-      changes === '' ? '' : slowerLines.join('\n') || 'None.',
+    'Calls a second, and the processor time of each process for a call': cellTableOf(cells),
+    "Throughput, divided by Valkey's": ratioTablesOf(cells, 'valkey'),
+    [`Throughput, divided by that of ${BASELINE.version}`]: ratioTablesOf(cells, 'baseline'),
+    Targets: targetsTextOf(cells),
     Failures: faults.map((fault) => `- ${fault}`).join('\n'),
   };
   return Object.entries(sections)
@@ -47,40 +33,92 @@ export function reportOf({ cells: all, targets, slower, faults }: Results): stri
     .join('\n\n');
 }
 
-/** Returns a table for each shape, with a row for each feature and a column for each caller. */
-function tablesOf(cells: readonly Cell[], textOf: (cell: Cell) => string): string {
-  const tables = [...Map.groupBy(cells, ({ shape }) => shape)].map(([shape, ofShape]) => {
-    const callers = [...new Set(ofShape.map(({ caller }) => caller))];
-    const rows = [...Map.groupBy(ofShape, ({ feature }) => feature)].map(([feature, row]) => [
-      FEATURE_TERMS[feature].title,
-      ...callers.map((caller) => row.filter((cell) => cell.caller === caller).map(textOf)[0] ?? ''),
-    ]);
-    return table([
-      [SHAPE_TERMS[shape].title, ...callers.map((one) => CALLER_TITLES[one])],
-      ...rows,
-    ]);
-  });
-  return tables.join('\n\n');
+/** Returns a table of our throughput for each shape. */
+export function rateTablesOf(cells: readonly Cell[]): string {
+  const own = cells.filter(({ system, slots }) => system === 'own' && slots.length > 0);
+  return tablesOf(own, rateTextOf);
 }
 
-function figuresOf({ slots }: Cell): string {
-  const { value } = estimateOf(slots.map(({ calls, cpuSeconds }) => cpuSeconds / calls));
-  const cpu = withError({ value: value * MICROSECONDS, factor: Infinity }, ' µs');
-  return `${withError(estimateOf(slots.map(rateOf)), '/s')}, ${cpu}`;
+/** Returns a table for each shape, of our throughput divided by that of `other`. */
+export function ratioTablesOf(cells: readonly Cell[], other: System): string {
+  return tablesOf(comparisonsOf(cells, other), ({ ratio }) => withError(ratio));
 }
 
-function targetTable(targets: readonly Target[]): string {
-  const textOf = (goal: Goal | undefined): string =>
-    goal === undefined ? '' : `${goal.ratioMin}: ${goal.verdict}`;
+/** Returns the README's table: an add through each client, beside its peer. */
+export function addTableOf(cells: readonly Cell[]): string {
+  const adds = cells.filter(({ shape, feature }) => shape === 'shared' && feature === 'add');
+  const rate = (row: Row, system: System): string => rateTextOf(cellOf(adds, row, system));
   return table([
-    ['Client', 'Call', 'Compared with', 'Ratio', 'Must', 'Aim'],
-    ...targets.map(({ caller, feature, other, ratio, must, aim }) => [
-      CALLER_TITLES[caller],
-      FEATURE_TERMS[feature].title,
-      CALLER_TITLES[other],
-      withError(ratio),
-      textOf(must),
-      textOf(aim),
+    ['`add` with our client', 'Atomicraft', 'Compared with', 'Ratio'],
+    ...comparisonsOf(adds, 'valkey').map((row) => [
+      CLIENT_TERMS[row.client].title,
+      rate(row, 'own'),
+      `${CLIENT_TERMS[row.client].peer} on Valkey: ${rate(row, 'valkey')}`,
+      withError(row.ratio),
     ]),
   ]);
+}
+
+/** Returns the table of the musts, how many aims are met, and the rows that have become slower. */
+export function targetsTextOf(cells: readonly Cell[]): string {
+  const targets = targetsOf(cells);
+  const textOf = ({ ratioMin, verdict }: Goal): string => `${ratioMin}: ${verdict.toLowerCase()}`;
+  const musts = targets.flatMap(({ must, aim, ...row }) =>
+    must === undefined
+      ? []
+      : [[titleOf(row), SYSTEM_TITLES[row.other], withError(row.ratio), textOf(must), textOf(aim)]],
+  );
+  const aims = targets.filter(({ other }) => other === 'valkey').map(({ aim }) => aim.verdict);
+  const count = (verdict: Goal['verdict']): number => aims.filter((one) => one === verdict).length;
+  const slower = slowerRows(cells).map((row) => `- ${titleOf(row)}: ${withError(row.ratio)}`);
+  return [
+    musts.length === 0 ? '' : table([['Row', 'Compared with', 'Ratio', 'Must', 'Aim'], ...musts]),
+    `Of ${aims.length} rows with 64 callers, ${count('met')} meet the aim of twice Valkey's throughput, ${count('MISSED')} miss it, and ${count('inconclusive')} are within their error of it.`,
+    `Of ${comparisonsOf(cells, 'baseline').length} rows, ${slower.length} are slower than with ${BASELINE.version} beyond their error. Of 40 equal rows, one is by chance.`,
+    slower.join('\n'),
+  ]
+    .filter((text) => text !== '')
+    .join('\n\n');
+}
+
+/** Returns a table with a line for each measured cell. */
+export function cellTableOf(cells: readonly Cell[]): string {
+  const lines = cells
+    .filter(({ slots }) => slots.length > 0)
+    .map((cell) => {
+      const perCall = (usOf: (slot: Cell['slots'][number]) => number): string => {
+        const value = sumOf(cell.slots.map(usOf)) / sumOf(cell.slots.map(({ calls }) => calls));
+        return withError({ value, factor: Infinity }, ' µs');
+      };
+      return [
+        titleOf(cell),
+        SYSTEM_TITLES[cell.system],
+        rateTextOf(cell),
+        perCall(({ cpuSeconds }) => cpuSeconds * MICROSECONDS),
+        perCall(({ serverCpuUs }) => serverCpuUs[0] ?? NaN),
+        perCall(({ serverCpuUs }) => sumOf(serverCpuUs.slice(1)) / (SERVERS - 1)),
+      ];
+    });
+  return table([['Row', 'System', 'Throughput', 'Client', 'Leader', 'Each follower'], ...lines]);
+}
+
+function rateTextOf(cell: Cell | undefined): string {
+  return withError(estimateOf(cell?.slots.map(rateOf) ?? [], undefined, SERVERS), '/s');
+}
+
+/** Returns a table for each shape, with a line for each feature and a column for each client. */
+function tablesOf<Item extends Row>(
+  items: readonly Item[],
+  textOf: (item: Item) => string,
+): string {
+  const tables = [...Map.groupBy(items, ({ shape }) => shape)].map(([shape, ofShape]) => {
+    const clients = [...new Set(ofShape.map(({ client }) => client))];
+    const lines = [...Map.groupBy(ofShape, ({ feature }) => feature)].map(([feature, line]) => [
+      FEATURE_TERMS[feature].title,
+      ...clients.map((client) => line.filter((one) => one.client === client).map(textOf)[0] ?? ''),
+    ]);
+    const titles = clients.map((client) => CLIENT_TERMS[client].title);
+    return table([[SHAPE_TERMS[shape].title, ...titles], ...lines]);
+  });
+  return tables.join('\n\n');
 }

@@ -18,7 +18,9 @@ export async function groupLosingLeader(
 ): Promise<Contender> {
   const { system, servers } = await startGroup(context, { resp: true, baseline });
   const { cluster } = servers;
-  const client = context.running.use(new GoClient(context.peersProgram, 'resp-load'));
+  const client = context.running.use(
+    new GoClient(context.peersProgram, 'resp-load', context.credentials),
+  );
   const loadOf = (workload: Workload, loseLeader: () => Promise<() => Promise<void>>): Load => ({
     workload,
     setup: system,

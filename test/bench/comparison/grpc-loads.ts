@@ -1,11 +1,11 @@
-import { connect, type AtomicClient } from '../../../client/index.ts';
+import type { AtomicClient } from '../../../client/index.ts';
 import { runClosedLoop } from '../systems/closed-loop.ts';
 import { EtcdServers } from '../systems/etcd-servers.ts';
 import { GoClient } from '../systems/go-client.ts';
 import type { CommitBuild } from '../../support/releases/commit-build.ts';
 import {
   CALLERS,
-  CLIENT_TIMEOUT_MS,
+  clientOf,
   startGroup,
   type Contender,
   type Context,
@@ -19,67 +19,52 @@ const BATCHES = [
 
 /** Starts a group of this commit or of the baseline, with the client of the same commit. */
 export async function groupOverGrpc(context: Context, baseline?: CommitBuild): Promise<Contender> {
-  const { running, peersProgram } = context;
+  const { running, peersProgram, credentials } = context;
   const { system, servers } = await startGroup(context, { resp: false, baseline });
-  const { cluster } = servers;
-  const options = { servers: cluster.conf, timeoutMs: CLIENT_TIMEOUT_MS };
-  const client = running.use((baseline?.client.connect ?? connect)(options));
-  const stockClient = running.use(new GoClient(peersProgram, 'atomic-load'));
-  // Unary calls, by default to the leader. Each caller has its own connection and counters.
+  const client = clientOf(context, servers, baseline);
+  const stockClient = running.use(new GoClient(peersProgram, 'atomic-load', credentials));
+  // Each caller has its own connection and counters.
   const stock =
-    (operation: 'add' | 'get', { batch = 0, isSpread = false } = {}): Load['run'] =>
+    (operation: 'add' | 'get', batch = 0): Load['run'] =>
     async (length) => {
-      const members = isSpread ? cluster.servers : [await cluster.leader()];
-      const plan = {
-        operation,
-        inFlight: CALLERS,
-        connections: CALLERS,
-        ...length,
-      } as const;
-      return stockClient.count(members.map(({ port }) => `127.0.0.1:${port}`).join(','), {
-        ...plan,
-        batch,
-        pids: await pidsOf(servers),
-      });
+      const plan = { operation, batch, inFlight: CALLERS, connections: CALLERS, ...length };
+      return stockClient.count(servers.cluster.conf, { ...plan, pids: await pidsOf(servers) });
     };
   const loads: readonly Load[] = [
     { workload: 'client', setup: system, run: compareExchangeLoad(client) },
     { workload: 'stock', setup: system, run: stock('add') },
-    { workload: 'spread-stock', setup: system, run: stock('add', { isSpread: true }) },
     { workload: 'stock-get', setup: system, run: stock('get') },
     ...BATCHES.map(({ workload, batch }) => ({
       workload,
       setup: system,
-      run: stock('add', { batch }),
+      run: stock('add', batch),
     })),
   ];
   return { system, servers, loads };
 }
 
 /** Starts an etcd cluster. */
-export async function etcd(context: Context): Promise<Contender> {
-  const { running, peersProgram } = context;
-  const servers = running.use(new EtcdServers(peersProgram));
+export async function etcd({ running, peersProgram, credentials }: Context): Promise<Contender> {
+  const servers = running.use(new EtcdServers(peersProgram, credentials));
   await servers.healthy();
-  const client = running.use(new GoClient(peersProgram, 'etcd-load'));
+  const client = running.use(new GoClient(peersProgram, 'etcd-load', credentials));
   const over =
-    (connections: number, { batch = 0, isSpread = false } = {}): Load['run'] =>
+    (connections: number, batch = 0): Load['run'] =>
     async (length) => {
-      const plan = { operation: 'cas', inFlight: CALLERS, connections, ...length } as const;
-      const pids = await pidsOf(servers);
-      const addresses = isSpread ? servers.addresses : await servers.leaderAddress();
-      return client.count(addresses, { ...plan, batch, pids });
+      const plan = { operation: 'cas', batch, inFlight: CALLERS, connections, ...length } as const;
+      return client.count(servers.addresses, { ...plan, pids: await pidsOf(servers) });
     };
   const loads: readonly Load[] = [
     { workload: 'client', setup: 'etcd', run: over(1) },
     { workload: 'stock', setup: 'etcd', run: over(CALLERS) },
-    { workload: 'spread-stock', setup: 'etcd', run: over(CALLERS, { isSpread: true }) },
     ...BATCHES.map(({ workload, batch }): Load => ({
       workload,
       setup: 'etcd',
-      run: over(CALLERS, { batch }),
+      run: over(CALLERS, batch),
     })),
   ];
+  // The logins take seconds, for which our group would otherwise be stopped.
+  await over(CALLERS)({ warmUpMs: 0, durationMs: 0 });
   return { system: 'etcd', servers, loads };
 }
 

@@ -1,9 +1,9 @@
-import { connect, type AtomicClient } from '../../../client/index.ts';
+import type { AtomicClient } from '../../../client/index.ts';
 import { runClosedLoop, type CountingLoad } from '../systems/closed-loop.ts';
 import type { CommitBuild } from '../../support/releases/commit-build.ts';
 import {
   CALLERS,
-  CLIENT_TIMEOUT_MS,
+  clientOf,
   startGroup,
   type Contender,
   type Context,
@@ -22,8 +22,7 @@ export async function groupWithLocalCalls(
   baseline?: CommitBuild,
 ): Promise<Contender> {
   const { system, servers } = await startGroup(context, { resp: false, baseline });
-  const options = { servers: servers.cluster.conf, timeoutMs: CLIENT_TIMEOUT_MS };
-  const client = context.running.use((baseline?.client.connect ?? connect)(options));
+  const client = clientOf(context, servers, baseline);
   const loadOf = (workload: Load['workload'], load: CountingLoad): Load => ({
     workload,
     setup: system,

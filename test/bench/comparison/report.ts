@@ -34,8 +34,6 @@ const PAIRINGS: readonly Pairing[] = [
   { workload: 'incr', others: ['asynchronous'] },
   { workload: 'pipeline', others: SYNCED },
   { workload: 'get', others: ['valkey'] },
-  { workload: 'spread', others: SYNCED, on: 'incr' },
-  { workload: 'spread-get', others: ['valkey'], on: 'get' },
   { workload: 'many', others: SYNCED },
   { workload: 'single', others: SYNCED },
   { workload: 'single', others: ['asynchronous'] },
@@ -45,7 +43,6 @@ const PAIRINGS: readonly Pairing[] = [
   { workload: 'lock', others: SYNCED },
   { workload: 'client', others: ['etcd'] },
   { workload: 'stock', others: ['etcd'] },
-  { workload: 'spread-stock', others: ['etcd'] },
   { workload: 'batch-16', others: ['etcd'] },
   { workload: 'batch-128', others: ['etcd'] },
   { workload: 'allowance', others: ['own'], on: 'add' },
@@ -65,7 +62,7 @@ export function markdownOf(measurements: Measurements): string {
   return [
     ...section(
       'All workloads',
-      'Unless stated, 64 connections call the leader, on one key. A pipeline or a batch counts as all its operations, with one latency.',
+      'Unless stated, 64 connections call all members, on one key, with TLS and a password. A pipeline or a batch counts as all its operations, with one latency.',
       resultRows(slots),
     ),
     ...section(

@@ -18,14 +18,12 @@ const VALKEY_SETUPS = {
   valkey: { wait: 'none', policy: 'always' },
 } as const satisfies Record<string, Pick<IncrPlan, 'wait'> & { policy: FsyncPolicy }>;
 
-/** By default, `CALLERS` connections send INCR for one key. */
+/** By default, `CALLERS` connections send INCR for one key, to all of our members or to Valkey's primary. */
 type Plan = Partial<IncrPlan> & Pick<IncrPlan, 'wait' | keyof SlotLength>;
 
 type RespWorkload = {
   readonly workload: Workload;
   readonly plan?: Omit<Plan, 'wait' | keyof SlotLength>;
-  /** Spreads the connections over all of our members. */
-  readonly isSpread?: true;
   readonly valkey?: readonly (keyof typeof VALKEY_SETUPS)[];
 };
 
@@ -35,14 +33,12 @@ const RESP_WORKLOADS: readonly RespWorkload[] = [
   { workload: 'rejected', plan: { request: 'rejected' } },
   { workload: 'pipeline', plan: { pipeline: 16 }, valkey: SYNCED },
   { workload: 'get', plan: { request: 'get' }, valkey: ['valkey'] },
-  { workload: 'spread', isSpread: true },
-  { workload: 'spread-get', plan: { request: 'get' }, isSpread: true },
   { workload: 'many', plan: { inFlight: 1_000 }, valkey: SYNCED },
   // With one connection, a pipelined WAITAOF takes up to a second per call on Valkey 9.1.0.
   { workload: 'single', plan: { inFlight: 1 }, valkey: ['apart', 'asynchronous'] },
   { workload: 'paced', plan: { perSecond: 200 } },
   { workload: 'script', plan: { request: 'script', keys: KEYS }, valkey: SYNCED },
-  { workload: 'hot-script', plan: { request: 'script', keys: 1 }, isSpread: true },
+  { workload: 'hot-script', plan: { request: 'script', keys: 1 } },
   { workload: 'throttle', plan: { request: 'throttle', keys: KEYS } },
   { workload: 'lock', plan: { request: 'lock' }, valkey: SYNCED },
 ];
@@ -50,14 +46,22 @@ const RESP_WORKLOADS: readonly RespWorkload[] = [
 /** Starts a group of this commit or of the baseline, with its loads over the Redis protocol. */
 export async function groupOverResp(context: Context, baseline?: CommitBuild): Promise<Contender> {
   const { system, servers } = await startGroup(context, { resp: true, baseline });
-  const { cluster } = servers;
-  const client = context.running.use(new GoClient(context.peersProgram, 'resp-load'));
-  const loadOf = ({ workload, plan, isSpread }: RespWorkload): Load => {
-    const run = async (length: SlotLength): Promise<SlotOutcome> => {
-      const members = isSpread === true ? cluster.servers : [await cluster.leader()];
-      const addresses = members.map(({ respPort }) => `127.0.0.1:${respPort}`).join(',');
-      return sendLoad(client, addresses, { ...plan, ...length, wait: 'none' }, servers);
-    };
+  const client = context.running.use(
+    new GoClient(context.peersProgram, 'resp-load', context.credentials),
+  );
+  const addresses = servers.cluster.servers
+    .map(({ respPort }) => `127.0.0.1:${respPort}`)
+    .join(',');
+  const loadOf = ({ workload, plan }: RespWorkload): Load => {
+    // A single connection is at each member in turn.
+    let firstMember = 0;
+    const run = (length: SlotLength): Promise<SlotOutcome> =>
+      sendLoad(
+        client,
+        addresses,
+        { ...plan, ...length, firstMember: firstMember++, wait: 'none' },
+        servers,
+      );
     return {
       workload,
       setup: system,
@@ -69,17 +73,26 @@ export async function groupOverResp(context: Context, baseline?: CommitBuild): P
 
 /** Starts a Valkey primary with two replicas. */
 export async function valkey(context: Context): Promise<Contender> {
-  const { running, peersProgram, print } = context;
+  const { running, peersProgram, credentials, print } = context;
   const program = await findValkey(print);
-  const servers = running.use(new ValkeyServers(program));
-  const client = running.use(new GoClient(peersProgram, 'resp-load'));
+  const servers = running.use(new ValkeyServers(program, credentials));
+  const client = running.use(new GoClient(peersProgram, 'resp-load', credentials));
   const loads = RESP_WORKLOADS.flatMap(({ workload, plan, valkey: setups = [] }) =>
     setups.map((setup): Load => {
       const { wait, policy } = VALKEY_SETUPS[setup];
-      const run = (length: SlotLength): Promise<SlotOutcome> =>
-        servers.withFsync(policy, () =>
-          sendLoad(client, servers.primaryAddress, { ...plan, ...length, wait }, servers),
+      const run = (length: SlotLength): Promise<SlotOutcome> => {
+        const send = () =>
+          sendLoad(
+            client,
+            `127.0.0.1:${servers.primaryPort}`,
+            { ...plan, ...length, wait },
+            servers,
+          );
+        return servers.withFsync(
+          policy,
+          wait === 'none' ? send : () => servers.withoutStalls(send),
         );
+      };
       return { workload, setup, run };
     }),
   );

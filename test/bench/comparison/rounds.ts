@@ -1,5 +1,5 @@
-import { setTimeout } from 'node:timers/promises';
-import { orderIn } from '../modes/alternation.ts';
+import { orderIn, whileFrozen } from '../modes/alternation.ts';
+import { createCredentials } from '../systems/credentials.ts';
 import { MemoryWatch } from '../systems/process-usage.ts';
 import { buildCommit, type CommitBuild } from '../../support/releases/commit-build.ts';
 import type { Contender, Context } from './contender.ts';
@@ -19,9 +19,6 @@ import {
   type Workload,
 } from './workloads.ts';
 
-/** These follow server/ports/resources/input-clock.ts, with a margin of one tick. */
-const PAUSE_MS = 800;
-const AFTER_PAUSE_MS = 800;
 /** A failover takes seconds, and depends little on the machine's speed, so it has fewer rounds. */
 const ROUNDS_PER_FAILOVER = 2;
 /**
@@ -42,7 +39,7 @@ const LAUNCHES: Readonly<Record<Part, { group: Launch; other?: Launch }>> = {
   failover: { group: groupLosingLeader },
 };
 
-export type StartOptions = Omit<Context, 'running'> & {
+export type StartOptions = Omit<Context, 'running' | 'credentials'> & {
   readonly start: number;
   readonly workloads: readonly Workload[];
   /** Measures only these rows of the workloads. Default: all. */
@@ -68,7 +65,8 @@ export async function measureStart(options: StartOptions): Promise<Measurements>
 
 async function measurePart(part: Part, options: PartOptions): Promise<Measurements> {
   await using running = new AsyncDisposableStack();
-  const contenders = await startPart(part, { ...options, running });
+  const credentials = await createCredentials(running);
+  const contenders = await startPart(part, { ...options, running, credentials });
   await Promise.all(contenders.map(({ servers }) => servers.healthy()));
   // Restarts would undo a warm-up and reset the peak of the memory.
   if (part === 'failover') {
@@ -153,27 +151,4 @@ async function runRounds(
 async function pidsOf(contenders: readonly Contender[]): Promise<readonly number[]> {
   const groups = await Promise.all(contenders.map(({ servers }) => servers.pids()));
   return groups.flatMap(({ leader, followers }) => [leader, ...followers]);
-}
-
-/**
- * Stops the processes while `action` runs. An idle group of ours uses about a tenth of a core,
- * which the measured system would lack.
- */
-async function whileFrozen<Result>(
-  pids: readonly number[],
-  action: () => Promise<Result>,
-): Promise<Result> {
-  const startedAt = performance.now();
-  await using frozen = new AsyncDisposableStack();
-  // After a pause, a server rejects new commands for a moment, because they could be as old as the pause.
-  frozen.defer(async () => {
-    if (performance.now() - startedAt > PAUSE_MS) await setTimeout(AFTER_PAUSE_MS);
-  });
-  for (const pid of pids) {
-    process.kill(pid, 'SIGSTOP');
-    frozen.defer(() => {
-      process.kill(pid, 'SIGCONT');
-    });
-  }
-  return await action();
 }

@@ -41,11 +41,9 @@ export const SYNCED = ['pipelined', 'apart'] as const;
 export const WORKLOAD_NAMES = [
   'transaction',
   'incr',
-  'spread',
   'rejected',
   'pipeline',
   'get',
-  'spread-get',
   'many',
   'single',
   'paced',
@@ -55,7 +53,6 @@ export const WORKLOAD_NAMES = [
   'lock',
   'client',
   'stock',
-  'spread-stock',
   'stock-get',
   'batch-16',
   'batch-128',
@@ -68,25 +65,22 @@ export const WORKLOAD_NAMES = [
 ] as const;
 export type Workload = (typeof WORKLOAD_NAMES)[number];
 
-/** Unless a title says otherwise, 64 connections call the leader. */
+/** Unless a title says otherwise, 64 connections call all members. */
 export const WORKLOADS: Readonly<Record<Workload, { part: Part; title: string }>> = {
   transaction: { part: 'resp', title: 'MULTI, INCR, PEXPIRE NX, EXEC on 100,000 keys' },
   incr: { part: 'resp', title: 'INCR' },
   rejected: { part: 'resp', title: 'Rejected INCREX' },
   pipeline: { part: 'resp', title: 'INCR in pipelines of 16' },
   get: { part: 'resp', title: 'GET' },
-  spread: { part: 'resp', title: 'INCR spread over all members' },
-  'spread-get': { part: 'resp', title: 'GET spread over all members' },
   many: { part: 'resp', title: 'INCR over 1,000 connections' },
   single: { part: 'resp', title: 'INCR over one connection' },
   paced: { part: 'resp', title: 'INCR at 200 requests a second' },
   script: { part: 'scripts', title: 'Fixed-window script on 100,000 keys' },
-  'hot-script': { part: 'scripts', title: 'Script on one key, all members' },
+  'hot-script': { part: 'scripts', title: 'Script on one key' },
   throttle: { part: 'scripts', title: 'CL.THROTTLE on 100,000 keys' },
   lock: { part: 'scripts', title: 'Taking and releasing a lock' },
   client: { part: 'grpc', title: "CAS by 64 callers of the system's own client" },
   stock: { part: 'grpc', title: 'Stock Go gRPC client (Add; CAS for etcd)' },
-  'spread-stock': { part: 'grpc', title: 'Stock Go gRPC client, spread over all members' },
   'stock-get': { part: 'grpc', title: 'Stock Go gRPC client (Get)' },
   'batch-16': { part: 'grpc', title: 'Stock Go gRPC client (Batch of 16 adds; puts for etcd)' },
   'batch-128': { part: 'grpc', title: 'Stock Go gRPC client (Batch of 128 adds; puts for etcd)' },

@@ -4,6 +4,7 @@ import { withError } from '../report/estimate.ts';
 import { watchRun } from '../report/source.ts';
 import { table } from '../report/table.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
+import { createCredentials } from '../systems/credentials.ts';
 import { GoClient } from '../systems/go-client.ts';
 import { buildPeers } from '../systems/targets.ts';
 import type { ModeOptions, Outcome } from './mode.ts';
@@ -14,8 +15,6 @@ const PER_SECOND = 2_000;
 const KEYS = 100_000;
 /** Much shorter than the time between two snapshots of a member. */
 const SCRAPE_INTERVAL_MS = 2_000;
-
-export const LATENCY_LENGTH = { warmUpMs: 30_000, durationMs: 300_000 };
 
 export type Latency = {
   readonly source: string;
@@ -42,8 +41,11 @@ export async function measureLatency(options: ModeOptions): Promise<Outcome<Late
   const { length, stop, print } = options;
   const program = await buildPeers(print);
   const sourceOf = await watchRun();
-  await using servers = await AtomicraftServers.start({ resp: true });
-  await using client = new GoClient(program, 'resp-load');
+  await using running = new AsyncDisposableStack();
+  const credentials = await createCredentials(running);
+  const { flags } = credentials;
+  const servers = running.use(await AtomicraftServers.start({ resp: true, flags }));
+  const client = running.use(new GoClient(program, 'resp-load', credentials));
   await servers.healthy();
   print(`latency: ${PER_SECOND} calls a second, for ${length.durationMs / 1_000} s`);
   const addresses = servers.cluster.servers.map(({ respPort }) => `127.0.0.1:${respPort}`);

@@ -17,8 +17,8 @@ type atomicClient struct {
 	service    atomicv1.AtomicServiceClient
 }
 
-func connectAtomic(address string, security *tls.Config) (client, error) {
-	return dialAtomic(address, security)
+func connectAtomic(address string) (client, error) {
+	return connectOpen(address, &tls.Config{}, openPlan{Login: "default:" + password})
 }
 
 func dialAtomic(address string, security *tls.Config, options ...grpc.DialOption) (atomicClient, error) {

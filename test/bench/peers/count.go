@@ -46,17 +46,9 @@ func measureCounting(p plan, perCall int64, increment func(caller int64) error, 
 }
 
 // count increments one counter per caller with "add" or "cas", or reads it with "get".
-// The callers are spread over the given number of clients, each of which has its own connection.
-func count(connect func(connection int) (client, error), connections int, p plan) (countingReport, error) {
-	clients := make([]client, connections)
-	for i := range clients {
-		c, err := connect(i)
-		if err != nil {
-			return countingReport{}, err
-		}
-		defer func() { _ = c.close() }()
-		clients[i] = c
-	}
+// The callers are spread over the clients.
+func count(clients []client, p plan) (countingReport, error) {
+	connections := len(clients)
 	if p.Batch > 0 {
 		return countInBatches(clients, p)
 	}

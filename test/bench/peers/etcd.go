@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -13,12 +12,32 @@ import (
 
 type etcdClient struct{ client *clientv3.Client }
 
-func connectEtcd(addresses string, security *tls.Config) (client, error) {
-	c, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(addresses, ","), TLS: security})
+// The user who may do everything, so that etcd checks no permissions of keys.
+const etcdUser = "root"
+
+// serveEtcd makes a new cluster require the password, and then serves loads.
+func serveEtcd(addresses string) error {
+	admin, err := dialEtcd(addresses)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return etcdClient{c}, nil
+	ctx, cancel := context.WithTimeout(context.Background(), hangGuard)
+	defer cancel()
+	_, addErr := admin.UserAdd(ctx, etcdUser, password)
+	_, grantErr := admin.UserGrantRole(ctx, etcdUser, etcdUser)
+	_, enableErr := admin.AuthEnable(ctx)
+	if err := errors.Join(addErr, grantErr, enableErr, admin.Close()); err != nil {
+		return err
+	}
+	return serveClient(func(address string) (client, error) {
+		c, err := dialEtcd(address)
+		return etcdClient{c}, err
+	}, addresses)
+}
+
+func dialEtcd(addresses string) (*clientv3.Client, error) {
+	endpoints := strings.Split(addresses, ",")
+	return clientv3.New(clientv3.Config{Endpoints: endpoints, TLS: &tls.Config{}, Username: etcdUser, Password: password})
 }
 
 func (etcdClient) add(context.Context, int64) (int64, error) {
@@ -60,11 +79,4 @@ func valueOf(response *clientv3.GetResponse) (int64, error) {
 		return 0, nil
 	}
 	return strconv.ParseInt(string(response.Kvs[0].Value), 10, 64)
-}
-
-func (c etcdClient) close() error {
-	if err := c.client.Close(); err != nil {
-		return fmt.Errorf("closing the etcd client: %w", err)
-	}
-	return nil
 }

@@ -6,7 +6,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -27,14 +26,16 @@ type client interface {
 	// raise takes each key from next-1 to next, in one call.
 	raise(ctx context.Context, keys keyRange, next int64) error
 	sum(ctx context.Context, keys keyRange) (int64, error)
-	close() error
 }
 
-// A connector creates a client, which uses plaintext if security is nil.
-type connector func(address string, security *tls.Config) (client, error)
+// The password of every system. SSL_CERT_FILE names the authority of their certificates.
+var password = os.Getenv("BENCH_PASSWORD")
+
+// A connector creates a client that uses TLS and the password.
+type connector func(address string) (client, error)
 
 var generators = map[string]func(address string) error{
-	"etcd-load":   func(address string) error { return serveClient(connectEtcd, address) },
+	"etcd-load":   serveEtcd,
 	"atomic-load": func(address string) error { return serveClient(connectAtomic, address) },
 	"atomic-open": serveOpen,
 	"resp-load":   serveResp,
@@ -49,7 +50,7 @@ func main() {
 	}
 	generate, known := generators[name]
 	if !known || len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load, atomic-load, atomic-open or resp-load with the server addresses (fastest with only the leader's)")
+		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load, atomic-load, atomic-open or resp-load with the server addresses")
 		os.Exit(2)
 	}
 	if err := generate(os.Args[1]); err != nil {
@@ -64,11 +65,23 @@ func endWithInput() {
 	os.Exit(1)
 }
 
-// serveClient spreads the connections over the comma-separated addresses, as a Service would.
+// serveClient spreads the connections over the comma-separated addresses, as a Service would. A client
+// that all callers share gets all addresses. The clients stay open, because a login takes longer than a slot.
 func serveClient(connect connector, addresses string) error {
-	members := strings.Split(addresses, ",")
+	pools := map[int][]client{}
 	return serve(func(o command) (countingReport, error) {
-		return count(func(i int) (client, error) { return connect(members[i%len(members)], nil) }, o.Connections, o.plan)
+		members := strings.Split(addresses, ",")
+		if o.Connections == 1 {
+			members = []string{addresses}
+		}
+		for i := len(pools[o.Connections]); i < o.Connections; i++ {
+			c, err := connect(members[i%len(members)])
+			if err != nil {
+				return countingReport{}, err
+			}
+			pools[o.Connections] = append(pools[o.Connections], c)
+		}
+		return count(pools[o.Connections], o.plan)
 	})
 }
 
@@ -95,6 +108,6 @@ func serve[Command, Report any](handle func(Command) (Report, error)) error {
 // A command is one line of standard input.
 type command struct {
 	plan
-	// Count over this many new connections, and verify the total.
+	// Count over this many connections, and verify the total.
 	Connections int `json:"connections"`
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"slices"
@@ -82,6 +83,8 @@ type respPlan struct {
 	Wait string `json:"wait"`
 	// What each call sends; see workloadOf.
 	Request string `json:"request"`
+	// The position of the first connection's address, in a circle.
+	FirstMember int `json:"firstMember"`
 	// The number of keys of "random-incr", "transaction", "script" and "throttle".
 	Keys int `json:"keys"`
 	// If positive, each call is a pipeline of this many INCR.
@@ -91,30 +94,52 @@ type respPlan struct {
 // serveResp increments keys over the Redis protocol. Each caller has its own connection, and the
 // connections are spread over the comma-separated addresses.
 func serveResp(addresses string) error {
+	pool := respPool{}
 	return serve(func(p respPlan) (countingReport, error) {
-		return runResp(strings.Split(addresses, ","), p)
+		return runResp(pool, strings.Split(addresses, ","), p)
 	})
 }
 
-func runResp(addresses []string, p respPlan) (countingReport, error) {
+// A respPool keeps the connections to each address, because opening them takes longer than a slot.
+type respPool map[string][]respConnection
+
+// connection returns the one with this number, and opens the missing ones up to it.
+func (pool respPool) connection(address string, number int) (respConnection, error) {
+	for len(pool[address]) <= number {
+		socket, err := tls.DialWithDialer(&net.Dialer{Timeout: hangGuard}, "tcp", address, nil)
+		if err != nil {
+			return respConnection{}, err
+		}
+		c := respConnection{socket, bufio.NewReader(socket)}
+		if err := socket.SetDeadline(time.Now().Add(hangGuard)); err != nil {
+			return c, err
+		}
+		if err := c.send(encodeCommand("AUTH", password)); err != nil {
+			return c, err
+		}
+		if err := c.readExactly("+OK\r\n"); err != nil {
+			return c, err
+		}
+		pool[address] = append(pool[address], c)
+	}
+	return pool[address][number], nil
+}
+
+func runResp(pool respPool, addresses []string, p respPlan) (countingReport, error) {
 	if p.Wait != "none" && p.Wait != "pipelined" && p.Wait != "apart" {
 		return countingReport{}, fmt.Errorf("unknown wait mode %q", p.Wait)
 	}
 	deadline := time.Now().Add(time.Duration(p.WarmUpMs+p.DurationMs)*time.Millisecond + hangGuard)
 	connections := make([]respConnection, p.InFlight)
 	for i := range connections {
-		socket, err := net.Dial("tcp", addresses[i%len(addresses)])
+		c, err := pool.connection(addresses[(p.FirstMember+i)%len(addresses)], i/len(addresses))
 		if err != nil {
 			return countingReport{}, err
 		}
-		defer func() { _ = socket.Close() }()
-		if err := socket.SetDeadline(deadline); err != nil {
+		if err := c.socket.SetDeadline(deadline); err != nil {
 			return countingReport{}, err
 		}
-		connections[i] = respConnection{socket, bufio.NewReader(socket)}
-	}
-	if err := awaitAccepted(connections); err != nil {
-		return countingReport{}, err
+		connections[i] = c
 	}
 	workload, err := workloadOf(p, connections)
 	if err != nil {
@@ -123,16 +148,7 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 	// The first WAITAOF is the most likely to stall, which would take much of a short slot from Valkey.
 	// The calls in flight then count although most of their time does not, so every system starts so.
 	p.fromFirstReply = p.PerSecond == 0
-	var guard stallGuard
-	if p.Wait != "none" && p.InFlight > 1 {
-		stop, err := guard.start(addresses[0], deadline)
-		if err != nil {
-			return countingReport{}, err
-		}
-		defer stop()
-	}
 	increment := func(caller int64) error {
-		defer guard.hasProgress.Store(true)
 		if workload.stepsByCaller == nil {
 			return connections[caller].increment(workload, p.Wait)
 		}
@@ -140,7 +156,6 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 			if err := connections[caller].increment(step, p.Wait); err != nil {
 				return err
 			}
-			guard.hasProgress.Store(true)
 		}
 		return nil
 	}
@@ -149,21 +164,6 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 		return measureCounting(p.plan, 0, increment, total)
 	}
 	return measureCounting(p.plan, 1, increment, total)
-}
-
-// awaitAccepted reads over each connection, so that the server has accepted all of them.
-func awaitAccepted(connections []respConnection) error {
-	for _, connection := range connections {
-		if err := connection.send(encodeCommand("GET", sharedKey)); err != nil {
-			return err
-		}
-	}
-	for _, connection := range connections {
-		if _, err := connection.readBulk(); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // workloadOf returns the workload of a plan, after it has prepared the keys.

@@ -1,32 +1,41 @@
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { messageOf } from '../../../common/model/error.ts';
+import { CLIENTS, FEATURES, SHAPES } from '../clients/cells.ts';
+import { measureClients } from '../clients/clients.ts';
 import { measureComparison } from '../comparison/starts.ts';
 import { workloadsOf, type Row } from '../comparison/workloads.ts';
-import { LATENCY_LENGTH, measureLatency } from '../modes/latency.ts';
+import { measureLatency } from '../modes/latency.ts';
 import type { ModeOptions, Outcome } from '../modes/mode.ts';
-import { recordLatency, recordPauses, recordThroughput } from './record.ts';
+import { recordClients, recordLatency, recordPauses, recordThroughput } from './record.ts';
 import { PAUSE_ROWS, THROUGHPUT_ROWS } from './summary.ts';
 
 /** The parts of the published results. Each has its own commit, and no figure spans two. */
-export const RECORDED_PARTS = ['throughput', 'pauses', 'latency'] as const;
+export const RECORDED_PARTS = ['clients', 'throughput', 'pauses', 'latency'] as const;
 export type RecordedPart = (typeof RECORDED_PARTS)[number];
 
-/** 30 s for each row. The slots are short, because the idle system is frozen during each. */
-const RECORDED_ROUNDS = { starts: 1, rounds: 60, length: { warmUpMs: 100, durationMs: 500 } };
+const RAW_FOLDER = resolve(import.meta.dirname, '../../../.cache/bench');
 
-/** Measures one part or all, and writes each into the documents when it ends. Stops at a part that fails. */
+/**
+ * Measures one part or all, and writes each into the documents when it ends. A part with a failed
+ * call or a wrong total is not written, but the following ones still run.
+ */
 export async function measureAndRecord(
-  options: ModeOptions,
+  optionsOf: (part: RecordedPart) => ModeOptions,
   selected: true | RecordedPart,
 ): Promise<Outcome> {
   const tables: string[] = [];
   const data: Record<string, unknown> = {};
   let failures = 0;
   for (const part of selected === true ? RECORDED_PARTS : [selected]) {
-    const outcome = await recordPart(part, options);
+    const options = optionsOf(part);
+    if (options.stop.aborted) break;
+    const outcome = await recordPart(part, options).catch((error: unknown) => {
+      return { table: `${part} has failed: ${messageOf(error)}`, data: {}, failures: 1 };
+    });
     tables.push(outcome.table);
     data[part] = outcome.data;
-    failures = outcome.failures;
-    if (failures > 0) break;
-    options.print(`recorded: ${part}`);
+    failures += outcome.failures;
   }
   return { table: tables.join('\n\n'), data, failures };
 }
@@ -34,26 +43,34 @@ export async function measureAndRecord(
 async function recordPart(part: RecordedPart, options: ModeOptions): Promise<Outcome> {
   const compare = (rows: readonly Row[]) => {
     const workloads = workloadsOf(rows.map(({ workload }) => workload));
-    const selection = { workloads, rows, baselineCommit: undefined };
-    return measureComparison({ ...options, ...RECORDED_ROUNDS, ...selection });
+    return measureComparison({ ...options, starts: 1, workloads, rows, baselineCommit: undefined });
+  };
+  const keep = async <Data>(
+    outcome: Outcome<Data>,
+    record: (data: Data) => Promise<void>,
+    faults = outcome.failures,
+  ): Promise<Outcome<Data>> => {
+    // A long run must survive a failure to write the documents.
+    const file = join(RAW_FOLDER, `${part}.json`);
+    await mkdir(RAW_FOLDER, { recursive: true });
+    await writeFile(file, JSON.stringify(outcome.data));
+    options.print(`saved: ${file}`);
+    if (faults === 0) await record(outcome.data);
+    options.print(`${faults === 0 ? 'recorded' : 'not recorded, because of failures'}: ${part}`);
+    return outcome;
   };
   switch (part) {
+    case 'clients': {
+      const all = { clients: CLIENTS, features: FEATURES, shapes: SHAPES };
+      const outcome = await measureClients(options, all);
+      // A missed target is a result like any other.
+      return keep(outcome, recordClients, outcome.data.faults.length);
+    }
     case 'throughput':
-      return recordIfPassed(await compare(THROUGHPUT_ROWS), recordThroughput);
+      return keep(await compare(THROUGHPUT_ROWS), recordThroughput);
     case 'pauses':
-      return recordIfPassed(await compare(PAUSE_ROWS), recordPauses);
+      return keep(await compare(PAUSE_ROWS), recordPauses);
     case 'latency':
-      return recordIfPassed(
-        await measureLatency({ ...options, length: LATENCY_LENGTH }),
-        recordLatency,
-      );
+      return keep(await measureLatency(options), recordLatency);
   }
-}
-
-async function recordIfPassed<Data>(
-  outcome: Outcome<Data>,
-  record: (data: Data) => Promise<void>,
-): Promise<Outcome<Data>> {
-  if (outcome.failures === 0) await record(outcome.data);
-  return outcome;
 }

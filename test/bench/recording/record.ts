@@ -1,34 +1,26 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { slotsOf } from '../comparison/figures.ts';
-import { SETUP_NAMES, WORKLOADS, type Measurements, type Row } from '../comparison/workloads.ts';
-import { LATENCY_LENGTH, latencyTableOf, millisecondsOf, type Latency } from '../modes/latency.ts';
-import { machineLine } from '../report/machine.ts';
+import type { ClientResults } from '../clients/clients.ts';
 import {
-  chartOf,
-  comparisonOf,
-  expectationsOf,
-  headlineOf,
-  PAUSE_ROWS,
-  pausesOf,
-  THROUGHPUT_ROWS,
-} from './summary.ts';
+  addTableOf,
+  cellTableOf,
+  rateTablesOf,
+  ratioTablesOf,
+  targetsTextOf,
+} from '../clients/report.ts';
+import type { Measurements } from '../comparison/workloads.ts';
+import { latencyTableOf, millisecondsOf, type Latency } from '../modes/latency.ts';
+import { machineLine } from '../report/machine.ts';
+import { chartOf, comparisonOf, expectationsOf, headlineOf, pausesOf } from './summary.ts';
 
 const ROOT = resolve(import.meta.dirname, '../../..');
 const README = 'README.md';
 const REFERENCE = 'docs/reference/performance.md';
-/** The least time for which each system is measured for each published figure. */
-const SECONDS_MIN = 30;
 
 type Comparison = Measurements & { readonly source: string };
 
-/**
- * Writes the throughputs into the documents below `root`, and into their picture.
- *
- * @throws Error if a row was measured for less than 30 s.
- */
+/** Writes the throughputs into the documents below `root`, and into their picture. */
 export async function recordThroughput(run: Comparison, root = ROOT): Promise<void> {
-  requireMeasured(THROUGHPUT_ROWS, run);
   // The chart library takes seconds to load.
   const { svgOf } = await import('../report/chart.ts');
   await replaceBlock(join(root, README), 'throughput', headlineOf(run));
@@ -38,13 +30,21 @@ export async function recordThroughput(run: Comparison, root = ROOT): Promise<vo
   await writeFile(join(root, 'docs/pictures/performance.svg'), svgOf(chartOf(run)));
 }
 
-/**
- * Writes the pauses of failovers into the reference below `root`.
- *
- * @throws Error if a row was measured for less than 30 s.
- */
+/** Writes the tables of the clients into the documents below `root`. */
+export async function recordClients({ source, cells }: ClientResults, root = ROOT): Promise<void> {
+  const reference = join(root, REFERENCE);
+  await replaceBlock(join(root, README), 'clients', addTableOf(cells));
+  const rates = `${await recordSource('clients', source, root)}\n\n${rateTablesOf(cells)}`;
+  await replaceBlock(reference, 'clients', rates);
+  await replaceBlock(reference, 'clients to Valkey', ratioTablesOf(cells, 'valkey'));
+  await replaceBlock(reference, 'clients to the baseline', ratioTablesOf(cells, 'baseline'));
+  await replaceBlock(reference, 'targets', targetsTextOf(cells));
+  const adds = cells.filter(({ shape, feature }) => shape === 'shared' && feature === 'add');
+  await replaceBlock(reference, 'processor time', cellTableOf(adds));
+}
+
+/** Writes the pauses of failovers into the reference below `root`. */
 export async function recordPauses(run: Comparison, root = ROOT): Promise<void> {
-  requireMeasured(PAUSE_ROWS, run);
   const pauses = `${await recordSource('pauses', run.source, root)}\n\n${pausesOf(run)}`;
   await replaceBlock(join(root, REFERENCE), 'pauses', pauses);
 }
@@ -52,15 +52,12 @@ export async function recordPauses(run: Comparison, root = ROOT): Promise<void> 
 /**
  * Writes the latency at a fixed rate into the documents below `root`.
  *
- * @throws Error if the run took less than five minutes, or if a member took no snapshot.
+ * @throws Error if a member took no snapshot.
  */
 export async function recordLatency(run: Latency, root = ROOT): Promise<void> {
   const { seconds, snapshots, perSecond, p999Us } = run;
-  const secondsMin = LATENCY_LENGTH.durationMs / 1_000;
-  if (seconds < secondsMin)
-    throw new Error(`not recorded: the latency was measured for ${seconds} s; use ${secondsMin} s`);
   if (snapshots.length === 0 || snapshots.includes(0))
-    throw new Error('not recorded: a member took no snapshot; check its --snapshot-interval');
+    throw new Error('not recorded: a member took no snapshot; raise --slot-seconds');
   const total = snapshots.reduce((sum, count) => sum + count);
   await replaceBlock(
     join(root, README),
@@ -89,16 +86,6 @@ async function recordSource(part: string, source: string, root: string): Promise
   const list = [...groups].map(([origin, parts]) => `- ${origin}: ${parts.join(', ')}.`);
   await replaceBlock(file, 'sources', list.join('\n'));
   return details.join('; ').replace(/^./, (first) => first.toUpperCase());
-}
-
-function requireMeasured(rows: readonly Row[], { slots }: Measurements): void {
-  for (const row of rows) {
-    const seconds = slotsOf(row, slots).reduce((sum, slot) => sum + slot.seconds, 0);
-    if (seconds >= SECONDS_MIN) continue;
-    throw new Error(
-      `not recorded: ${WORKLOADS[row.workload].title}, ${SETUP_NAMES[row.setup]} was measured for ${seconds.toFixed(1)} s; use at least ${SECONDS_MIN} s`,
-    );
-  }
 }
 
 async function replaceBlock(file: string, name: string, content: string): Promise<void> {

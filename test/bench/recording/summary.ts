@@ -25,28 +25,32 @@ import {
   type Workload,
 } from '../comparison/workloads.ts';
 
-const WRITE: Pairing = { workload: 'spread', others: SYNCED, on: 'incr' };
-const READ: Pairing = { workload: 'spread-get', others: ['valkey'], on: 'get' };
+type Compared = Pairing & { readonly title: string };
 
-const COMPARED: readonly (Pairing & { readonly title: string })[] = [
-  { title: '`INCR`', ...WRITE },
-  { title: '`INCR`', ...WRITE, others: ['asynchronous'] },
-  { title: '`INCR`, at the leader', workload: 'incr', others: SYNCED },
-  { title: 'Linearizable `GET`', ...READ },
-  { title: 'Linearizable `GET`, at the leader', workload: 'get', others: ['valkey'] },
-  { title: '`Add` by a stock gRPC client', workload: 'spread-stock', others: ['etcd'] },
-  { title: 'The same, at the leader', workload: 'stock', others: ['etcd'] },
-  { title: 'Adds in a `Batch` of 16, at the leader', workload: 'batch-16', others: ['etcd'] },
+const WRITE: Compared = { title: '`INCR`', workload: 'incr', others: SYNCED };
+const READ: Compared = { title: 'Linearizable `GET`', workload: 'get', others: ['valkey'] };
+const STOCK: Compared = {
+  title: '`Add` by a stock gRPC client',
+  workload: 'stock',
+  others: ['etcd'],
+};
+
+const COMPARED: readonly Compared[] = [
+  WRITE,
+  { ...WRITE, others: ['asynchronous'] },
+  READ,
+  STOCK,
+  { title: 'Adds in a `Batch` of 16', workload: 'batch-16', others: ['etcd'] },
 ];
 
-/** The chart is also in the README, so it has only a write, a read and a gRPC call, at all members. */
-const CHARTED: ReadonlySet<Workload> = new Set(['spread', 'spread-get', 'spread-stock']);
+/** The README and the chart have only a write, a read and a gRPC call. */
+const MAIN = [WRITE, READ, STOCK];
 
 const EXPECTED: readonly (readonly [Workload, title: string])[] = [
-  ['spread', '`INCR`, 64 connections to all members'],
-  ['single', '`INCR`, one connection to the leader'],
-  ['pipeline', '`INCR`, 64 pipelines of 16 to the leader'],
-  ['spread-get', '`GET`, 64 connections to all members'],
+  ['incr', '`INCR`, 64 connections'],
+  ['single', '`INCR`, one connection'],
+  ['pipeline', '`INCR`, 64 pipelines of 16'],
+  ['get', '`GET`, 64 connections'],
   ['add', '`add`, 64 callers of our client'],
   ['allowance', 'Allowance, decided in the client'],
 ];
@@ -86,8 +90,8 @@ function nameOf({ workload, setup }: Row): string {
   return workload.startsWith('batch') ? "etcd's puts in a transaction" : LABELS[setup].name;
 }
 
-function comparedIn({ slots }: Measurements) {
-  return COMPARED.flatMap((pairing) => {
+function comparedIn({ slots }: Measurements, pairings = COMPARED) {
+  return pairings.flatMap((pairing) => {
     const compared = compare(pairing, slots);
     return compared === undefined ? [] : [{ ...pairing, ...compared }];
   });
@@ -104,6 +108,16 @@ function cellsOf({ slots }: Measurements) {
     withError(figureOf(slotsOf(row, slots), figure), unit);
 }
 
+function comparedRows(measurements: Measurements, pairings = COMPARED): readonly string[][] {
+  const cell = cellsOf(measurements);
+  return comparedIn(measurements, pairings).map(({ title, workload, other, ratio }) => [
+    title,
+    cell(own(workload), rateOf, '/s'),
+    `${nameOf(other)}: ${cell(other, rateOf, '/s')}`,
+    withError(ratio),
+  ]);
+}
+
 /** Returns the table that compares us with Valkey and etcd. */
 export function comparisonOf(measurements: Measurements): string {
   const cell = cellsOf(measurements);
@@ -111,15 +125,10 @@ export function comparisonOf(measurements: Measurements): string {
   const processor = (row: Row): string => cell(row, leaderCpuUsOf, ' µs');
   return table([
     ['Load, with 64 callers at all members', 'Atomicraft', 'Compared with', 'Ratio'],
-    ...comparedIn(measurements).map(({ title, workload, other, ratio }) => [
-      title,
-      cell(own(workload), rateOf, '/s'),
-      `${nameOf(other)}: ${cell(other, rateOf, '/s')}`,
-      withError(ratio),
-    ]),
+    ...comparedRows(measurements),
     [
       "Leader's processor time for an `INCR`",
-      processor(own('spread')),
+      processor(own('incr')),
       `${SYNCED_VALKEY.name}: ${processor({ workload: 'incr', setup: 'pipelined' })}`,
       '',
     ],
@@ -155,14 +164,12 @@ export function pausesOf(measurements: Measurements): string {
   ]);
 }
 
-/** Returns the README's sentences about throughput. */
-export function headlineOf({ slots }: Measurements): string {
-  const ratio = (pairing: Pairing): string =>
-    (compare(pairing, slots)?.ratio.value ?? NaN).toFixed(2);
-  return [
-    `With 64 callers at all members, as behind our Service, writes reach ${ratio(WRITE)} of the throughput of a Valkey that also waits for two disks.`,
-    `Reads reach ${ratio(READ)}, because a majority confirms each read.`,
-  ].join('\n');
+/** Returns the README's table of the Redis port and of stock gRPC. */
+export function headlineOf(measurements: Measurements): string {
+  return table([
+    ['Redis port and stock gRPC', 'Atomicraft', 'Compared with', 'Ratio'],
+    ...comparedRows(measurements, MAIN),
+  ]);
 }
 
 /** Returns a bar chart of the throughput and memory in `comparisonOf`. */
@@ -171,7 +178,9 @@ export function chartOf(measurements: Measurements): BarChart {
     const rate = figureOf(slotsOf(row, measurements.slots), rateOf);
     return { ...LABELS[row.setup], value: rate.value, text: withError(rate, '/s') };
   };
-  const charted = comparedIn(measurements).filter(({ workload }) => CHARTED.has(workload));
+  const charted = comparedIn(measurements).filter(({ workload }) =>
+    MAIN.some((one) => one.workload === workload),
+  );
   const byWorkload = Map.groupBy(charted, ({ workload }) => workload);
   const throughputs = [...byWorkload].map(([workload, rows]) => ({
     title: rows[0]?.title.replaceAll('`', '') ?? '',

@@ -6,20 +6,27 @@ export type Estimate = {
   readonly factor: number;
 };
 
-const sumOf = (values: readonly number[]): number => values.reduce((sum, one) => sum + one, 0);
+export const sumOf = (values: readonly number[]): number =>
+  values.reduce((sum, one) => sum + one, 0);
+const meanOf = (values: readonly number[]): number => sumOf(values) / values.length;
 
 /**
  * Returns the geometric mean of independent, positive samples, with Student's confidence interval. It
  * uses logarithms, because a busy machine slows a program down by a factor.
+ *
+ * @param strata - The samples take turns among this many conditions, whose differences are no error.
  */
-export function estimateOf(samples: readonly number[], confidence = 0.95): Estimate {
+export function estimateOf(samples: readonly number[], confidence = 0.95, strata = 1): Estimate {
   const { length } = samples;
   const logarithms = samples.map(Math.log);
-  const mean = sumOf(logarithms) / length;
-  if (length < 2) return { value: Math.exp(mean), factor: Infinity };
-  const variance = sumOf(logarithms.map((one) => (one - mean) ** 2)) / (length - 1);
-  const margin = studentQuantile(confidence, length - 1) * Math.sqrt(variance / length);
-  return { value: Math.exp(mean), factor: Math.exp(margin) };
+  const value = Math.exp(meanOf(logarithms));
+  if (length < 2) return { value, factor: Infinity };
+  const groups = Map.groupBy(logarithms, (_, at) => (length < 2 * strata ? 0 : at % strata));
+  const squares = [...groups.values()].flatMap((all) => all.map((one) => (one - meanOf(all)) ** 2));
+  const freedom = length - groups.size;
+  const margin =
+    studentQuantile(confidence, freedom) * Math.sqrt(sumOf(squares) / freedom / length);
+  return { value, factor: Math.exp(margin) };
 }
 
 /** Estimates `these / those` from the ratios within each round, because a machine's speed varies. */
@@ -27,13 +34,13 @@ export function ratioOf<Round>(
   these: readonly Round[],
   those: readonly Round[],
   figure: (round: Round) => number,
+  strata = 1,
 ): Estimate {
-  return estimateOf(
-    these.flatMap((one, round) => {
-      const other = those[round];
-      return other === undefined ? [] : [figure(one) / figure(other)];
-    }),
-  );
+  const ratios = these.flatMap((one, round) => {
+    const other = those[round];
+    return other === undefined ? [] : [figure(one) / figure(other)];
+  });
+  return estimateOf(ratios, undefined, strata);
 }
 
 /** Formats an estimate such as `14,600/s ±8 %`, by the wider side of its interval if it has one. */

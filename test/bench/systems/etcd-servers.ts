@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { leasePorts } from '../../support/network/port-lease.ts';
+import type { Credentials } from './credentials.ts';
+import { metricOf } from './metric.ts';
 import { SERVERS, type ServerPids, type Servers } from './target.ts';
 
 const START_MS = 60_000;
@@ -14,73 +16,59 @@ const QUOTA_BYTES = 8 * 2 ** 30;
 
 type EtcdServer = {
   readonly name: string;
-  /** Client address. */
+  /** The address for gRPC clients. */
   readonly address: string;
+  /** The address of the health check and the metrics. */
+  readonly http: string;
   readonly log: string;
   readonly child: ChildProcess;
 };
 
-type EtcdStatus = {
-  readonly leader?: string;
-  readonly header?: { readonly member_id?: string };
-};
-
-type EtcdUrls = {
-  readonly peer: string;
-  /** In addition to the plaintext URL for clients. */
-  readonly moreClients: readonly string[];
-};
-
-type EtcdOptions = {
-  readonly flags?: readonly string[];
-  readonly urlsOf?: (number: number) => EtcdUrls;
-};
-
-/** Real etcd processes on loopback with default settings, using the same disk as our servers. */
+/** Real etcd processes on loopback, with TLS for clients and peers, using the same disk as our servers. */
 export class EtcdServers implements Servers, AsyncDisposable {
-  readonly #servers: EtcdServer[] = [];
+  readonly #servers: readonly EtcdServer[];
   readonly #ports = leasePorts();
-  readonly #program: string;
   readonly #folder = mkdtempSync(join(tmpdir(), 'etcd-bench-'));
-  readonly #flags: readonly (readonly string[])[];
 
-  /** `program` is built from test/bench/peers. */
-  constructor(program: string, { flags = [], urlsOf }: EtcdOptions = {}) {
-    this.#program = program;
+  /** `program` is built from test/bench/peers. Its load generator enables the password. */
+  constructor(program: string, { files }: Credentials) {
+    const addressAt = (offset: number): string => `127.0.0.1:${this.#ports.at(offset)}`;
     const members = Array.from({ length: SERVERS }, (_, at) => ({
       name: `e${String(at)}`,
-      client: `http://127.0.0.1:${this.#ports.at(2 * at)}`,
-      ...(urlsOf?.(at) ?? this.#defaultUrls(at)),
+      address: addressAt(3 * at),
+      http: addressAt(3 * at + 1),
+      peer: `https://${addressAt(3 * at + 2)}`,
     }));
     const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
-    this.#flags = members.map(({ name, client, peer, moreClients }) => [
-      `--name=${name}`,
-      `--data-dir=${join(this.#folder, name)}`,
-      `--listen-client-urls=${[client, ...moreClients].join(',')}`,
-      `--advertise-client-urls=${client}`,
-      `--listen-peer-urls=${peer}`,
-      `--initial-advertise-peer-urls=${peer}`,
-      `--initial-cluster=${all}`,
-      '--initial-cluster-state=new',
-      `--quota-backend-bytes=${String(QUOTA_BYTES)}`,
-      '--log-level=warn',
-      ...flags,
-    ]);
-    for (const { name, client } of members) {
+    this.#servers = members.map(({ name, address, http, peer }) => {
       const log = join(this.#folder, `${name}.log`);
-      const address = client.slice('http://'.length);
-      this.#servers.push({ name, address, log, child: this.#launch(this.#servers.length, log) });
-    }
+      const child = launch(program, log, [
+        `--name=${name}`,
+        `--data-dir=${join(this.#folder, name)}`,
+        `--listen-client-urls=https://${address}`,
+        `--advertise-client-urls=https://${address}`,
+        // On a port that it shares with HTTP, etcd serves gRPC over TLS through a slower handler.
+        `--listen-client-http-urls=http://${http}`,
+        `--listen-peer-urls=${peer}`,
+        `--initial-advertise-peer-urls=${peer}`,
+        `--initial-cluster=${all}`,
+        '--initial-cluster-state=new',
+        `--cert-file=${files.cert}`,
+        `--key-file=${files.key}`,
+        `--peer-cert-file=${files.cert}`,
+        `--peer-key-file=${files.key}`,
+        `--peer-trusted-ca-file=${files.ca}`,
+        '--peer-client-cert-auth',
+        `--quota-backend-bytes=${String(QUOTA_BYTES)}`,
+        '--log-level=warn',
+      ]);
+      return { name, address, http, log, child };
+    });
   }
 
   /** Comma-separated client addresses of all servers. */
   get addresses(): string {
     return this.#servers.map(({ address }) => address).join(',');
-  }
-
-  /** Waits for a leader and returns its client address. */
-  async leaderAddress(): Promise<string> {
-    return (await this.#leader()).address;
   }
 
   async pids(): Promise<ServerPids> {
@@ -102,10 +90,6 @@ export class EtcdServers implements Servers, AsyncDisposable {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  #defaultUrls(at: number): EtcdUrls {
-    return { peer: `http://127.0.0.1:${this.#ports.at(2 * at + 1)}`, moreClients: [] };
-  }
-
   async #leader(): Promise<EtcdServer> {
     let leader: EtcdServer | undefined;
     await eventually(
@@ -119,18 +103,18 @@ export class EtcdServers implements Servers, AsyncDisposable {
     if (leader === undefined) throw new Error('etcd has no leader');
     return leader;
   }
+}
 
-  #launch(at: number, log: string): ChildProcess {
-    const output = openSync(log, 'a');
-    // The program exits when its standard input closes, so it cannot outlast this process.
-    const child = spawn(this.#program, this.#flags[at] ?? [], {
-      argv0: 'etcd',
-      detached: true,
-      stdio: ['pipe', output, output],
-    });
-    closeSync(output);
-    return child;
-  }
+function launch(program: string, log: string, flags: readonly string[]): ChildProcess {
+  const output = openSync(log, 'a');
+  // The program exits when its standard input closes, so it cannot outlast this process.
+  const child = spawn(program, flags, {
+    argv0: 'etcd',
+    detached: true,
+    stdio: ['pipe', output, output],
+  });
+  closeSync(output);
+  return child;
 }
 
 const pidOf = ({ child }: EtcdServer): number => child.pid ?? 0;
@@ -142,24 +126,14 @@ async function kill({ child }: EtcdServer): Promise<void> {
   await ended;
 }
 
-async function isHealthy({ address }: EtcdServer): Promise<boolean> {
+/** @throws Error with the server's log if the server has exited. */
+async function isHealthy({ http, log, child }: EtcdServer): Promise<boolean> {
+  if (child.exitCode !== null) throw new Error(`etcd has exited:\n${readFileSync(log, 'utf8')}`);
   const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
-  const response = await fetch(`http://${address}/health`, { signal }).catch(() => undefined);
+  const response = await fetch(`http://${http}/health`, { signal }).catch(() => undefined);
   return response?.ok === true;
 }
 
-/** @throws Error with the server's log if the server has exited. */
-async function statusOf({ address, log, child }: EtcdServer): Promise<EtcdStatus> {
-  if (child.exitCode !== null) throw new Error(`etcd has exited:\n${readFileSync(log, 'utf8')}`);
-  const response = await fetch(`http://${address}/v3/maintenance/status`, {
-    method: 'POST',
-    body: '{}',
-    signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
-  }).catch(() => undefined);
-  return response?.ok === true ? ((await response.json()) as EtcdStatus) : {};
-}
-
-async function leads(server: EtcdServer): Promise<boolean> {
-  const { leader, header } = await statusOf(server);
-  return leader !== undefined && leader !== '0' && leader === header?.member_id;
+async function leads({ http }: EtcdServer): Promise<boolean> {
+  return (await metricOf(http, 'etcd_server_is_leader').catch(() => 0)) === 1;
 }

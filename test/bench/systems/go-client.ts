@@ -1,4 +1,5 @@
 import type { CountingOutcome, CountingPlan } from './closed-loop.ts';
+import type { Credentials } from './credentials.ts';
 import { DriverProcess } from './driver-process.ts';
 import type { CallsByCode, OpenOutcome, OpenPlan } from './open-load.ts';
 
@@ -9,6 +10,8 @@ type LoadName = 'etcd-load' | 'atomic-load' | 'atomic-open' | 'resp-load';
 export type IncrPlan = CountingPlan & {
   /** How `WAITAOF 1 1` follows each call: not at all, in the same write, or after the reply. */
   readonly wait: 'none' | 'pipelined' | 'apart';
+  /** The position of the first connection's address, in a circle. Default: 0. */
+  readonly firstMember?: number;
   /** What each call sends; see `workloadOf` in test/bench/peers/resp.go. Default: `incr`. */
   readonly request?:
     | 'incr'
@@ -59,9 +62,12 @@ type Running = { readonly address: string; readonly driver: DriverProcess };
 export class GoClient implements AsyncDisposable {
   readonly #program: string;
   readonly #name: LoadName;
+  readonly #env: Credentials['env'] | undefined;
   #running: Running | undefined;
 
-  constructor(program: string, name: LoadName) {
+  /** `atomic-open` needs no credentials, because its plans have their own. */
+  constructor(program: string, name: LoadName, credentials?: Credentials) {
+    this.#env = credentials?.env;
     this.#program = program;
     this.#name = name;
   }
@@ -96,7 +102,7 @@ export class GoClient implements AsyncDisposable {
     if (this.#running?.address !== address) {
       await this[Symbol.asyncDispose]();
       // Otherwise etcd's client logs every call that times out.
-      const options = { argv0: this.#name, env: { ETCD_CLIENT_DEBUG: 'fatal' } };
+      const options = { argv0: this.#name, env: { ...this.#env, ETCD_CLIENT_DEBUG: 'fatal' } };
       this.#running = { address, driver: new DriverProcess(this.#program, [address], options) };
     }
     return this.#running.driver.send(command);

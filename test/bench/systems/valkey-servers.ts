@@ -1,20 +1,19 @@
-// Valkey has two replicas and no AOF rewrites. WAITAOF is either pipelined or sent after the reply,
-// and the faster form counts. On 9.1.0 it can stall for a second, which the client ends with
-// another write. The load with one connection gets no such help, so its median latency says more
-// than its throughput.
+// Valkey has two replicas and no AOF rewrites. Clients and replicas use TLS and a password.
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { connect, type TLSSocket } from 'node:tls';
 import { installCondaPackages } from '../../../scripts/local-kubernetes/conda.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { leasePorts } from '../../support/network/port-lease.ts';
 import { REFERENCES, referenceFolder } from '../../support/resp/reference-programs.ts';
+import { PASSWORD, type Credentials } from './credentials.ts';
 import { HANG_GUARD_MS, SERVERS, type ServerPids } from './target.ts';
 
 const REPLICAS = SERVERS - 1;
+const ASK_INTERVAL_MS = 5;
 
 /** Values of `appendfsync`. `everysec`, Valkey's default, replies before the write is synced. */
 export type FsyncPolicy = 'always' | 'everysec';
@@ -37,14 +36,16 @@ export class ValkeyServers implements AsyncDisposable {
   /** The primary listens on the first port, and the replicas on the following ones. */
   readonly #ports = leasePorts();
   readonly #folder = mkdtempSync(join(tmpdir(), 'valkey-bench-'));
+  readonly #files: Credentials['files'];
   readonly #children: readonly ChildProcess[];
 
-  constructor(program: string) {
+  constructor(program: string, { files }: Credentials) {
+    this.#files = files;
     this.#children = Array.from({ length: SERVERS }, (_, at) => this.#launch(program, at));
   }
 
-  get primaryAddress(): string {
-    return `127.0.0.1:${this.#ports.first}`;
+  get primaryPort(): number {
+    return this.#ports.first;
   }
 
   pids(): Promise<ServerPids> {
@@ -58,6 +59,26 @@ export class ValkeyServers implements AsyncDisposable {
     const result = await load();
     await this.#setFsync('always');
     return result;
+  }
+
+  /**
+   * Runs `load` while the primary keeps asking its replicas what they have synced. On 9.1.0 only a new
+   * wait asks, so if all callers are waiting already, they stall for up to a second. In short slots,
+   * that would make Valkey look slower than it is under steady traffic.
+   */
+  async withoutStalls<Result>(load: () => Promise<Result>): Promise<Result> {
+    const socket = this.#connect(this.primaryPort);
+    await once(socket, 'data');
+    // There are fewer replicas, so each of these waits asks them. It writes nothing.
+    const timer = setInterval(() => socket.write(`WAIT ${SERVERS} 1\r\n`), ASK_INTERVAL_MS);
+    // If the primary exits, the load fails.
+    socket.on('error', () => undefined);
+    try {
+      return await load();
+    } finally {
+      clearInterval(timer);
+      socket.destroy();
+    }
   }
 
   /** Resolves when all servers have synced a write. @throws Error if a server has exited. */
@@ -92,13 +113,20 @@ export class ValkeyServers implements AsyncDisposable {
     const commands = `CONFIG SET appendfsync ${policy}\r\nQUIT\r\n`;
     for (const at of this.#children.keys()) {
       const replies = await this.#send(commands, this.#ports.at(at));
-      if (replies !== '+OK\r\n+OK\r\n') throw new Error(`Valkey rejected appendfsync: ${replies}`);
+      if (replies !== '+OK\r\n'.repeat(3))
+        throw new Error(`Valkey rejected appendfsync: ${replies}`);
     }
   }
 
-  /** Sends inline commands and returns all replies until the server disconnects. */
+  #connect(port: number): TLSSocket {
+    const socket = connect({ port, host: '127.0.0.1', ca: readFileSync(this.#files.ca) });
+    socket.write(`AUTH ${PASSWORD}\r\n`);
+    return socket.setEncoding('utf8');
+  }
+
+  /** Sends inline commands and returns all replies, the login's too, until the server disconnects. */
   async #send(commands: string, port = this.#ports.first): Promise<string> {
-    const socket = createConnection(port, '127.0.0.1').setEncoding('utf8');
+    const socket = this.#connect(port);
     socket.write(commands);
     return (await socket.toArray()).join('');
   }
@@ -108,7 +136,15 @@ export class ValkeyServers implements AsyncDisposable {
     mkdirSync(cwd);
     const settings = {
       bind: ['127.0.0.1'],
-      port: [String(this.#ports.at(at))],
+      port: ['0'],
+      'tls-port': [String(this.#ports.at(at))],
+      'tls-ca-cert-file': [this.#files.ca],
+      'tls-cert-file': [this.#files.cert],
+      'tls-key-file': [this.#files.key],
+      'tls-auth-clients': ['no'],
+      'tls-replication': ['yes'],
+      requirepass: [PASSWORD],
+      primaryauth: [PASSWORD],
       logfile: ['valkey.log'],
       save: [''],
       appendonly: ['yes'],

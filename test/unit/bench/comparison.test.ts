@@ -65,7 +65,6 @@ it('selects workloads by their names and by their parts', () => {
     'get',
     'client',
     'stock',
-    'spread-stock',
     'stock-get',
     'batch-16',
     'batch-128',
@@ -104,9 +103,12 @@ it('has recorded ratios that agree with the figures beside them', () => {
   expectQuotients(readFileSync('docs/reference/performance.md', 'utf8'));
 });
 
-it('plots the callers at all members, and only the faster form of synced Valkey', () => {
-  const spread = slotsOf('own', 'spread', [100, 200, 450]);
-  const { panels } = chartOf(runOf([...slots, ...spread]));
-  expect(panels.map(({ title }) => title)).toEqual(['INCR', expect.stringContaining('memory')]);
-  expect(panels[0]?.bars.map(({ value }) => Math.round(value))).toEqual([208, 208, 1_664]);
+it('plots only the faster form of synced Valkey', () => {
+  const { panels } = chartOf(runOf(slots));
+  expect(panels.map(({ title }) => title)).toEqual([
+    'INCR',
+    'Linearizable GET',
+    expect.stringContaining('memory'),
+  ]);
+  expect(panels[0]?.bars.map(({ value }) => Math.round(value))).toEqual([416, 208, 1_664]);
 });

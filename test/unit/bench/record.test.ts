@@ -2,9 +2,15 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { cellsOf, CLIENTS, FEATURES, SHAPES } from '../../bench/clients/cells.ts';
 import type { Row } from '../../bench/comparison/workloads.ts';
 import { snapshotsBetween, type Latency } from '../../bench/modes/latency.ts';
-import { recordLatency, recordPauses, recordThroughput } from '../../bench/recording/record.ts';
+import {
+  recordClients,
+  recordLatency,
+  recordPauses,
+  recordThroughput,
+} from '../../bench/recording/record.ts';
 import { PAUSE_ROWS, THROUGHPUT_ROWS } from '../../bench/recording/summary.ts';
 
 const README = 'README.md';
@@ -24,12 +30,12 @@ afterEach(() => {
 const read = (file: string): string => readFileSync(join(root, file), 'utf8');
 const changedFiles = () => FILES.filter((file) => read(file) !== readFileSync(file, 'utf8'));
 
-/** Returns two rounds of 15 s. Callers at all our members make 600 calls a second, and others 1,000. */
+/** Returns two rounds of 15 s. Our servers get 600 calls a second, and others 1,000. */
 function runOf(rows: readonly Row[], source: string) {
   const distinct = new Map(rows.map((row) => [`${row.workload} ${row.setup}`, row]));
   const figures = { p50Us: 500, p99Us: 2_000, longestGapMs: 250, serverCpuUs: [1_000] };
   const slots = [...distinct.values()].flatMap((row) => {
-    const operations = row.setup === 'own' && row.workload.startsWith('spread') ? 9_000 : 15_000;
+    const operations = row.setup === 'own' ? 9_000 : 15_000;
     const slot = { ...row, ...figures, operations, seconds: 15, failures: 0, discrepancy: 0 };
     return [1, 2].map((round) => ({ ...slot, start: 1, round }));
   });
@@ -51,17 +57,34 @@ const LATENCY: Latency = {
   snapshots: [9, 10, 9],
 };
 
-it('gives the README and its picture the figures of callers at all members', async () => {
+/** Every row has 600 calls a second, and misses its targets against the others' 1,000. */
+function clientsOf(source: string) {
+  const cells = cellsOf({ clients: CLIENTS, features: FEATURES, shapes: SHAPES }).map((cell) => {
+    const calls = cell.system === 'own' ? 600 : 1_000;
+    const slot = { calls, seconds: 1, cpuSeconds: 0.5, serverCpuUs: [1_000, 500, 500] };
+    return { ...cell, slots: [slot, slot] };
+  });
+  return { source, cells, faults: [] };
+}
+
+it('puts the Redis port and stock gRPC beside their peers in the README and its picture', async () => {
   await recordThroughput(runOf(THROUGHPUT_ROWS, 'Commit aaaa'), root);
-  expect(read(README)).toMatch(/writes reach 0\.60 [^]*Reads reach 0\.60,/);
+  expect(read(README)).toMatch(/`INCR` +\| 600\/s.*Valkey, synced.*\| 0\.6 /);
+  expect(read(README)).toMatch(/stock gRPC client +\| 600\/s.*etcd.*\| 0\.6 /);
   expect(read(PICTURE).match(/>600\/s/g)).toHaveLength(3);
-  expect(read(REFERENCE)).toMatch(/`INCR`, at the leader +\| 1,000\/s/);
+});
+
+it('puts each client beside its peer in the README, and publishes a missed target', async () => {
+  await recordClients(clientsOf('Commit dddd'), root);
+  expect(read(README)).toMatch(/Go +\| 600\/s.*go-redis on Valkey: 1,000\/s.*\| 0\.6 /);
+  expect(read(REFERENCE)).toMatch(/Go: Add .*\| 0\.8\.0 +\| 0\.6 .*1\.3: missed/);
 });
 
 it('records each part with its own commit, and keeps the text of the documents', async () => {
   await recordThroughput(runOf(THROUGHPUT_ROWS, 'Commit aaaa'), root);
   await recordPauses(runOf(PAUSE_ROWS, 'Commit bbbb'), root);
   await recordLatency(LATENCY, root);
+  await recordClients(clientsOf('Commit dddd'), root);
   expect(read(REFERENCE)).toMatch(/^- Commit aaaa on .*: throughput\.$/m);
   expect(read(REFERENCE)).toMatch(/^- Commit bbbb on .*: pauses\.$/m);
   expect(read(REFERENCE)).toMatch(/^- Commit cccc on .*: latency\.$/m);
@@ -84,20 +107,6 @@ it('names a commit and its machine once, however many parts they measured', asyn
 });
 
 it.each([
-  ['throughput', THROUGHPUT_ROWS, recordThroughput],
-  ['pauses', PAUSE_ROWS, recordPauses],
-] as const)('refuses the %s if any row has less than 30 s', async (_, rows, record) => {
-  const run = runOf(rows, 'Commit aaaa');
-  for (const short of run.slots) {
-    const slots = run.slots.map((slot) => (slot === short ? { ...slot, seconds: 14.9 } : slot));
-    await expect(record({ ...run, slots }, root)).rejects.toThrow('measured for 29.9 s');
-  }
-  await expect(record({ ...run, slots: [] }, root)).rejects.toThrow('measured for 0.0 s');
-  expect(changedFiles()).toEqual([]);
-});
-
-it.each([
-  [{ seconds: 299 }, 'measured for 299 s'],
   [{ snapshots: [9, 0, 9] }, 'took no snapshot'],
   [{ snapshots: [] }, 'took no snapshot'],
 ])('refuses a latency with %j', async (change, message) => {

@@ -3,11 +3,12 @@ import { run } from '../../../../scripts/local-kubernetes/command.ts';
 import { keysFrom, NO_LIMIT, RATE, type Calls } from './calls.ts';
 
 /** Each call starts `program`, the bundle of `atomic`. It exits with 0 only if a write was applied. */
-export function commandCalls(url: string, program: string): Calls {
-  const atomic = async (...args: readonly string[]): Promise<string> =>
-    (await run(process.execPath, [program, ...args], { env: { ATOMIC_URL: url } })).trim();
-  const succeeds = (...args: readonly string[]) => atomic(...args).then(() => true);
+export function commandCalls(program: string): Calls {
   return (plan) => {
+    const env = { ATOMIC_URL: plan.url };
+    const atomic = async (...args: readonly string[]): Promise<string> =>
+      (await run(process.execPath, [program, ...args], { env })).trim();
+    const succeeds = (...args: readonly string[]) => atomic(...args).then(() => true);
     const transaction = (length: number) => (index: number) =>
       succeeds('transaction', ...keysFrom(index, length, plan).map((key) => `add ${key}`));
     return {

@@ -1,9 +1,10 @@
-"""Runs the plans of ../cells.ts. Usage: driver.py asyncio|threads|redis-py URL
+"""Runs the plans of ../cells.ts. Usage: driver.py asyncio|threads
 
-It uses only what the package of 0.8.0 has.
+Apart from `draw`, it uses only what the package of 0.8.0 has.
 """
 
 import asyncio
+import functools
 import itertools
 import json
 import sys
@@ -14,9 +15,12 @@ from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import timedelta
+from typing import Any
 
 import redis
+import redis.asyncio
 
+import atomicraft
 from atomicraft import Add, AsyncClient, Client, Hold
 
 KEY_STRIDE = 7919
@@ -24,21 +28,26 @@ LISTED_MAX = 1_000
 NO_LIMIT = 1_000_000_000
 SECOND = timedelta(seconds=1)
 MINUTE = timedelta(minutes=1)
-STALL_CHECK_SECONDS = 0.01
+HOUR = timedelta(hours=1)
+SPENDS = 10
 
 #: Runs a feature at the key with this index. The result is true if the response was right.
 Call = Callable[[int], object]
 AsyncCall = Callable[[int], Awaitable[object]]
+#: The words of a command, in the JSON of ../valkey-steps.ts.
+Command = list[dict[str, Any]]
 
 
 @dataclass
 class Slot:
     """The state of one plan's run."""
 
+    url: str
     feature: str
     callers: int
     keys: int
     first_key: int
+    steps: list[list[Command]]
     duration_seconds: float
     last_fence: int = 0
 
@@ -62,6 +71,21 @@ class Slot:
     def adds(self, index: int, length: int) -> list[Add]:
         return [Add(f"key:{at % self.keys}") for at in range(index, index + length)]
 
+    def sources(self, index: int) -> list[atomicraft.Source]:
+        following = f"key:{(index + 1) % self.keys}"
+        return [atomicraft.Source(f"key:{index}", max=1), atomicraft.Source(following)]
+
+    def words(self, command: Command, index: int, call_id: str) -> list[str]:
+        words = []
+        for word in command:
+            text = word["text"]
+            if "offset" in word:
+                text += str((index + word["offset"]) % self.keys)
+            elif "hasId" in word:
+                text += call_id
+            words.append(text)
+        return words
+
     def has_risen(self, fence: int) -> bool:
         last, self.last_fence = self.last_fence, fence
         return last < fence
@@ -79,6 +103,8 @@ def plain_calls(client: Client | AsyncClient, slot: Slot) -> dict[str, Callable[
     return {
         "add": lambda at: client.add(f"key:{at}"),
         "request-id": lambda at: client.add(f"key:{at}", request_id=next(slot.request_ids)),
+        "once": lambda at: client.add(f"key:{at}", once=next(slot.request_ids), once_ttl=HOUR),
+        "draw": lambda at: client.draw(slot.sources(at), 1),
         "transaction": lambda at: client.transaction(slot.adds(at, 3)),
         "large-transaction": lambda at: client.transaction(slot.adds(at, 128)),
         "get": lambda at: client.get(f"key:{at}"),
@@ -90,6 +116,12 @@ def blocking_call(client: Client, slot: Slot) -> Call:
     def reserve(at: int) -> bool:
         with client.reserve([Hold(f"key:{at}", amount=2, max=NO_LIMIT)], ttl=MINUTE) as held:
             return held.settle(1)
+
+    def spend(at: int) -> bool:
+        with client.reserve([Hold(f"key:{at}", amount=SPENDS, max=NO_LIMIT)], ttl=MINUTE) as held:
+            for _ in range(SPENDS):
+                held.spend(1)
+            return held.applied
 
     def lock(at: int) -> bool:
         with client.lock(f"lock:{at}") as held:
@@ -104,7 +136,7 @@ def blocking_call(client: Client, slot: Slot) -> Call:
         return listed >= min(slot.keys, LISTED_MAX)
 
     others = {"reserve": reserve, "lock": lock, "contended-lock": contend, "list": list_keys}
-    return {**plain_calls(client, slot), **others}[slot.feature]
+    return {**plain_calls(client, slot), **others, "spend": spend}[slot.feature]
 
 
 def async_call(client: AsyncClient, slot: Slot) -> AsyncCall:
@@ -112,6 +144,13 @@ def async_call(client: AsyncClient, slot: Slot) -> AsyncCall:
         holds = [Hold(f"key:{at}", amount=2, max=NO_LIMIT)]
         async with await client.reserve(holds, ttl=MINUTE) as held:
             return await held.settle(1)
+
+    async def spend(at: int) -> bool:
+        holds = [Hold(f"key:{at}", amount=SPENDS, max=NO_LIMIT)]
+        async with await client.reserve(holds, ttl=MINUTE) as held:
+            for _ in range(SPENDS):
+                held.spend(1)
+            return held.applied
 
     async def lock(at: int) -> bool:
         async with client.lock(f"lock:{at}") as held:
@@ -130,7 +169,39 @@ def async_call(client: AsyncClient, slot: Slot) -> AsyncCall:
         return listed >= min(slot.keys, LISTED_MAX)
 
     others = {"reserve": reserve, "lock": lock, "contended-lock": contend, "list": list_keys}
-    return {**plain_calls(client, slot), **others}[slot.feature]
+    return {**plain_calls(client, slot), **others, "spend": spend}[slot.feature]
+
+
+def blocking_valkey_call(client: redis.Redis, slot: Slot) -> Call:
+    def send(step: list[Command], at: int, call_id: str) -> bool:
+        if len(step) == 1:
+            return bool(client.execute_command(*slot.words(step[0], at, call_id)))
+        pipeline = client.pipeline(transaction=False)
+        for command in step:
+            pipeline.execute_command(*slot.words(command, at, call_id))
+        return all(pipeline.execute())
+
+    def call(at: int) -> bool:
+        call_id = next(slot.request_ids)
+        return all(send(step, at, call_id) for step in slot.steps)
+
+    return call
+
+
+def async_valkey_call(client: redis.asyncio.Redis, slot: Slot) -> AsyncCall:
+    async def send(step: list[Command], at: int, call_id: str) -> bool:
+        if len(step) == 1:
+            return bool(await client.execute_command(*slot.words(step[0], at, call_id)))
+        pipeline = client.pipeline(transaction=False)
+        for command in step:
+            pipeline.execute_command(*slot.words(command, at, call_id))
+        return all(await pipeline.execute())
+
+    async def call(at: int) -> bool:
+        call_id = next(slot.request_ids)
+        return all([await send(step, at, call_id) for step in slot.steps])
+
+    return call
 
 
 def run_threads(slot: Slot, call: Call) -> dict[str, float]:
@@ -159,38 +230,9 @@ async def run_tasks(slot: Slot, call: AsyncCall) -> dict[str, float]:
     return slot.report()
 
 
-def run_valkey(client: redis.Redis, slot: Slot) -> dict[str, float]:
-    def write(key: str, timeout_ms: int) -> bool:
-        pipeline = client.pipeline(transaction=False).incr(key).waitaof(1, 1, timeout_ms)
-        return min(pipeline.execute()[1]) >= 1
-
-    def end_stalls() -> None:
-        """See ../../peers/stall.go."""
-        calls = 0
-        while not ended.wait(STALL_CHECK_SECONDS):
-            if calls == (calls := sum(slot.calls)):
-                write("stall-guard", 1)
-
-    names = [f"key:{at}" for at in range(slot.keys)]
-    client.mset(dict.fromkeys(names, 1))
-    if slot.feature == "get":
-        return run_threads(slot, lambda at: client.get(f"key:{at}") == b"1")
-    ended = threading.Event()
-    with ThreadPoolExecutor(1) as guard:
-        guard.submit(end_stalls)
-        try:
-            report = run_threads(slot, lambda at: write(f"key:{at}", 0))
-        finally:
-            ended.set()
-    counted = sum(map(int, client.mget(names))) - slot.keys
-    if counted != report["calls"]:
-        raise RuntimeError(f"Valkey counted {counted} of {report['calls']} adds")
-    return report
-
-
 def slots() -> Iterator[Slot]:
     for plan in map(json.loads, sys.stdin):
-        fields = (plan[name] for name in ("feature", "callers", "keys", "firstKey"))
+        fields = (plan[name] for name in ("url", "feature", "callers", "keys", "firstKey", "steps"))
         yield Slot(*fields, plan["durationMs"] / 1_000)
 
 
@@ -198,26 +240,28 @@ def respond(report: dict[str, float]) -> None:
     print(json.dumps(report), flush=True)
 
 
-async def serve_asyncio(url: str) -> None:
-    async with AsyncClient(url) as client:
-        plans = slots()
-        # The loop keeps running between plans, as an application's does.
-        while slot := await asyncio.to_thread(next, plans, None):
-            respond(await run_tasks(slot, async_call(client, slot)))
+async def serve_asyncio() -> None:
+    ours, valkey = functools.cache(AsyncClient), functools.cache(redis.asyncio.Redis.from_url)
+    plans = slots()
+    # The loop keeps running between plans, as an application's does.
+    while slot := await asyncio.to_thread(next, plans, None):
+        if slot.steps:
+            respond(await run_tasks(slot, async_valkey_call(valkey(slot.url), slot)))
+        else:
+            respond(await run_tasks(slot, async_call(ours(slot.url), slot)))
 
 
-def main(kind: str, url: str) -> None:
-    if kind == "asyncio":
-        asyncio.run(serve_asyncio(url))
-    elif kind == "threads":
-        with Client(url) as client:
-            for slot in slots():
-                respond(run_threads(slot, blocking_call(client, slot)))
-    else:
-        with redis.Redis.from_url(url) as valkey:
-            for slot in slots():
-                respond(run_valkey(valkey, slot))
+def serve_threads() -> None:
+    ours, valkey = functools.cache(Client), functools.cache(redis.Redis.from_url)
+    for slot in slots():
+        if slot.steps:
+            respond(run_threads(slot, blocking_valkey_call(valkey(slot.url), slot)))
+        else:
+            respond(run_threads(slot, blocking_call(ours(slot.url), slot)))
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    if sys.argv[1] == "asyncio":
+        asyncio.run(serve_asyncio())
+    else:
+        serve_threads()

@@ -1,18 +1,24 @@
-// Runs the plans of ../cells.ts. Usage: node.ts javascript|redis URL, or node.ts command URL PROGRAM
+// Runs the plans of ../cells.ts. Usage: node.ts redis|valkey, or node.ts javascript|command FILE
 import { createInterface } from 'node:readline';
 import { childrenCpuTimeUs } from '../../systems/process-usage.ts';
 import type { Plan, Slot } from '../cells.ts';
+import type { Calls } from './calls.ts';
 import { commandCalls } from './command-calls.ts';
 import { javascriptCalls } from './javascript-calls.ts';
 import { redisCalls } from './redis-calls.ts';
+import { valkeyCalls } from './valkey-calls.ts';
 
 const KEY_STRIDE = 7_919;
 
-const [client, url = '', program = ''] = process.argv.slice(2);
-const callsOf =
-  client === 'command'
-    ? commandCalls(url, program)
-    : (client === 'redis' ? redisCalls : javascriptCalls)(url);
+const KINDS: Readonly<Record<string, (file: string) => Calls | Promise<Calls>>> = {
+  javascript: javascriptCalls,
+  command: commandCalls,
+  redis: redisCalls,
+  valkey: valkeyCalls,
+};
+
+const [client = '', file = ''] = process.argv.slice(2);
+const callsOf = await KINDS[client]?.(file);
 
 function cpuTimeUs(): number {
   if (client === 'command') return childrenCpuTimeUs(process.pid);
@@ -22,7 +28,7 @@ function cpuTimeUs(): number {
 
 async function runSlot(plan: Plan): Promise<Slot> {
   const { feature, callers, keys, firstKey, durationMs } = plan;
-  const call = callsOf(plan)[feature];
+  const call = callsOf?.(plan)[feature];
   if (call === undefined) throw new Error(`${client} lacks the feature ${feature}`);
   let calls = 0;
   const [cpuBeforeUs, start] = [cpuTimeUs(), performance.now()];

@@ -1,16 +1,17 @@
 import { randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { Redis } from 'ioredis';
 import { keysFrom, LISTED_MAX, NO_LIMIT, RATE, TTL_MS, watchFences, type Calls } from './calls.ts';
 
-/** Each caller has its own connection. The URL's parameter `ca` is the file of the authority. */
-export function redisCalls(url: string): Calls {
-  const { hostname: host, port, username, password, searchParams } = new URL(url);
-  const ca = searchParams.get('ca');
-  const security = ca === null ? {} : { username, password, tls: { ca: readFileSync(ca) } };
-  const connections: Redis[] = [];
-  const of = (caller: number): Redis =>
-    (connections[caller] ??= new Redis({ host, port: Number(port), ...security }));
+/** Calls our Redis port. Each caller has its own connection, and they take the members in turn. */
+export function redisCalls(): Calls {
+  const connections = new Map<string, Redis>();
+  const connectionOf = (urls: readonly string[], caller: number): Redis => {
+    const url = urls[caller % urls.length] ?? '';
+    const name = `${Math.floor(caller / urls.length)} ${url}`;
+    const connection = connections.get(name) ?? new Redis(url);
+    connections.set(name, connection);
+    return connection;
+  };
 
   const lock = async (redis: Redis, name: string, isRight: (fence: bigint) => boolean) => {
     const token = randomUUID();
@@ -22,6 +23,9 @@ export function redisCalls(url: string): Calls {
     return isRight(BigInt(fence as number)) && (await redis.call('ATOMIC.UNLOCK', token)) === 1;
   };
   return (plan) => {
+    const urls = plan.url.split(' ');
+    const ofCallers: Redis[] = [];
+    const of = (caller: number): Redis => (ofCallers[caller] ??= connectionOf(urls, caller));
     const hasRisen = watchFences();
     const transaction = (length: number) => async (index: number, caller: number) => {
       const commands = keysFrom(index, length, plan).map((key) => ['incr', key]);

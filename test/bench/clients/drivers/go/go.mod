@@ -2,9 +2,14 @@ module atomicraft.dev/test/bench/clients/drivers/go
 
 go 1.27.0
 
-require atomicraft.dev/client/go v0.0.0
+require (
+	atomicraft.dev/client/go v0.0.0
+	github.com/redis/go-redis/v9 v9.24.1
+)
 
 require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
 	golang.org/x/net v0.65.0 // indirect
 	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/text v0.45.0 // indirect

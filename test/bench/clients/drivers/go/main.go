@@ -1,5 +1,5 @@
-// Command go-driver runs the plans of ../../cells.ts through the Go package at the URL in its
-// argument. It uses only what the package of 0.8.0 has.
+// Command go-driver runs the plans of ../../cells.ts through the Go package, or through go-redis.
+// Apart from draw.go, it uses only what the package of 0.8.0 has.
 package main
 
 import (
@@ -23,10 +23,12 @@ const (
 	keyStride = 7919
 	listedMax = 1000
 	noLimit   = 1_000_000_000
+	spends    = 10
 )
 
 type plan struct {
-	Feature                             string
+	URL, Feature                        string
+	Steps                               [][]command
 	Callers, Keys, FirstKey, DurationMs int
 }
 
@@ -39,11 +41,13 @@ type slot struct {
 // A call runs a feature at the key with this index, and reports whether its result is right.
 type call func(index int) (bool, error)
 
+// drawCall is nil in a build without draw.go.
+var drawCall func(client *atomicraft.Client, first, second string) (bool, error)
+
 func main() {
-	client, err := atomicraft.Connect(os.Args[1])
-	if err != nil {
-		log.Fatal(err)
-	}
+	ours, valkey := connectingOnce(func(url string) (*atomicraft.Client, error) {
+		return atomicraft.Connect(url)
+	}), connectingOnce(connectValkey)
 	plans, slots := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for {
 		var p plan
@@ -52,9 +56,30 @@ func main() {
 		} else if err != nil {
 			log.Fatal(err)
 		}
-		if err := slots.Encode(run(p, callsOf(client, p.Keys)[p.Feature])); err != nil {
+		var selected call
+		if len(p.Steps) > 0 {
+			selected = valkeyCall(valkey(p.URL), p)
+		} else {
+			selected = callsOf(ours(p.URL), p.Keys)[p.Feature]
+		}
+		if err := slots.Encode(run(p, selected)); err != nil {
 			log.Fatal(err)
 		}
+	}
+}
+
+// connectingOnce returns a function that keeps one client for each URL.
+func connectingOnce[Client any](connect func(url string) (*Client, error)) func(url string) *Client {
+	clients := map[string]*Client{}
+	return func(url string) *Client {
+		if clients[url] == nil {
+			client, err := connect(url)
+			if err != nil {
+				log.Fatal(err)
+			}
+			clients[url] = client
+		}
+		return clients[url]
 	}
 }
 
@@ -89,6 +114,13 @@ func cpuTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
+// newIDs returns a function that gives another unique ID each time.
+func newIDs() func() string {
+	prefix := rand.Text()
+	var count atomic.Int64
+	return func() string { return prefix + strconv.FormatInt(count.Add(1), 10) }
+}
+
 func callsOf(client *atomicraft.Client, keys int) map[string]call {
 	ctx := context.Background()
 	key := func(index int) string { return "key:" + strconv.Itoa(index%keys) }
@@ -109,18 +141,22 @@ func callsOf(client *atomicraft.Client, keys int) map[string]call {
 		}
 		return isRight(held.Fence), held.Release(ctx)
 	}
-	requestPrefix := rand.Text()
-	var requests, lastFence atomic.Int64
+	nextID := newIDs()
+	var lastFence atomic.Int64
 	return map[string]call{
 		"add": func(index int) (bool, error) {
 			result, err := client.Add(ctx, key(index), 1)
 			return result.Applied, err
 		},
 		"request-id": func(index int) (bool, error) {
-			id := requestPrefix + strconv.FormatInt(requests.Add(1), 10)
-			result, err := client.Add(ctx, key(index), 1, atomicraft.WithRequestID(id))
+			result, err := client.Add(ctx, key(index), 1, atomicraft.WithRequestID(nextID()))
 			return result.Applied, err
 		},
+		"once": func(index int) (bool, error) {
+			result, err := client.Add(ctx, key(index), 1, atomicraft.WithOnce(nextID(), time.Hour))
+			return !result.Duplicate, err
+		},
+		"draw":              func(index int) (bool, error) { return drawCall(client, key(index), key(index+1)) },
 		"transaction":       transaction(3),
 		"large-transaction": transaction(128),
 		"reserve": func(index int) (bool, error) {
@@ -130,6 +166,17 @@ func callsOf(client *atomicraft.Client, keys int) map[string]call {
 				return false, err
 			}
 			return reservation.Settle(ctx, 1)
+		},
+		"spend": func(index int) (bool, error) {
+			holds := []atomicraft.Hold{{Key: key(index), Amount: spends, Max: noLimit}}
+			reservation, err := client.Reserve(ctx, holds, time.Minute)
+			for spent := 0; spent < spends && err == nil; spent++ {
+				err = reservation.Spend(1)
+			}
+			if err != nil {
+				return false, err
+			}
+			return true, reservation.Release(ctx)
 		},
 		"lock": func(index int) (bool, error) {
 			return lock("lock:"+strconv.Itoa(index), func(fence int64) bool { return fence > 0 })
