@@ -26,7 +26,7 @@ const ROUNDS_PER_FAILOVER = 2;
  * warm-up. On two busy cores, V8 needs half a minute to optimize the code that runs once per batch.
  */
 const COLD_WARM_UPS = 300;
-const COLD_WARM_UPS_PER_LOAD_MAX = 90;
+const COLD_WARM_UPS_PER_LOAD_MAX = 120;
 
 type Launch = (context: Context, baseline?: CommitBuild) => Promise<Contender>;
 
