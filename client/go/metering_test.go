@@ -390,17 +390,14 @@ func TestReleaseLogsTheAmountsOfAFailedSettleThatHaveExpired(t *testing.T) {
 	expectLog(t, reservation, "dropped", "[1000]")
 }
 
-func TestSecondHolderOfAnIDIsLogged(t *testing.T) {
-	client, id := connect(t, address), atomicraft.WithID("twins")
-	holders := []*atomicraft.Reservation{reserve(t, client, time.Hour, id), reserve(t, client, time.Hour, id)}
-	var group sync.WaitGroup
-	for _, holder := range holders {
-		expect(t, holder.Spend(9), nil)
-		group.Go(func() { expect(t, holder.Release(t.Context()), nil) })
-	}
-	group.Wait()
-	expect(t, must(client.Get(t.Context(), t.Name())), 9)
-	expectLog(t, holders[0], "in doubt", "[9]")
+func TestUsageOfAReservationThatAnotherCallerHasEndedIsLogged(t *testing.T) {
+	client := connect(t, address)
+	holder := reserve(t, client, time.Hour)
+	expect(t, must(client.Settle(t.Context(), holder.ID, []int64{4})), true)
+	expect(t, holder.Spend(9), nil)
+	expect(t, holder.Release(t.Context()), nil)
+	expect(t, must(client.Get(t.Context(), t.Name())), 4)
+	expectLog(t, holder, "in doubt", "[9]")
 }
 
 func TestErrorsUseTheCallersTerms(t *testing.T) {
