@@ -45,7 +45,10 @@ export type OperationRequest = {
 /** Converts and validates a request. @throws ArgumentError */
 export function requestedOperation(type: OperationType, request: OperationRequest): Operation {
   const unchecked: UncheckedOperation = { type, key: keyOf(request) };
-  for (const field of layoutOf(type).clientFields) unchecked[field.name] = valueOf(field, request);
+  for (const field of layoutOf(type).clientFields) {
+    const value = valueOf(field, request);
+    if (value !== undefined) unchecked[field.name] = value;
+  }
   return operationOf(unchecked, DIALECT);
 }
 

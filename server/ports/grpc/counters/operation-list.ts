@@ -16,6 +16,8 @@ import { failureOfResult } from './operation-failure.ts';
 
 const BATCH_CASES = [...OPERATION_TYPES, 'saturatingAdd'];
 const CASES = { batch: BATCH_CASES, transaction: [...BATCH_CASES, 'once', 'draw'] };
+/** The field of each case. Computing it would be half the cost of converting an operation. */
+const FIELDS = new Map(CASES.transaction.map((type) => [type, wordsOf(type, '_')]));
 
 /** Converts and validates the operations of a batch. @throws ArgumentError */
 export function operationsOf(operations: readonly api.Operation[]): Operation[] {
@@ -51,7 +53,7 @@ export function listedOperation(
   kind: ListKind,
 ): Operation {
   if (request === undefined) {
-    const fields = CASES[kind].map((type) => wordsOf(type, '_')).join(', ');
+    const fields = CASES[kind].map((type) => FIELDS.get(type)).join(', ');
     throw new ArgumentError(`operations[${index}]: is empty; set one of ${fields}`);
   }
   const { $case } = request;
@@ -73,7 +75,7 @@ export function listedOperation(
 
 /** Returns the prefix of the fields of an operation, such as `operations[3].add.`. */
 export function pathOf(index: number, type: string): string {
-  return `operations[${index}].${wordsOf(type, '_')}.`;
+  return `operations[${index}].${FIELDS.get(type) ?? type}.`;
 }
 
 /** `columns` has a result for each element of `operations` that is not a failure. */
