@@ -56,7 +56,7 @@ type Client struct {
 	// Follow-ups extend or end what a caller holds, so new work must not delay them or fill their window.
 	// The unlock of a waiter uses the connection of the wait, so that it cannot overtake it.
 	reads, writes, followUps, waitEnds *lane
-	burstStart                         atomic.Pointer[time.Time] // When a message of several calls last ended.
+	burst                              atomic.Pointer[burst] // The latest, on any lane.
 	outage                             outage
 	waiters                            waiters
 	leases                             sync.Map     // The keys are those that are watched.

@@ -3,7 +3,6 @@ package atomicraft
 import (
 	"container/list"
 	"context"
-	"runtime"
 	"sync"
 	"time"
 
@@ -22,10 +21,6 @@ const (
 	messagesInFlightMax = 16
 	// Apart from its key, an operation is smaller than this. So is the framing of any other call.
 	overheadBytes = 128
-
-	// Callers that got their results together call again for up to burstMax. A gap of burstGap ends that.
-	burstMax = time.Millisecond
-	burstGap = 100 * time.Microsecond
 )
 
 // A lane merges concurrent calls into messages. A lone call is sent at once, and later calls wait for
@@ -87,6 +82,7 @@ type call struct {
 	response *atomicv1.SessionCallResult
 	epoch    int
 	failure  *Error
+	burst    *burst
 	done     chan struct{}
 }
 
@@ -123,6 +119,7 @@ func (l *lane) run(ctx context.Context, one *call) *Error {
 func (l *lane) finish(one *call) *Error {
 	l.submit(one)
 	<-one.done
+	one.burst.recordAwake()
 	return one.failure
 }
 
@@ -133,7 +130,7 @@ func (l *lane) submit(one *call) {
 	defer l.mutex.Unlock()
 	one.entry, l.queued = l.queue.PushBack(one), l.queued.plus(one.load)
 	l.isUrgent = l.isUrgent || one.patience != 0 && one.patience < silenceMax
-	if l.senders == 0 && l.client.isInBurst() {
+	if isInBurst := l.client.burst.Load().recordCall(); isInBurst && l.senders == 0 {
 		l.senders++
 		l.client.running.Go(func() { l.sendAll(l.gather()) })
 	} else if m := l.nextMessage(); m != nil {
@@ -145,6 +142,7 @@ func (l *lane) submit(one *call) {
 func (l *lane) await(ctx context.Context, one *call) *Error {
 	select {
 	case <-one.done:
+		one.burst.recordAwake()
 		return nil
 	case <-ctx.Done():
 		return l.route.interruption(ctx)
@@ -210,23 +208,11 @@ func (l *lane) sendAll(m *message) {
 func (l *lane) gather() *message {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
-	start := time.Now()
-	for grownAt := start; l.client.isInBurst() && !l.queued.isFull() && time.Since(grownAt) < burstGap && time.Since(start) < burstMax; {
-		calls := l.queued.calls
-		// A timer can take a whole millisecond.
+	if !l.queued.isFull() {
 		l.mutex.Unlock()
-		runtime.Gosched()
+		l.client.burst.Load().wait()
 		l.mutex.Lock()
-		if l.queued.calls > calls {
-			grownAt = time.Now()
-		}
 	}
 	l.senders--
 	return l.nextMessage()
-}
-
-// isInBurst is whether several callers have just got their results, on any lane.
-func (c *Client) isInBurst() bool {
-	start := c.burstStart.Load()
-	return start != nil && time.Since(*start) < burstMax
 }

@@ -22,6 +22,7 @@ type message struct {
 	parts    []*part // Those without a result.
 	plain    *part
 	awaited  int
+	burst    *burst
 	// ctx ends when no call is awaited, or Close stops waiting.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -117,12 +118,13 @@ func (m *message) send() {
 		failure = wrongResponse()
 		r.onFailure(failure)
 	}
-	if m.load.calls > 1 {
-		l.client.burstStart.Store(new(time.Now()))
-	}
 
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
+	if m.awaited > 1 {
+		m.burst = newBurst(m.awaited)
+		l.client.burst.Store(m.burst)
+	}
 	for i, p := range m.parts {
 		if failure == nil {
 			m.receive(p, response.Results[i], r.epoch)
@@ -285,7 +287,7 @@ func (m *message) fail(p *part, failure *Error) {
 }
 
 func (m *message) end(one *call, failure *Error) {
-	one.failure = failure
+	one.failure, one.burst = failure, m.burst
 	m.stopAwaiting(one)
 	close(one.done)
 }

@@ -20,6 +20,8 @@ import (
 const (
 	// A member allows 1,000 streams on a connection. The rest are for exempt requests.
 	streamsMax = 768
+	// windowBytes is how much a member may send ahead of the client's acknowledgement.
+	windowBytes = 4 << 20
 	// silenceMax is how long a member may take to accept a connection, or to respond at first.
 	silenceMax = 2 * time.Second
 	// connectMax is how long a connection may take while the route tries others.
@@ -168,6 +170,9 @@ func dial(a *access, address string) (*grpc.ClientConn, error) {
 		grpc.WithNoProxy(),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
+		// To size its windows itself, gRPC would answer every response with a ping.
+		grpc.WithStaticStreamWindowSize(windowBytes),
+		grpc.WithStaticConnWindowSize(windowBytes),
 		// A name may resolve to several members, of which the first may be frozen.
 		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}]}`),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: grpcbackoff.DefaultConfig, MinConnectTimeout: connectMax}),
