@@ -54,7 +54,9 @@ export class Locks {
     const queue = this.#queues.getOrInsertComputed(name, () => new LockQueue());
     const granted = queue.run(wait);
     const ended = granted
-      .catch(() => (wait.needsUnlock ? this.#deps.unlock(wait.request.token) : undefined))
+      .catch(async () => {
+        if (await wait.needsUnlock()) await this.#deps.unlock(wait.request.token);
+      })
       .finally(() => this.#waits.delete(wait));
     this.#waits.set(wait, ended);
     try {

@@ -197,10 +197,11 @@ export class RowReader {
 export function parseRows(
   bytes: Uint8Array,
   source: RowSource,
-): Rows & { readonly hasWrites: boolean } {
+): Rows & { readonly hasWrites: boolean; readonly hasLocks: boolean } {
   const row = new RowReader(bytes);
   let count = 0;
   let hasWrites = false;
+  let hasLocks = false;
   let hasAbsoluteTimes = false;
   let partsLeft = 0;
   let partType: string | undefined;
@@ -212,13 +213,14 @@ export function parseRows(
     if (partsLeft > 0 || row.layout.isPart) {
       if (partsLeft-- === 0 || row.layout.type !== partType) throw misplacedPart(row);
     } else if (row.layout.parts !== undefined) {
+      hasLocks ||= row.layout.type === 'lock';
       partsLeft = row.parts;
       partType = row.layout.parts.type;
       if (partsLeft > row.layout.parts.countMax) throw misplacedPart(row);
     }
   }
   if (partsLeft > 0) throw misplacedPart(row);
-  return { bytes, count, hasWrites, hasAbsoluteTimes };
+  return { bytes, count, hasWrites, hasLocks, hasAbsoluteTimes };
 }
 
 function checkRow(row: RowReader, source: RowSource): void {

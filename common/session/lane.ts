@@ -57,14 +57,14 @@ export class Lane {
     }, isRead);
   }
 
-  /** Returns the batch that a new call must join. A call that `isAlone` gets one of its own. */
-  batchFor(request: BatchRequest, { operations, bytes }: CallSize, isAlone: boolean): Batch {
-    let batch = isAlone ? undefined : this.#open;
+  /** Returns the batch that a new call must join. Successive calls with the same `request` object share one. */
+  batchFor(request: BatchRequest, { operations, bytes }: CallSize): Batch {
+    let batch = this.#open?.request === request ? this.#open : undefined;
     if (batch?.state !== 'forming' || !this.#fits(batch.size + operations, bytes)) {
       this.#dropDone();
       batch = new Batch(request);
       this.#forming.push(batch);
-      this.#open = isAlone ? undefined : batch;
+      this.#open = batch;
       this.#openBytes = 0;
     }
     this.#openBytes += bytes;

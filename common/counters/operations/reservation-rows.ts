@@ -1,7 +1,7 @@
 // The rows of the calls on reservations; see ../reservations.ts. The key of `reserve`, `lock`, `settle`,
 // `extend` and `report` is the reservation's ID. A row with `parts` and the rows that follow it are one operation.
 import { FORMAT_OF } from '../format.ts';
-import { defineMemberOperation, defineRow } from './define.ts';
+import { defineRow } from './define.ts';
 
 /** The most keys of one reservation. */
 export const HOLDS_MAX = 16;
@@ -28,7 +28,7 @@ export const reserve = defineRow({
  * Makes or renews a reservation that has a fencing number, which is its result; see ../locks.ts. The
  * status is MISMATCH if the ID holds something else, and NOT_A_COUNTER if the key holds other data.
  */
-export const lock = defineMemberOperation({
+export const lock = defineRow({
   type: 'lock',
   code: 16,
   access: 'write',

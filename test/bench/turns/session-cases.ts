@@ -73,8 +73,8 @@ const ROW_CASES = [
   }),
   operations(
     'lock',
-    () => lockOperations({ name: 'l', token: 't', ttlMs, permits: 1, database: 0 }),
-    { result: /code 16 is unknown/, shapes: ['batch'] },
+    (n) => lockOperations({ name: `l${n}`, token: idOf(n + 1), ttlMs, permits: 1, database: 0 }),
+    { ...ROOMY, shapes: ['single', 'batch', 'small batches', 'write ID'] },
   ),
   operations('reserve', (n) => reserve(idOf(n + 1), HELD_KEYS), ROOMY),
   operations('reserve one key', (n) => reserve(idOf(n + 1), [shortKey(n)]), ROOMY),

@@ -5,6 +5,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { connect, type Lock } from '../../../client/index.ts';
 import { SenderStream } from '../../../common/session/stream.ts';
 import { leasePort } from '../../support/network/port-lease.ts';
+import { TcpProxy } from '../../support/network/tcp-proxy.ts';
 import { ClusterProcess } from '../../support/processes/cluster-process.ts';
 
 const LONG = { ttlMs: 3_600_000 };
@@ -35,6 +36,57 @@ beforeAll(async () => {
 afterAll(async () => {
   await client.close();
   await cluster.stop();
+});
+
+describe('free locks', () => {
+  it('are taken in one batch, without a wait', async () => {
+    using waits = jest.spyOn(SenderStream.prototype, 'lock');
+    using writes = jest.spyOn(SenderStream.prototype, 'write');
+    const locks = await Promise.all(Array.from({ length: 50 }, (_, n) => client.lock(`free:${n}`)));
+    expect([waits.mock.calls.length, writes.mock.calls.length]).toEqual([0, 1]);
+    expect(new Set(locks.map(fenceOf)).size).toBe(50);
+    expect(await Promise.all(locks.map((lock) => lock.release()))).not.toContain(false);
+  });
+
+  it.each([
+    ['waits', {}],
+    ['does not wait', TRY],
+  ])('go to the first caller, if the second %s', async (_, options) => {
+    const signal = AbortSignal.timeout(500);
+    const first = client.lock('first', LONG);
+    const second = Promise.allSettled([client.lock('first', { ...options, signal })]);
+    await using held = await first;
+    expect(await second).toMatchObject([{ status: 'rejected' }]);
+    expect(await holdersOf('first')).toEqual({ [held.token]: held.fence });
+  });
+
+  it('are not taken for a caller who has left before the request was sent', async () => {
+    const before = await client.withLock('left', fenceOf);
+    const cancellation = new AbortController();
+    const waiting = client.lock('left', { signal: cancellation.signal });
+    cancellation.abort();
+    await expect(waiting).rejects.toMatchObject({ code: 'cancelled' });
+    expect(await client.withLock('left', TRY, fenceOf)).toBe(before + 1n);
+  });
+
+  it('do not stay with a caller who has left while the request was resent', async () => {
+    const port = leasePort();
+    const { port: leaderPort } = await cluster.leader();
+    await using proxy = await TcpProxy.listen(port, () => leaderPort);
+    await using other = newClient({ servers: `127.0.0.1:${port}`, direct: false });
+    await other.withLock('resent', fenceOf);
+    proxy.block('toTarget');
+    const cancellation = new AbortController();
+    const waiting = other.lock('resent', { ...LONG, signal: cancellation.signal });
+    const beside = other.withLock('beside resent', fenceOf);
+    await nextTurn();
+    cancellation.abort();
+    await expect(waiting).rejects.toMatchObject({ code: 'cancelled' });
+    proxy.restore();
+    await beside;
+    await client.withLock('resent', { waitMs: 20_000 }, fenceOf);
+    expect(await holdersOf('resent')).toEqual({});
+  });
 });
 
 describe('waiters', () => {
@@ -115,13 +167,12 @@ describe('waiters', () => {
     const waits = Array.from({ length: 300 }, () =>
       crowded.withLock('long', { shared: true }, fenceOf),
     );
-    await crowded.withLock('free', fenceOf);
     await cluster.until(
       'the first ones wait',
       async () => (await client.describe('long')).waiterCount === 256,
     );
     const tokens = new Set(sent.mock.calls.map(([{ request }]) => request.token));
-    expect(tokens.size).toBe(256 + 1);
+    expect(tokens.size).toBe(256);
     await held.release();
     const fences = await Promise.all(waits);
     expect(fences).toEqual(fences.toSorted((a, b) => Number(a - b)));
@@ -164,6 +215,8 @@ describe('waiters', () => {
       const cancellation = new AbortController();
       const waiting = other.lock(code, { ...LONG, signal: cancellation.signal });
       const rejected = expect(waiting).rejects.toMatchObject({ code });
+      // The request leaves at the end of this turn.
+      await nextTurn();
       if (code === 'closed') await other.close();
       else cancellation.abort();
       await rejected;

@@ -1,11 +1,15 @@
+import { claimOf, PERMITS_MAX } from '../../../../common/counters/locks.ts';
 import { TRANSACTION_OPERATIONS_MAX } from '../../../../common/counters/operation.ts';
+import { OPERATIONS } from '../../../../common/counters/operations/table.ts';
 import { unpackParts } from '../../../../common/counters/procedures.ts';
 import type { EvaluateCall } from '../../../../common/counters/service.ts';
-import { parseRows } from '../../../../common/counters/row-reader.ts';
+import { parseRows, RowReader } from '../../../../common/counters/row-reader.ts';
 import type { RowSource } from '../../../../common/counters/rows.ts';
 import type { WriteBatch } from '../../../../common/counters/write-batch.ts';
 import type { OperationBatch } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { ArgumentError, checkOperationCount, requestIdOf, writeIdOf } from './arguments.ts';
+
+const HOLD = OPERATIONS.hold.layout.field;
 
 /** A valid batch. If `isRead` is true, it does not need a log entry. */
 export type ParsedBatch = WriteBatch & { readonly isRead: boolean };
@@ -28,9 +32,25 @@ export function parseBatch(batch: OperationBatch, source: RowSource): ParsedBatc
         'operations; split it',
     );
   }
+  if (rows.hasLocks && source === 'client') checkLockTries(batch);
   const writeId = writeIdOf(batch.firstWriteId, rows.count);
   const isRead = !rows.hasWrites && writeId === undefined && requestId === undefined;
   return { rows, transaction, requestId, writeId, isRead };
+}
+
+/** A client's rows may ask for a lock only as a call of `Lock` without a wait can. @throws ArgumentError or RowError */
+function checkLockTries({ operations, transaction, requestId }: OperationBatch): void {
+  if (transaction || requestId !== '')
+    throw new ArgumentError('operations: send a lock without a transaction or a request ID');
+  for (const row = new RowReader(operations); row.next();) {
+    if (row.layout.type !== 'lock') continue;
+    row.next();
+    const [amount, max] = [Number(row.int64(HOLD.amount)), Number(row.int64(HOLD.max))];
+    const claim = claimOf(amount === 1 ? max : 1);
+    const isClaim = amount === claim.amount && max === claim.max && max >= 1 && max <= PERMITS_MAX;
+    if (!isClaim || row.ttlMs !== undefined)
+      throw row.error('the amount, maximum or TTL is not valid for a lock; call Lock instead');
+  }
 }
 
 /**

@@ -33,9 +33,9 @@ afterEach(() => {
 });
 
 it.each([
-  ['write, and keeps the order', [ADD, ADD, DELETE, ADD, ADD], ['add add', 'delete', 'add add']],
-  ['read', [GET, GET], ['get', 'get']],
-])('the client makes a batch of each new %s', async (_, operations, batches) => {
+  ['writes, in order', [ADD, ADD, DELETE, DELETE, ADD], ['add add', 'delete delete', 'add']],
+  ['reads', [GET, GET], ['get', 'get']],
+])('the client sends new %s apart from other calls', async (_, operations, batches) => {
   const server = await serve();
   const client = clientOf([server]);
   await Promise.all(operations.map((operation) => client.execute(operation)));
