@@ -169,7 +169,7 @@ export class Reservations {
   lock(row: RowReader, results: Results, at: number): number {
     const foundAt = this.#find(row);
     const status = this.#isLive(foundAt)
-      ? this.#renewLock(row, this.#copyOf(foundAt))
+      ? this.#renewLock(row, this.#load(foundAt))
       : (this.#replace(foundAt, () => this.#grant(row))?.status ?? DONE);
     reportPlain(results, at, status);
     if (status === DONE) {
@@ -183,7 +183,7 @@ export class Reservations {
   settle(row: RowReader, results: Results, at: number): number {
     this.#reportUnlock(row);
     const foundAt = this.#find(row);
-    const record = this.#isLive(foundAt) ? this.#copyOf(foundAt) : undefined;
+    const record = this.#isLive(foundAt) ? this.#load(foundAt) : undefined;
     const amounts = takeAmounts(row);
     const holds = record === undefined ? 0 : holdsOf(record).length;
     let status = MISMATCH;
@@ -201,7 +201,7 @@ export class Reservations {
   /** Raises the recorded usage. It needs no memory, and leaves the deadline as it is. */
   report(row: RowReader, results: Results, at: number): number {
     const foundAt = this.#find(row);
-    const record = this.#isLive(foundAt) ? this.#copyOf(foundAt) : undefined;
+    const record = this.#isLive(foundAt) ? this.#load(foundAt) : undefined;
     const totals = takeAmounts(row);
     const holds = record === undefined ? 0 : holdsOf(record).length;
     let status = DONE;
@@ -219,7 +219,7 @@ export class Reservations {
     if (status === DONE && this.#isExtendedAgain(row)) {
       this.#counter.changes++;
     } else if (status === DONE) {
-      const record = this.#copyOf(foundAt);
+      const record = this.#load(foundAt);
       setExpiry(record, 0, this.#deadlineOf(row));
       this.#put(record);
     }
@@ -260,7 +260,7 @@ export class Reservations {
   /** Runs `create` after ending an expired reservation with the same ID, and undoes both if it fails. */
   #replace(foundAt: number, create: () => Rejection | undefined): Rejection | undefined {
     const start = this.#undo.begin();
-    if (foundAt !== NO_RECORD) this.expire(this.#copyOf(foundAt));
+    if (foundAt !== NO_RECORD) this.expire(this.#load(foundAt));
     const failure = create();
     this.#undo.end(start, failure === undefined ? 'keep' : 'undo');
     return failure;
@@ -277,7 +277,7 @@ export class Reservations {
     return undefined;
   }
 
-  /** Makes `record` the current one. A delayed copy of an earlier call must not shorten its TTL. */
+  /** A delayed copy of an earlier call must not shorten its TTL. */
   #renewLock(row: RowReader, record: Int32Array): number {
     setExpiry(record, 0, Math.max(expiryOf(record, 0), this.#deadlineOf(row)));
     row.next();
@@ -290,7 +290,6 @@ export class Reservations {
       counter.generation === numberAt(record, hold + GENERATION_AT) &&
       row.int64(HOLD.amount) === int64At(record, hold + AMOUNT_AT);
     if (!isSameLock) return MISMATCH;
-    this.#record.set(record);
     this.#put(record);
     return DONE;
   }
@@ -447,9 +446,12 @@ export class Reservations {
     return foundAt !== NO_RECORD && !isExpired(expiryOf(this.#table.found, foundAt), timeMs);
   }
 
-  #copyOf(foundAt: number): Int32Array {
+  /** Copies the record that `#find` has found into the current one, and returns that. */
+  #load(foundAt: number): Int32Array {
     const { found } = this.#table;
-    return found.slice(foundAt, recordEnd(found, foundAt));
+    const length = recordEnd(found, foundAt) - foundAt;
+    for (let n = 0; n < length; n++) this.#record[n] = found[foundAt + n] ?? 0;
+    return this.#record;
   }
 
   #put(record: Int32Array): void {
@@ -531,9 +533,11 @@ function takeOperation(row: RowReader): Rows {
 
 /** The flag LINKED is not an argument: a call may be repeated inside or outside of a transaction. */
 function fingerprintOfArguments({ bytes, count }: Rows): number {
-  const copy = new Uint8Array(bytes);
-  for (const row = new RowReader(copy); row.next();) {
+  let copy: Uint8Array | undefined;
+  for (const row = new RowReader(bytes); row.next();) {
+    if (!row.has(~NAME)) continue;
+    copy ??= new Uint8Array(bytes);
     writeUint16(copy, row.startAt + FLAGS_AT, row.flags & NAME);
   }
-  return fingerprintOf({ rows: { bytes: copy, count } });
+  return fingerprintOf({ rows: { bytes: copy ?? bytes, count } });
 }

@@ -100,23 +100,38 @@ export class Settlements {
 export function forgetOldest(table: KeyTable, bytesMax: number, timeMs: number): number {
   let forgotten = 0;
   while (table.logicalBytes > bytesMax) {
-    const records = [...table.chunks()].flatMap((chunk) =>
-      Array.from(chunk.sortedSlots(), (slot) => ({ words: chunk.words, at: chunk.recordAt(slot) })),
-    );
-    const ranks = records.map(({ words, at }) =>
-      isExpired(expiryOf(words, at), timeMs) ? 0 : numberOf(words, at),
-    );
+    const ranks = new Float64Array(table.size);
+    let count = 0;
+    visitRecords(table, (words, at) => (ranks[count++] = rankOf(words, at, timeMs)));
     const kept = Math.floor((table.size * KEPT_SHARE * bytesMax) / table.logicalBytes);
-    const lastRank = Float64Array.from(ranks).sort()[table.size - kept - 1] ?? Infinity;
+    const lastRank = ranks.sort()[table.size - kept - 1] ?? Infinity;
+    const oldest: { readonly words: Int32Array; readonly at: number }[] = [];
+    visitRecords(table, (words, at) => {
+      const rank = rankOf(words, at, timeMs);
+      if (rank > lastRank) return;
+      oldest.push({ words, at });
+      if (rank !== 0) forgotten++;
+    });
     // A removal leaves the words of all records in place.
-    for (const [index, { words, at }] of records.entries()) {
-      if ((ranks[index] ?? 0) > lastRank) continue;
+    for (const { words, at } of oldest) {
       table.find(words, at);
       table.remove();
-      if (ranks[index] !== 0) forgotten++;
     }
   }
   return forgotten;
+}
+
+function visitRecords(table: KeyTable, visit: (words: Int32Array, at: number) => void): void {
+  for (const chunk of table.chunks()) {
+    for (let slot = 0; slot < chunk.slotCount; slot++) {
+      const at = chunk.recordAt(slot);
+      if (at !== NO_RECORD) visit(chunk.words, at);
+    }
+  }
+}
+
+function rankOf(words: Int32Array, at: number, timeMs: number): number {
+  return isExpired(expiryOf(words, at), timeMs) ? 0 : numberOf(words, at);
 }
 
 function numberOf(words: Int32Array, at: number): number {
