@@ -522,12 +522,8 @@ export class AtomicClient implements AsyncDisposable {
     const mayExist = options.id !== undefined;
     const operations = mayExist ? [...rows, ...extendOperations(id, ttlMs, DIALECT)] : rows;
     // The caller may change its objects before the reservation ends.
-    const terms = {
-      id,
-      keepOnExpiry,
-      holds: holds.map((hold) => ({ ...hold })),
-      mayReuseId: mayExist,
-    };
+    const held = holds.map(({ key, amount, ttlMs: keyTtlMs }) => ({ key, amount, ttlMs: keyTtlMs }));
+    const terms = { id, keepOnExpiry, holds: held, mayReuseId: mayExist, ttlMs, renew };
     let { timeoutMs } = options;
     if (mayExist && this.#settlements.has(id))
       timeoutMs = await this.#waitForSettlement(id, options);
@@ -538,7 +534,7 @@ export class AtomicClient implements AsyncDisposable {
         { timeoutMs, signal },
         (results, at) => reserveResult(rows.map((_, index) => resultAt(results, at + index))),
       );
-      return this.#reservationOf({ ...result, ...terms, ttlMs, renew, sentAt });
+      return this.#reservationOf(Object.assign(terms, result, { sentAt }));
     } catch (error) {
       const mayHold = error instanceof AtomicError && error.outcome === 'unknown';
       if (!mayHold || mayExist) throw error;

@@ -73,6 +73,7 @@ export class Reservation implements AsyncDisposable {
   readonly #renewal: Alarm;
   /** False once the signal has fired, or the holder has begun to end the reservation. */
   #isWatched = true;
+  #isLost = false;
   readonly #bill: Bill;
   /** The reservation cannot expire before this time. */
   #trustedUntil = -Infinity;
@@ -121,9 +122,14 @@ export class Reservation implements AsyncDisposable {
    * reservation. It aborts early if the wall clock steps forward.
    */
   get signal(): AbortSignal {
-    // Synchronous work or a suspension may have kept the timer from firing.
-    if (this.#deps.clock.now() >= this.#expiry.at) this.#onExpiry();
+    this.#checkExpiry();
     return this.#lost.signal;
+  }
+
+  /** Whether `signal` has aborted. It spares a holder who never reads the signal the cost of creating it. */
+  static isLost(reservation: Reservation): boolean {
+    reservation.#checkExpiry();
+    return reservation.#isLost;
   }
 
   /**
@@ -243,6 +249,11 @@ export class Reservation implements AsyncDisposable {
     });
   }
 
+  /** Synchronous work or a suspension may have kept the timer from firing. */
+  #checkExpiry(): void {
+    if (this.#deps.clock.now() >= this.#expiry.at) this.#onExpiry();
+  }
+
   readonly #onExpiry = (): void => {
     const jumpMs = this.#deps.clock.jumpMsSince(this.#confirmedAt);
     const failure = this.#renewalFailure;
@@ -257,6 +268,7 @@ export class Reservation implements AsyncDisposable {
   #lose(loss: Loss, text?: string): void {
     if (!this.#isWatched) return;
     this.#unwatch();
+    this.#isLost = true;
     this.#lost.abort(this.#terms.errorOf?.(loss, text) ?? this.#errorOf(text ?? LOSSES[loss]));
   }
 

@@ -1,5 +1,5 @@
 import { AtomicError } from '../errors/atomic-error.ts';
-import type { Loss, Reservation } from '../reservation.ts';
+import { Reservation, type Loss } from '../reservation.ts';
 
 /**
  * A lock ignores the settled amount, but a repeated settlement succeeds only with an equal one. An
@@ -76,7 +76,7 @@ export class Lock implements AsyncDisposable {
   }
 
   async #release(): Promise<boolean> {
-    const isTrusted = !this.signal.aborted;
+    const isTrusted = !Reservation.isLost(this.#reservation);
     const applied = await this.#reservation.settle(HOLDER_AMOUNT).catch(() => true);
     if (isTrusted && applied) return true;
     this.#reportLoss(this.signal.reason ?? lockLost(this.name, 'ended'));

@@ -10,12 +10,16 @@ const HOST_LENGTH_MAX = 100;
 /** A shell needs no quotes for such a text, and no program takes it for a flag. */
 const PLAIN_WORD = /^\w[\w.:@/-]*$/;
 
+/** Reading the host's name is a system call. */
+let defaultOwner: string | undefined;
+
 /**
  * Returns `OWNER:UUID`, which is safe to print and to paste into `atomic unlock`.
  *
  * @throws AtomicError `invalidArgument`
  */
-export function newToken(owner: string = processOwner()): string {
+export function newToken(owner?: string): string {
+  if (owner === undefined) return `${(defaultOwner ??= processOwner())}:${randomUUID()}`;
   checkType('owner', owner, 'string');
   if (owner.length > OWNER_LENGTH_MAX || !PLAIN_WORD.test(owner)) {
     throw invalidArgument(

@@ -84,7 +84,7 @@ function amountAt(amounts: readonly bigint[], at: number): bigint {
 }
 
 function checked(id: string, given: Amounts): bigint[] {
-  const amounts = [given].flat();
+  const amounts = typeof given === 'object' ? [given].flat() : [given];
   settleOperations(id, amounts, DIALECT);
   return amounts.map(BigInt);
 }

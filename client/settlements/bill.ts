@@ -181,7 +181,9 @@ export class Bill {
   /** See `Reservation.settle`. */
   settle(amounts: Amounts, options: CallOptions): Promise<boolean> {
     const settled = this.#settle(amounts, options, 'awaited');
-    this.#callers = Promise.allSettled([this.#callers, settled]).then(() => undefined);
+    const earlier = this.#callers;
+    const afterEarlier = (): unknown => earlier;
+    this.#callers = settled.then(afterEarlier, afterEarlier);
     return settled;
   }
 
@@ -209,7 +211,7 @@ export class Bill {
     checkCallOptions(options);
     const { timeoutMs = this.#deps.timeoutMs, signal } = options;
     const isSame = ({ settlement }: Started): boolean =>
-      settlement.amounts.join() === amounts.join();
+      settlement.amounts === amounts || settlement.amounts.join() === amounts.join();
     if (this.#started !== undefined && !isSame(this.#started)) await this.#withdraw(this.#started);
     if (signal?.aborted === true && this.#started === undefined && !this.#mayContinue)
       throw errorOf(CANCELLED);

@@ -35,10 +35,14 @@ export class Settlements {
 
   add(id: string, settlement: Promise<unknown>): void {
     const earlier = this.#running.get(id);
-    const remove = async (): Promise<void> => {
-      this.#postponed.delete(settlement);
-      if (earlier !== undefined) await earlier;
+    const forget = (): void => {
       if (this.#running.get(id) === ended) this.#running.delete(id);
+    };
+    const remove = (): unknown => {
+      this.#postponed.delete(settlement);
+      if (earlier !== undefined) return earlier.then(forget);
+      forget();
+      return undefined;
     };
     const ended = settlement.then(remove, remove);
     this.#running.set(id, ended);

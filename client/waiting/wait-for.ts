@@ -11,19 +11,27 @@ export function waitFor<Value>(
   giveUp: (end: WaitEnd) => Error | undefined,
 ): Promise<Value> {
   const { promise, resolve, reject } = Promise.withResolvers<Value>();
+  const leave = (): void => {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', cancel);
+  };
+  const fail = (error: unknown): void => {
+    leave();
+    reject(error);
+  };
   const stop = (end: WaitEnd): void => {
     const error = giveUp(end);
-    if (error !== undefined) reject(error);
+    if (error !== undefined) fail(error);
   };
   const cancel = (): void => {
     stop('cancelled');
   };
   const timer = setTimeout(stop, timeoutMs, 'timeout');
   signal?.addEventListener('abort', cancel);
-  work.then(resolve, reject);
+  work.then((value) => {
+    leave();
+    resolve(value);
+  }, fail);
   if (signal?.aborted === true) cancel();
-  return promise.finally(() => {
-    clearTimeout(timer);
-    signal?.removeEventListener('abort', cancel);
-  });
+  return promise;
 }

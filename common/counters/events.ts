@@ -2,7 +2,7 @@
 // is a key with a TTL. Stored markers must stay recognizable, so their names must never change. See
 // docs/guides/count-once.md#markers-of-events.
 import { Buffer } from 'node:buffer';
-import { createHash } from 'node:crypto';
+import { hash as digestOf } from 'node:crypto';
 import type { RowOperation } from './operation.ts';
 import { layoutOf } from './operations/table.ts';
 import { checkText, operationOf, typeName, type Dialect } from './validation.ts';
@@ -56,13 +56,14 @@ function keysOf(operations: readonly RowOperation[]): Buffer[] {
 }
 
 function hashOf(eventId: string, keys: readonly Buffer[]): Buffer {
-  const hash = createHash('sha256');
-  const length = Buffer.alloc(LENGTH_BYTES);
-  for (const part of [Buffer.from(eventId), ...keys]) {
-    length.writeUInt32BE(part.length);
-    hash.update(length).update(part);
+  const parts = [Buffer.from(eventId), ...keys];
+  const input = Buffer.allocUnsafe(parts.reduce((sum, part) => sum + LENGTH_BYTES + part.length, 0));
+  let at = 0;
+  for (const part of parts) {
+    at = input.writeUInt32BE(part.length, at);
+    at += part.copy(input, at);
   }
-  return hash.digest();
+  return digestOf('sha256', input, 'buffer');
 }
 
 function markerOf(hash: Buffer): string {

@@ -54,14 +54,14 @@ export type ReservationInfo = {
 export function reserveOperations(given: ReserveArguments, dialect: Dialect): RowOperation[] {
   const { id, ttlMs, keepOnExpiry, holds } = given;
   const parts = countOf('holds', holds, HOLDS_MAX, dialect);
-  return [
-    operationOf({ type: 'reserve', key: id, parts, ttlMs, keepOnExpiry }, ofId(id, dialect)),
-    ...Array.from(holds, (each, index) => {
-      const path = `${dialect.nameOf('holds')}[${index}]`;
-      const nameOf = (field: string): string => `${path}.${dialect.nameOf(field)}`;
-      return operationOf({ ...each, type: 'hold' }, { ...dialect, nameOf });
-    }),
-  ];
+  const head = { type: 'reserve', key: id, parts, ttlMs, keepOnExpiry } as const;
+  const rows: RowOperation[] = [operationOf(head, ofId(id, dialect))];
+  for (const [index, each] of holds.entries()) {
+    const nameOf = (field: string): string =>
+      `${dialect.nameOf('holds')}[${index}].${dialect.nameOf(field)}`;
+    rows.push(operationOf({ type: 'hold', ...each }, { error: dialect.error, nameOf }));
+  }
+  return rows;
 }
 
 /** @param amounts - one for all keys, or one for each. */
@@ -89,13 +89,12 @@ function withAmounts(
   dialect: Dialect,
 ): RowOperation[] {
   const parts = countOf('amounts', amounts, HOLDS_MAX, dialect);
-  return [
-    operationOf({ type, key: id, parts }, ofId(id, dialect)),
-    ...Array.from(amounts, (amount, index) => {
-      const nameOf = (): string => `${dialect.nameOf('amounts')}[${index}]`;
-      return operationOf({ type: 'settlement', key: 0n, amount }, { ...dialect, nameOf });
-    }),
-  ];
+  const rows: RowOperation[] = [operationOf({ type, key: id, parts }, ofId(id, dialect))];
+  for (const [index, amount] of amounts.entries()) {
+    const nameOf = (): string => `${dialect.nameOf('amounts')}[${index}]`;
+    rows.push(operationOf({ type: 'settlement', key: 0n, amount }, { error: dialect.error, nameOf }));
+  }
+  return rows;
 }
 
 export function extendOperations(id: string, ttlMs: number, dialect: Dialect): RowOperation[] {
