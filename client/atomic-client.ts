@@ -522,7 +522,11 @@ export class AtomicClient implements AsyncDisposable {
     const mayExist = options.id !== undefined;
     const operations = mayExist ? [...rows, ...extendOperations(id, ttlMs, DIALECT)] : rows;
     // The caller may change its objects before the reservation ends.
-    const held = holds.map(({ key, amount, ttlMs: keyTtlMs }) => ({ key, amount, ttlMs: keyTtlMs }));
+    const held = holds.map(({ key, amount, ttlMs: keyTtlMs }) => ({
+      key,
+      amount,
+      ttlMs: keyTtlMs,
+    }));
     const terms = { id, keepOnExpiry, holds: held, mayReuseId: mayExist, ttlMs, renew };
     let { timeoutMs } = options;
     if (mayExist && this.#settlements.has(id))

@@ -57,7 +57,9 @@ function keysOf(operations: readonly RowOperation[]): Buffer[] {
 
 function hashOf(eventId: string, keys: readonly Buffer[]): Buffer {
   const parts = [Buffer.from(eventId), ...keys];
-  const input = Buffer.allocUnsafe(parts.reduce((sum, part) => sum + LENGTH_BYTES + part.length, 0));
+  const input = Buffer.allocUnsafe(
+    parts.reduce((sum, part) => sum + LENGTH_BYTES + part.length, 0),
+  );
   let at = 0;
   for (const part of parts) {
     at = input.writeUInt32BE(part.length, at);

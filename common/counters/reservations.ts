@@ -92,7 +92,9 @@ function withAmounts(
   const rows: RowOperation[] = [operationOf({ type, key: id, parts }, ofId(id, dialect))];
   for (const [index, amount] of amounts.entries()) {
     const nameOf = (): string => `${dialect.nameOf('amounts')}[${index}]`;
-    rows.push(operationOf({ type: 'settlement', key: 0n, amount }, { error: dialect.error, nameOf }));
+    rows.push(
+      operationOf({ type: 'settlement', key: 0n, amount }, { error: dialect.error, nameOf }),
+    );
   }
   return rows;
 }

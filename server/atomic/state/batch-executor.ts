@@ -111,7 +111,7 @@ function* executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Ex
   const { requestId, rows } = batch;
   keyspace.resetQuota();
   if (requestId !== undefined) {
-    const request = { ...batch, openings: counters.openingsOf(rows) };
+    const request = { rows, transaction: batch.transaction, openings: counters.openingsOf(rows) };
     if (!requests.admit(requestId, request, results, at)) return;
   }
   const { changes } = counters;
