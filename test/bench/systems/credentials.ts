@@ -18,6 +18,8 @@ export type Credentials = {
   readonly files: Readonly<Record<'ca' | 'cert' | 'key', string>>;
   /** The flags of our servers. */
   readonly flags: readonly string[];
+  /** Those of them that a group with its own users needs. */
+  readonly tlsFlags: readonly string[];
   /** Makes a program in Node, Go or Python trust the certificate, and gives it the password. */
   readonly env: Readonly<Record<string, string>>;
 };
@@ -32,14 +34,11 @@ export async function createCredentials(running: AsyncDisposableStack): Promise<
   await writeUsersFile(join(path, 'users.json'), users);
   await writeFile(join(path, 'secret'), randomUUID(), { mode: 0o600 });
   const ca = join(path, 'ca.crt');
+  const tlsFlags = [`--tls_path=${path}`, `--tls_peer_names=${MEMBER_NAME}`];
   return {
     files: { ca, cert: join(path, 'tls.crt'), key: join(path, 'tls.key') },
-    flags: [
-      `--tls_path=${path}`,
-      `--tls_peer_names=${MEMBER_NAME}`,
-      `--users_file=${path}/users.json`,
-      `--auth_secret_file=${path}/secret`,
-    ],
+    tlsFlags,
+    flags: [...tlsFlags, `--users_file=${path}/users.json`, `--auth_secret_file=${path}/secret`],
     env: { NODE_EXTRA_CA_CERTS: ca, SSL_CERT_FILE: ca, BENCH_PASSWORD: PASSWORD },
   };
 }

@@ -1,9 +1,12 @@
 import type { Request } from '../../support/resp/raw-client.ts';
 import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 
+/** With `tls`, connections to it use TLS. */
+export type Member = ServerProcess & { readonly tls?: { readonly ca: string } };
+
 /** A user at one member. */
 export type Caller = {
-  readonly server: ServerProcess;
+  readonly server: Member;
   readonly user: string;
   /** The user of the same keyspace who may write. It can be `user`. */
   readonly writer: string;

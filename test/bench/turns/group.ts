@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { mkdtempDisposable, writeFile } from 'node:fs/promises';
+import { mkdtempDisposable, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { ConnectionOptions } from 'node:tls';
 import {
   MaintenanceServiceService,
   type KeyspaceUsage,
@@ -14,13 +15,14 @@ import type { ClusterProcess, ServerProcess } from '../../support/processes/clus
 import { writeUsersFile, type TestUser } from '../../support/processes/users.ts';
 import { RawClient } from '../../support/resp/raw-client.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
+import { createCredentials } from '../systems/credentials.ts';
 import { LoopProbe } from '../systems/loop-probe.ts';
 import { BYSTANDER, besideBystander, type BystanderCalls } from './bystander.ts';
-import type { Setup } from './case.ts';
+import type { Member, Setup } from './case.ts';
 import { BASE_SEED, MIB, times } from './data.ts';
 import { PASSWORD, UNLIMITED } from './group-settings.ts';
 import { textOf } from './grpc-sender.ts';
-import { inputOf } from './redis-sender.ts';
+import { inputOf, openRedisPort } from './redis-sender.ts';
 
 /** A deleted keyspace keeps its request IDs until they expire, so the cases use several in turn. */
 const KEYSPACES = { 1: 24, 64: 2 } as const;
@@ -45,8 +47,8 @@ const USERS: readonly TestUser[] = [
 ].map((user) => ({ ...user, password: PASSWORD }));
 
 export type Roles = {
-  readonly leader: ServerProcess;
-  readonly follower: ServerProcess;
+  readonly leader: Member;
+  readonly follower: Member;
   readonly term: number;
   /** The end of the leader's log. */
   readonly lastIndex: number;
@@ -61,16 +63,18 @@ export type Measurement = BystanderCalls & {
   readonly response: string;
 };
 
-/** Three servers with users, whose turns are measured. */
+/** Three servers with TLS and users, whose turns are measured. */
 export class ProbedGroup {
   readonly cluster: ClusterProcess;
   readonly #probe: LoopProbe;
+  readonly #identity: ConnectionOptions;
   /** At the end of the last measurement. A later election counts towards the next one. */
   #term: number | undefined;
   #keyspacesUsed = 0;
   #lastKeyspace: string | undefined;
 
-  private constructor(cluster: ClusterProcess, probe: LoopProbe) {
+  private constructor(cluster: ClusterProcess, probe: LoopProbe, identity: ConnectionOptions) {
+    this.#identity = identity;
     this.cluster = cluster;
     this.#probe = probe;
   }
@@ -85,12 +89,18 @@ export class ProbedGroup {
     await writeUsersFile(join(path, 'users'), USERS);
     await writeFile(join(path, 'secret'), SECRET);
     const files = [`--users_file=${path}/users`, `--auth_secret_file=${path}/secret`];
+    const credentials = await createCredentials(running);
     const servers = await AtomicraftServers.start({
       resp: true,
-      flags: [...FLAGS, ...files, ...flags],
+      flags: [...FLAGS, ...credentials.tlsFlags, ...files, ...flags],
       ...probe.serverOptions,
     });
-    return new ProbedGroup(running.use(servers).cluster, probe);
+    const { cluster } = running.use(servers);
+    const read = (name: 'ca' | 'cert' | 'key') => readFile(credentials.files[name], 'utf8');
+    const [ca, cert, key] = await Promise.all([read('ca'), read('cert'), read('key')]);
+    // These objects become members in place, because a restart changes them.
+    for (const server of cluster.servers) Object.assign(server, { tls: { ca } });
+    return new ProbedGroup(cluster, probe, { ca, cert, key });
   }
 
   /** Waits until all members follow one leader and have applied its log up to `index`. */
@@ -121,11 +131,11 @@ export class ProbedGroup {
     const { deleteKeyspace } = MaintenanceServiceService;
     if (this.#lastKeyspace !== undefined) {
       const request = { group: 'Atomic', keyspace: this.#lastKeyspace };
-      await administer(server, deleteKeyspace.path, deleteKeyspace.requestSerialize(request));
+      await this.#administer(server, deleteKeyspace.path, deleteKeyspace.requestSerialize(request));
     }
     const user = keyspaceOf(limitMib, this.#keyspacesUsed++ % KEYSPACES[limitMib]);
     this.#lastKeyspace = user;
-    using client = await RawClient.connect(server.respPort);
+    using client = new RawClient(openRedisPort(server));
     const requests: Request[] = [['AUTH', user, PASSWORD], ...BASE_SEED, ...seed()];
     while (requests.length > 0) {
       const part = requests.splice(0, SEED_PIPELINE);
@@ -139,7 +149,7 @@ export class ProbedGroup {
 
   async usageOf(leader: ServerProcess, keyspace: string): Promise<KeyspaceUsage | undefined> {
     const { path, requestSerialize, responseDeserialize } = MaintenanceServiceService.listKeyspaces;
-    const response = await administer(leader, path, requestSerialize({ group: 'Atomic' }));
+    const response = await this.#administer(leader, path, requestSerialize({ group: 'Atomic' }));
     return responseDeserialize(response).keyspaces.find(({ name }) => name === keyspace);
   }
 
@@ -158,6 +168,14 @@ export class ProbedGroup {
     // The bystander's writes also tell the followers what is committed, sooner than a heartbeat.
     const { result, ...calls } = await besideBystander(leader, measured, setup.bystanderTimeoutMs);
     return { ...calls, ...result };
+  }
+
+  /** Only a caller with a member's certificate may administer. */
+  async #administer({ port }: ServerProcess, path: string, request: Buffer): Promise<Buffer> {
+    using connection = new GrpcCaller({ port, tls: this.#identity });
+    const ending = await connection.call(path, request, { [SECRET_METADATA]: SECRET });
+    if (ending.code !== 0) throw new Error(`${path} has failed: ${textOf(ending)}`);
+    return ending.response;
   }
 
   async #takeTurns({ leader }: Roles): Promise<Pick<Measurement, 'leaderMs' | 'followerMs'>> {
@@ -184,11 +202,4 @@ export class ProbedGroup {
       lastIndex: numberAfter(/^last_log_id: \(index=(\d+)/m),
     };
   }
-}
-
-async function administer(server: ServerProcess, path: string, request: Buffer): Promise<Buffer> {
-  using connection = new GrpcCaller(server);
-  const ending = await connection.call(path, request, { [SECRET_METADATA]: SECRET });
-  if (ending.code !== 0) throw new Error(`${path} has failed: ${textOf(ending)}`);
-  return ending.response;
 }

@@ -1,9 +1,10 @@
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { connect } from 'node:tls';
 import type { Request } from '../../support/resp/raw-client.ts';
 import { encodeRequest } from '../../support/resp/raw-client.ts';
-import type { Caller } from './case.ts';
+import type { Caller, Member } from './case.ts';
 import { LOAD_MS_MAX, PASSWORD } from './group-settings.ts';
 
 /** Encoded commands that are sent at once. */
@@ -24,6 +25,9 @@ const END = 'the end of the pipeline';
 export const inputOf = (requests: readonly Request[]): string =>
   requests.map(encodeRequest).join('');
 
+export const openRedisPort = ({ respPort, tls }: Member): Socket =>
+  connect({ host: '127.0.0.1', port: respPort, ...tls });
+
 /** Sends a pipeline on each connection, and returns the start of the first one's checked reply. */
 export async function sendPipeline(
   { server, user }: Caller,
@@ -33,7 +37,7 @@ export async function sendPipeline(
   using open = new DisposableStack();
   const sockets: Socket[] = [];
   while (sockets.length < connections) {
-    const socket = open.adopt(connect(server.respPort, '127.0.0.1'), (each) => each.destroy());
+    const socket = open.adopt(openRedisPort(server), (each) => each.destroy());
     socket.setEncoding('latin1').on('error', () => undefined);
     socket.write(inputOf([['AUTH', user, PASSWORD]]));
     const reply = String(await once(socket, 'data', { signal }));
