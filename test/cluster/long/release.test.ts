@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import { packageVersion } from '../../../common/process/version.ts';
 import { cached } from '../../languages/programs.ts';
 import { Project } from '../../packages/project.ts';
@@ -183,10 +184,15 @@ class Upgrade {
     await this.cluster.ready(3);
   }
 
-  async upgradeServers(): Promise<void> {
+  /** @param keepFormat - null lets the format rise. */
+  async upgradeServers(keepFormat: number | null): Promise<void> {
     expect(await this.plugin('status', 'counters')).toContain('counters-2');
     await this.plugin('backup', 'counters', '--timeout=4m');
-    await this.#rollOut({ version: VERSION, repository: REPOSITORY });
+    await this.#rollOut({ version: VERSION, repository: REPOSITORY }, { keepFormat });
+    const format = keepFormat ?? NEWEST_FORMAT;
+    await this.callers.until(`the data has format ${String(format)}`, async () => {
+      return (await this.cluster.status()).dataFormat === format;
+    });
   }
 
   downgradeServers(): Promise<void> {
@@ -195,7 +201,7 @@ class Upgrade {
   }
 
   /** Changes the servers' version, and kills the leader while the members have different versions. */
-  async #rollOut(target: ServerImage): Promise<void> {
+  async #rollOut(target: ServerImage, spec: object = {}): Promise<void> {
     const { cluster, callers } = this;
     const untilUpdated = (count: number) =>
       callers.until(`${String(count)} members run ${target.version}`, async () => {
@@ -203,7 +209,7 @@ class Upgrade {
       });
     await this.takePlainLock();
     // This holds the update after its first member. Otherwise the kill could take a second member down.
-    await cluster.patch({ ...specOf(target), updateStrategy: { minReadySeconds: 3_600 } });
+    await cluster.patch({ ...specOf(target), ...spec, updateStrategy: { minReadySeconds: 3_600 } });
     await untilUpdated(1);
     await callers.continue();
     await callers.crash(() => this.#killLeader());
@@ -387,7 +393,7 @@ describe(`from ${OLDEST_PEER.version}`, () => {
   step('takes a further range for the old servers', () => upgrade.takeRange());
 
   step('upgrades the servers while their leader crashes, backs up and takes a range', async () => {
-    await upgrade.upgradeServers();
+    await upgrade.upgradeServers(OLDEST_PEER.format);
     await upgrade.takeRange();
   });
 
@@ -396,8 +402,8 @@ describe(`from ${OLDEST_PEER.version}`, () => {
     await upgrade.takeRange();
   });
 
-  step('upgrades the servers again', async () => {
-    await upgrade.upgradeServers();
+  step('upgrades the servers again, and lets the format rise', async () => {
+    await upgrade.upgradeServers(null);
     await upgrade.takeRange();
   });
 
@@ -467,15 +473,27 @@ describe('the files of the release', () => {
     expect(await runInCluster(command)).toBe('3');
   });
 
-  step('takes that cluster back to servers that it has never run', async () => {
-    const { version } = OLDEST_PEER;
+  step('takes a cluster that keeps its format back to servers that it has never run', async () => {
+    const { version, format } = OLDEST_PEER;
+    const kept = new ClusterUnderTest(NAMESPACE, 'kept');
+    await helm('uninstall', 'counters', '-n', NAMESPACE);
+    await helm(
+      'install',
+      'kept',
+      CLUSTER_CHART,
+      '-n',
+      NAMESPACE,
+      `--set=keepFormat=${String(format)}`,
+    );
+    await kept.ready(3);
+    expect(await kept.operation('kept-0', 'add', 'orders')).toBe('1');
     const earlier = { version, repository: repositoryOf(version) };
-    await cluster.patch(specOf(earlier));
-    await cluster.eventually(`all members run ${version}`, async () => {
-      return (await readyMembers(cluster, earlier)) === 3;
+    await kept.patch(specOf(earlier));
+    await kept.eventually(`all members run ${version}`, async () => {
+      return (await readyMembers(kept, earlier)) === 3;
     });
-    await cluster.ready(3);
-    expect(await cluster.operation('counters-0', 'add', 'orders')).toBe('4');
+    await kept.ready(3);
+    expect(await kept.operation('kept-0', 'add', 'orders')).toBe('2');
   });
 });
 
