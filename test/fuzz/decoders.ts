@@ -187,6 +187,9 @@ function assertValidOrRejected(operation: Operation): void {
   if (operation.type === 'throttle' && !new Rate(operation).fillsInTime) {
     assert.match(problemOf(operation) ?? '', /years to refill/);
     assert.equal(new StateLog().configure().write([operation])[0]?.status, OVERFLOW);
+  } else if (operation.type === 'add') {
+    // Rows may have this field, which the APIs derive and do not accept.
+    assert.equal(problemOf({ ...operation, keepsDirection: undefined }), undefined);
   } else {
     assert.equal(problemOf(operation), undefined);
   }

@@ -71,7 +71,7 @@ drops fields that a CRD does not define.
   {{- range dig "spec" "versions" list $live }}
     {{- $installed := dig "schema" "openAPIV3Schema" "title" "" . | trimPrefix "Schema revision " | atoi }}
     {{- if gt $installed $revision }}
-      {{- fail (printf "the installed CRDs (schema revision %d) are newer than this chart's (%d), and replacing them would drop newer fields from every AtomicCluster: keep them with --set crds.enabled=false" $installed $revision) }}
+      {{- fail (printf "the installed CRDs (schema revision %d) are newer than this chart's (%d), and replacing them would drop newer fields from every AtomicCluster: keep them with --set crds.enabled=false, and in an upgrade keep your settings with --reset-then-reuse-values" $installed $revision) }}
     {{- end }}
   {{- end }}
 {{- end }}
