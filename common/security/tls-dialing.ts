@@ -16,6 +16,8 @@ import { systemErrorCode } from '../model/error.ts';
  * has the name that it dials. No server selects it.
  */
 export const MEMBERS_PROTOCOL = 'atomicraft-members';
+/** A member also offers this, so that its handshake does not wait behind those of clients. */
+export const PEER_PROTOCOL = 'atomicraft-peer';
 
 /** TLS settings for outgoing connections to the servers of a cluster. */
 export type DialingTls = {
@@ -29,6 +31,8 @@ export type DialingTls = {
   readonly hostNames?: readonly string[];
   /** True if the caller has no CAs of its own. */
   readonly usesSystemCas?: boolean;
+  /** True if the caller is a member. */
+  readonly isPeer?: boolean;
 };
 
 export type Handshake = {
@@ -68,14 +72,18 @@ const NOT_TRUSTED =
   'the server requires a client certificate that it trusts, with the key usage clientAuth';
 
 function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise<Socket> {
-  const { identity, serverNames, hostNames = [], usesSystemCas = false } = tls;
+  const { identity, serverNames, hostNames = [], usesSystemCas = false, isPeer = false } = tls;
   const expectsMember = !serverNames.isEmpty && !usesSystemCas;
   // A public certificate has the name of the service, not those of the single members.
   const name = expectsMember || hostNames.includes(host) ? host : (hostNames[0] ?? host);
   const options: ConnectionOptions = {
     socket,
     host,
-    ALPNProtocols: expectsMember ? ['h2', MEMBERS_PROTOCOL] : ['h2'],
+    ALPNProtocols: [
+      'h2',
+      ...(expectsMember ? [MEMBERS_PROTOCOL] : []),
+      ...(isPeer ? [PEER_PROTOCOL] : []),
+    ],
     secureContext: identity.current().dialing,
     checkServerIdentity: (_name, certificate) =>
       checkStrength(certificate) ??

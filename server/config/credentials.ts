@@ -19,5 +19,7 @@ export function loadSecret(file: string, logger: Logger): SecretFile {
 
 /** Returns the TLS settings for outgoing connections to other servers. */
 export function dialingTls(tls: ServerTls | undefined): DialingTls | undefined {
-  return tls && { identity: tls.identity, mode: tls.mode, serverNames: tls.rules.peers };
+  return (
+    tls && { identity: tls.identity, mode: tls.mode, serverNames: tls.rules.peers, isPeer: true }
+  );
 }

@@ -42,6 +42,7 @@ import { openRespPort } from './resp-server.ts';
 import type { RespPort } from '../ports/resp/resp-port.ts';
 import { newRespStats } from '../ports/resp/stats.ts';
 import { CallerMemory } from '../ports/resources/caller-memory.ts';
+import { HandshakeQueue } from '../ports/tls/handshake-queue.ts';
 import { InputClock } from '../ports/resources/input-clock.ts';
 import { METHOD_RULES } from '../ports/grpc/listener/method-rules.ts';
 import { dialingTls } from '../config/credentials.ts';
@@ -88,6 +89,7 @@ export class AtomicServer {
   readonly #users: ServerUsers;
   readonly #memory = new CallerMemory();
   readonly #input: InputClock;
+  readonly #handshakes = new HandshakeQueue(systemClock);
   readonly #respStats = newRespStats();
   readonly #health: Health<''>;
   readonly #processTimer = new ProcessTimer();
@@ -158,6 +160,7 @@ export class AtomicServer {
       users: this.#users.users,
       memory: this.#memory,
       input: this.#input,
+      handshakes: this.#handshakes,
       onConnectionLimit: (reason) => {
         this.#resources.connectionLimited(reason);
       },
@@ -358,6 +361,7 @@ export class AtomicServer {
       stats: this.#respStats,
       memory: this.#memory,
       input: this.#input,
+      handshakes: this.#handshakes,
       onConnectionLimit: (reason) => {
         this.#resources.connectionLimited(reason);
       },

@@ -26,6 +26,7 @@ type RespDependencies = Pick<ServerFacts, 'version'> & {
   readonly stats: RespStats;
   readonly memory: CallerMemory;
   readonly input: RespPortOptions['input'];
+  readonly handshakes: RespPortOptions['handshakes'];
   /** Called for each connection that a connection limit closes or rejects. */
   readonly onConnectionLimit: (reason: string) => void;
 };
@@ -59,6 +60,7 @@ export async function openRespPort(
     stats: deps.stats,
     memory: deps.memory,
     input: deps.input,
+    handshakes: deps.handshakes,
     limits: {
       connectionsMax: respConnectionsMax,
       connectionsSetting: '--resp-connections-max',

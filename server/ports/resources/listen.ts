@@ -3,6 +3,9 @@ import { createServer, type Server } from 'node:net';
 import { messageOf, RaftError, systemErrorCode } from '../../../common/model/error.ts';
 import { joinHostPort } from '../../../common/model/host-port.ts';
 
+/** The connections that may wait to be accepted. Beyond it, a caller loses a second or more. */
+const BACKLOG = 4_096;
+
 /** The flags or options that chose an address and a port, for the remedy of an error. */
 export type ListenSettings = { readonly host: string; readonly port: string };
 
@@ -41,14 +44,14 @@ export async function reservePort(host: string, settings: ListenSettings): Promi
  */
 export async function listen(
   server: Server,
-  options: Endpoint & { readonly backlog?: number; readonly onError: (error: Error) => void },
+  options: Endpoint & { readonly onError: (error: Error) => void },
 ): Promise<number> {
-  const { host, port, backlog, onError } = options;
+  const { host, port, onError } = options;
   placeholders.get(port)?.close();
   placeholders.delete(port);
   try {
     // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
-    server.listen({ port, backlog, host: host === '::' ? undefined : host });
+    server.listen({ port, backlog: BACKLOG, host: host === '::' ? undefined : host });
     // `once` rejects if the server emits an error first.
     await once(server, 'listening');
   } catch (cause) {

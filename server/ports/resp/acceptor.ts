@@ -1,7 +1,8 @@
 import type { Socket } from 'node:net';
 import { PLAINTEXT_CALLER, type CallerIdentity } from '../tls/caller-role.ts';
 import { TLS_HANDSHAKE, peek } from '../tls/peek.ts';
-import { TlsAcceptor, type ServerTls } from '../tls/tls-acceptor.ts';
+import type { HandshakeQueue } from '../tls/handshake-queue.ts';
+import { TlsAcceptor, type AcceptorEvents, type ServerTls } from '../tls/tls-acceptor.ts';
 import type { Clock } from '../../raft/index.ts';
 import { error, type Reply } from './protocol/reply.ts';
 
@@ -10,9 +11,10 @@ const TLS_REQUIRED = error(
 );
 const NOT_A_CLIENT = 'the certificate does not match --tls-client-names of the server';
 
-export type AcceptorOptions = {
+export type AcceptorOptions = Required<Pick<AcceptorEvents, 'queued'>> & {
   readonly tls: ServerTls | undefined;
   readonly clock: Clock;
+  readonly queue: HandshakeQueue;
   /** The timeout for a connection's first byte and for its TLS handshake. */
   readonly timeoutMs: number;
   /** `socket` is the one that was passed to `accept`. With TLS, `stream` is a layer above it. */
@@ -21,13 +23,13 @@ export type AcceptorOptions = {
   readonly denied: (stream: Socket, reason: string, reply?: Reply) => void;
   /** Called before `admitted` for a plaintext connection in the mode `prefer`. */
   readonly unencrypted: (socket: Socket) => void;
-  /** Called when a client has begun its handshake. `start` makes the server respond. */
+  /** Called when a client has begun its handshake. `start` queues the server's response. */
   readonly schedule: (socket: Socket, start: () => void) => void;
 };
 
 /** Returns a function that applies the TLS rules of the gRPC counter service to a new connection. */
 export function createAcceptor(options: AcceptorOptions): (socket: Socket) => void {
-  const { tls, clock, timeoutMs, admitted, denied, unencrypted, schedule } = options;
+  const { tls, clock, queue, timeoutMs, admitted, denied, queued, unencrypted, schedule } = options;
   if (tls === undefined) {
     return (socket) => {
       admitted(socket, socket, PLAINTEXT_CALLER);
@@ -36,7 +38,7 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
   const handshakes = new TlsAcceptor(
     tls,
     // ioredis, node-redis and valkey-cli send no host name unless they are told to.
-    { clock, timeoutMs, isPublicByDefault: true },
+    { clock, queue, timeoutMs, isPublicByDefault: true },
     {
       admitted: (stream, caller, socket) => {
         stream.allowHalfOpen = true;
@@ -45,6 +47,7 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
         else admitted(stream, socket, caller);
       },
       rejected: denied,
+      queued,
     },
   );
   return (socket) => {

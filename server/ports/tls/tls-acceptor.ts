@@ -2,7 +2,8 @@ import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { namesIn } from '../../../common/security/name-rule.ts';
 import type { Clock } from '../../raft/clock/clock.ts';
-import { publicNameIn, RECORD_BYTES } from './client-hello.ts';
+import { parseClientHello, RECORD_BYTES } from './client-hello.ts';
+import type { HandshakeQueue } from './handshake-queue.ts';
 import { peek, TLS_HANDSHAKE } from './peek.ts';
 import { SOCKET_BUFFER_BYTES } from '../resources/connections.ts';
 import { PASSWORD_CALLER, roleOf, type CallerIdentity, type RoleRules } from './caller-role.ts';
@@ -25,6 +26,8 @@ export type ServerTls = {
 
 type HandshakeOptions = {
   readonly clock: Pick<Clock, 'after'>;
+  readonly queue: HandshakeQueue;
+  /** For the ClientHello, and for the rest of the handshake. The wait in the queue does not count. */
   readonly timeoutMs: number;
   /** The protocol to negotiate with ALPN. If absent, a client's offer is ignored. */
   readonly protocol?: string;
@@ -36,6 +39,8 @@ export type AcceptorEvents = {
   /** `connection` is the socket that was passed to `accept`. */
   readonly admitted: (socket: TLSSocket, caller: CallerIdentity, connection: Socket) => void;
   readonly rejected: (socket: Socket, reason: string) => void;
+  /** Called when a handshake begins to wait. The function that it returns is called at its start. */
+  readonly queued?: (socket: Socket) => () => void;
 };
 
 /**
@@ -57,28 +62,33 @@ export class TlsAcceptor {
     this.#events = events;
   }
 
-  /** Starts the handshake on a new connection. */
+  /** Queues the handshake of a new connection, once the caller has begun it. */
   accept(socket: Socket): void {
-    const { identity } = this.#tls;
-    const forClients = identity.currentPublic?.();
-    if (forClients === undefined) {
-      this.#start(socket, identity.current());
-      return;
-    }
     // Node's SNICallback does not see ALPN, and may keep the first certificate if its key has
     // another type.
     peek(socket, RECORD_BYTES.header, this.#handshake, (header) => {
       const length = header[0] === TLS_HANDSHAKE ? header.readUInt16BE(3) : 0;
       const end = RECORD_BYTES.header + Math.min(length, RECORD_BYTES.contentMax);
       peek(socket, end, this.#handshake, (bytes) => {
-        const name = publicNameIn(bytes.subarray(0, end));
-        const isPublic =
-          name === ''
-            ? this.#handshake.isPublicByDefault
-            : name && forClients.certificate.checkHost(name);
-        this.#start(socket, isPublic ? forClients : identity.current());
+        const { claim, publicName } = parseClientHello(bytes.subarray(0, end));
+        const onStart = this.#events.queued?.(socket);
+        this.#handshake.queue.add(socket, claim, () => {
+          onStart?.();
+          this.#start(socket, this.#identityFor(publicName));
+        });
       });
     });
+  }
+
+  #identityFor(name: string | undefined): TlsIdentity {
+    const { identity } = this.#tls;
+    const forClients = identity.currentPublic?.();
+    if (forClients === undefined) return identity.current();
+    const isPublic =
+      name === ''
+        ? this.#handshake.isPublicByDefault
+        : name && forClients.certificate.checkHost(name);
+    return isPublic ? forClients : identity.current();
   }
 
   #start(socket: Socket, presented: TlsIdentity): void {

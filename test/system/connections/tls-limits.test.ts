@@ -111,7 +111,7 @@ describe('gRPC connections', () => {
       const read = { request: { $case: 'get', get: { name: 'k'.repeat(500) } } } as const;
       const operations = Array.from({ length: 120 }, () => read);
       const large = batch.requestSerialize(api.BatchRequest.create({ operations }));
-      const heavy = others.slice(0, 100);
+      const heavy = others.slice(0, 220);
       for (const caller of heavy) expect((await caller.call(batch.path, large)).code).toBe(0);
       await cluster.until('some are told to reconnect', () => heavy.some(isRetired));
       expect(admitted.filter((each) => isRetired(each) && !heavy.includes(each))).toHaveLength(0);

@@ -6,6 +6,7 @@ import { CallerMemory } from '../../../../../server/ports/resources/caller-memor
 import { leaderSender } from '../../../../support/counters/leader-sender.ts';
 import { type RespPortLimits, RespPort } from '../../../../../server/ports/resp/resp-port.ts';
 import { newRespStats } from '../../../../../server/ports/resp/stats.ts';
+import { HandshakeQueue } from '../../../../../server/ports/tls/handshake-queue.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { serverFacts } from '../../../../support/resp/server-facts.ts';
 import { usersWith } from '../../../../support/processes/users.ts';
@@ -59,6 +60,7 @@ async function open(
     stats,
     input: { arrivalOf: Math.floor },
     tls: undefined,
+    handshakes: new HandshakeQueue(clock),
     memory: new CallerMemory(callerBytes),
     onUnsupported: () => undefined,
     onWrongPassword: (address) => log.push(`wrong password: ${address}`),

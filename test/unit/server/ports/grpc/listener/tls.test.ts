@@ -1,4 +1,5 @@
 import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
+import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import {
   connect,
@@ -14,6 +15,8 @@ import { credentials, status, type ChannelCredentials } from '@grpc/grpc-js';
 import { systemClock } from '../../../../../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../../../../../server/ports/grpc/listener/grpc-port.ts';
 import type { GrpcPortLimits } from '../../../../../../server/ports/grpc/listener/port-limits.ts';
+import { dialingTls } from '../../../../../../server/config/credentials.ts';
+import { HandshakeQueue, type Claim } from '../../../../../../server/ports/tls/handshake-queue.ts';
 import { NameRule } from '../../../../../../common/security/name-rule.ts';
 import { TlsCredentials } from '../../../../../../common/security/tls-credentials.ts';
 import type { DialingTls } from '../../../../../../common/security/tls-dialing.ts';
@@ -194,6 +197,24 @@ describe('a port with TLS', () => {
       await once(socket, 'close');
     },
   );
+
+  it("queues a member's handshake apart from those of clients", async () => {
+    const claims: Claim[] = [];
+    const handshakes = new (class extends HandshakeQueue {
+      override add(socket: Socket, claim: Claim, start: () => void): void {
+        claims.push(claim);
+        super.add(socket, claim, start);
+      }
+    })(systemClock);
+    const folder = await folderOf([PEERS]);
+    const tls = { identity: read(folder), rules: RULES, mode: 'require' } as const;
+    const listener = new GrpcPort({ clock: systemClock, tls, handshakes });
+    open.push(listener);
+    const port = await listener.listen('127.0.0.1', 0);
+    await callOutcomes(port, credentialsOf(folder));
+    await callOutcomes(port, new TlsCredentials(dialingTls(tls) ?? assert.fail()));
+    expect(claims).toEqual(['client', 'member']);
+  });
 
   it('accepts plaintext in prefer mode, and still checks the names of TLS callers', async () => {
     const port = await serve(await folderOf([PEERS]), 'prefer');
