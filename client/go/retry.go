@@ -121,9 +121,18 @@ func (c *Client) attempt(ctx context.Context, r *request, patience time.Duration
 	if r.onSend != nil {
 		r.onSend()
 	}
+	// A renewal cannot wait for a slow member, and a wait for a lock is slow at any member.
+	isOrdinary := cmp.Or(r.patience, silenceMax) == silenceMax
+	if isOrdinary {
+		patience = max(patience, l.patience())
+	}
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return l.address, c.invoke(limited, l, r, seen)
+	sentAt := time.Now()
+	if failure = c.invoke(limited, l, r, seen); failure == nil && isOrdinary {
+		l.recordDuration(time.Since(sentAt))
+	}
+	return l.address, failure
 }
 
 func recovered(lineage string) *Error {

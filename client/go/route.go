@@ -1,8 +1,10 @@
 package atomicraft
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +30,10 @@ const (
 	connectMax = 20 * time.Second
 	backoffMin = 2 * time.Millisecond
 	backoffMax = 200 * time.Millisecond
+	// A member that is slow may be silent for this many times as long as its responses take.
+	slownessFactor = 4
+	// A lone address may be a load balancer, so this many connections to it may be under way.
+	loneDialsMax = 4
 )
 
 // A route sends calls to one member until that fails, and then connects to the next address. A new
@@ -45,21 +51,45 @@ type route struct {
 
 	mutex    sync.Mutex
 	current  *link
-	next     int // The position of the next address.
-	failures int // The links that were left since the last success.
+	turns    []string // The addresses, in the order in which they are dialed.
+	next     int      // The position of the next address.
+	failures int      // The links that were left since the last success.
 	dialAt   time.Time
+	// expected is the least that the next link's responses are assumed to take, until it has had one.
+	expected time.Duration
+	// slow has the links that were left while they were connecting, and what ends the wait for each.
+	slow map[*link]context.CancelFunc
 }
 
 type link struct {
 	*grpc.ClientConn
-	address string
+	address  string
+	dialedAt time.Time
+	expected time.Duration
 	// These belong to the route's mutex.
 	users       int
 	silentSince time.Time
+	// These are the durations of the latest response, and of the faster of the latest two, because
+	// one response that has waited for an election does not make a member slow. Connecting counts as one.
+	latest, usual atomic.Int64
+}
+
+func (l *link) recordDuration(duration time.Duration) {
+	latest := int64(duration)
+	l.usual.Store(min(latest, cmp.Or(l.latest.Swap(latest), latest)))
+}
+
+// patience is how long the member may be silent. Leaving a slow one would add a handshake to the group's load.
+func (l *link) patience() time.Duration {
+	return min(max(silenceMax, slownessFactor*time.Duration(l.usual.Load())), slownessFactor*silenceMax)
 }
 
 func newRoute(a *access, faults *tlsFaults) *route {
-	r := &route{access: a, tlsFaults: faults, streams: make(chan struct{}, streamsMax)}
+	r := &route{access: a, tlsFaults: faults, streams: make(chan struct{}, streamsMax), slow: map[*link]context.CancelFunc{}}
+	// The clients that lose the first member spread over the others.
+	r.turns = slices.Clone(a.addresses)
+	others := r.turns[1:]
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	r.open, r.end = context.WithCancel(context.Background())
 	return r
 }
@@ -78,14 +108,14 @@ func (r *route) acquire(ctx context.Context) (*link, error) {
 			}
 			continue
 		}
-		address := r.access.addresses[r.next]
+		address := r.turns[r.next]
 		connection, err := dial(r.access, address)
 		if err != nil {
 			r.dialAt = time.Now().Add(backoffMax)
 			return nil, err
 		}
-		r.current = &link{ClientConn: connection, address: address}
-		r.next = (r.next + 1) % len(r.access.addresses)
+		r.current = &link{ClientConn: connection, address: address, dialedAt: time.Now(), expected: r.expected}
+		r.next = (r.next + 1) % len(r.turns)
 	}
 	if r.current.silentSince.IsZero() {
 		r.current.silentSince = time.Now()
@@ -104,29 +134,52 @@ func (r *route) release(l *link, failure *Error, callerLeft bool) {
 		r.tlsFaults.recordResponse()
 	} else if callerLeft {
 		// Callers with short deadlines must find a frozen member too.
-		mustLeave = !l.silentSince.IsZero() && time.Since(l.silentSince) > silenceMax
+		mustLeave = !l.silentSince.IsZero() && time.Since(l.silentSince) > l.patience()
 	}
 	if failure == nil {
-		r.failures = 0
+		r.failures, r.expected = 0, 0
+		// A member skips the handshake of a caller that has left its queue.
+		for _, giveUp := range r.slow {
+			giveUp()
+		}
 	}
-	if mustLeave && l == r.current {
+	if mustLeave && l == r.current && !r.mustAwait(l) {
 		r.current = nil
-		r.dialAt = time.Now().Add(backoff(r.failures))
+		// The slower a member was, the wider its clients spread their next connections.
+		spread := min(time.Duration(l.usual.Load()), silenceMax)
+		r.dialAt = time.Now().Add(backoff(r.failures) + rand.N(spread+1))
 		r.failures++
 		if state := l.GetState(); state == connectivity.TransientFailure {
 			r.connecting.Go(func() { r.tlsFaults.check(r.open, l.address) })
 		} else if isSilent && state != connectivity.Ready {
 			l.users++
-			r.connecting.Go(func() { r.adopt(l) })
+			ctx, giveUp := context.WithCancel(r.open)
+			r.slow[l] = giveUp
+			r.connecting.Go(func() { r.adopt(ctx, l) })
+		} else if isSilent {
+			// A frozen member completes no connection. If the next one is silent too, the group is slow.
+			r.expected = 2 * l.patience() / slownessFactor
 		}
 	}
 	r.unlockAndDrop(l)
 }
 
+// mustAwait reports whether it is too early for another connection, because every address has one under way.
+func (r *route) mustAwait(l *link) bool {
+	dialsMax := len(r.turns)
+	if dialsMax == 1 {
+		dialsMax = loneDialsMax
+	}
+	return l.GetState() == connectivity.Connecting && len(r.slow)+1 >= dialsMax &&
+		time.Since(l.dialedAt) < 2*silenceMax+rand.N(2*silenceMax)
+}
+
 // adopt returns to a link that was slow to connect, unless another one has been faster.
-func (r *route) adopt(l *link) {
-	failure := l.connect(r.open, connectMax)
+func (r *route) adopt(ctx context.Context, l *link) {
+	failure := l.connect(ctx, connectMax)
 	r.mutex.Lock()
+	r.slow[l]()
+	delete(r.slow, l)
 	if slower := r.current; failure == nil && (slower == nil || slower.GetState() != connectivity.Ready) {
 		r.current, l.silentSince = l, time.Time{}
 		if slower != nil {
@@ -197,6 +250,9 @@ func (l *link) connect(ctx context.Context, patience time.Duration) *Error {
 		if state == connectivity.Shutdown || !l.WaitForStateChange(ctx, state) {
 			return noResponse(l.address, "no connection was established")
 		}
+	}
+	if l.latest.Load() == 0 {
+		l.recordDuration(max(time.Since(l.dialedAt), l.expected))
 	}
 	return nil
 }

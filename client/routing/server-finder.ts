@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Failure } from '../../common/counters/failure.ts';
@@ -37,8 +38,8 @@ export type ServerFinderOptions = GroupAccess & {
 type Search = {
   readonly rank: (server: Server) => number;
   readonly signal: AbortSignal;
-  /** Addresses with a query in progress. */
-  readonly open: Set<string>;
+  /** The queries in progress, by address. */
+  readonly open: Map<string, Promise<void>>;
   /** The latest result of each address. */
   readonly results: Map<string, QueryResult>;
   best?: { readonly server: Server; readonly rank: number };
@@ -160,26 +161,31 @@ export class ServerFinder implements Disposable {
     signal: AbortSignal,
     rank: Search['rank'],
   ): Promise<Server | undefined> {
-    const search: Search = { rank, signal, open: new Set(), results: new Map() };
+    const search: Search = { rank, signal, open: new Map(), results: new Map() };
     const start = performance.now();
     for (let round = 0; !signal.aborted; round++) {
       if (search.best !== undefined) return search.best.server;
       const candidates = this.#addresses.candidates().filter((one) => one !== skipped);
+      const isAwaitingAll = search.open.size > 0 && candidates.every((one) => search.open.has(one));
       for (let query = 0; query < QUERIES_PER_ROUND; query++) {
         const address = candidates[(first + round * QUERIES_PER_ROUND + query) % candidates.length];
-        if (address !== undefined && !search.open.has(address)) void this.#query(search, address);
+        if (address !== undefined && !search.open.has(address))
+          search.open.set(address, this.#query(search, address));
       }
       search.round = new AbortController();
       // Only the calls that wait for a server keep the process alive.
       const options = { ref: false, signal: AbortSignal.any([signal, search.round.signal]) };
+      // Rounds that ask nobody would only keep a process with many clients busy.
+      if (isAwaitingAll)
+        await Promise.race([...search.open.values(), once(options.signal, 'abort')]);
       const pauseMs = roundPauseMs(round, performance.now() - start);
       await sleep(pauseMs, undefined, options).catch(() => undefined);
+      search.round.abort();
     }
     return undefined;
   }
 
   async #query(search: Search, address: string): Promise<void> {
-    search.open.add(address);
     const result = await this.#queries.query(address);
     search.open.delete(address);
     search.results.set(address, result);

@@ -215,7 +215,10 @@ export class ServerQueries implements Disposable {
     return new Promise((resolve) => {
       let headers: Metadata | undefined;
       const call = pool
-        .to(address, { isOneServer: this.#addresses.isAdvertised(address) })
+        .to(address, {
+          isOneServer: this.#addresses.isAdvertised(address),
+          hasAlternatives: this.#addresses.given().length > 1,
+        })
         .cli.getLeader(
           { groupId: group },
           isGiven ? credentials.addTo(new Metadata()) : new Metadata(),

@@ -45,6 +45,8 @@ type Pooled<Clients> = {
 type Use = {
   /** The address is not that of a load balancer, so an attempt may wait as `queued`. */
   readonly isOneServer?: boolean;
+  /** The caller also tries other addresses, so an attempt may wait as `queued` whatever this one is. */
+  readonly hasAlternatives?: boolean;
   /** The connection counts as `silent` from now until `recordResponse`. */
   readonly awaitsResponse?: boolean;
 };
@@ -75,10 +77,11 @@ export class ChannelPool<Clients> implements Disposable {
    * attempt, and one can hang forever: if a Kubernetes node does not know a Service yet, the first
    * packet leaves untranslated, and connection tracking routes the retransmissions the same way.
    */
-  to(address: string, { isOneServer = false, awaitsResponse = false }: Use = {}): Clients {
+  to(address: string, use: Use = {}): Clients {
+    const { isOneServer = false, awaitsResponse = false } = use;
     const known = this.#fastestTo(address);
     clearTimeout(known?.abandonment);
-    const isKept = known !== undefined && !isStuck(known, isOneServer);
+    const isKept = known !== undefined && !isStuck(known, use);
     const pooled = isKept ? known : this.#open(address, known, isOneServer);
     if (isReady(pooled)) {
       if (awaitsResponse) pooled.silentSince ??= performance.now();
@@ -194,13 +197,14 @@ function mayStillConnect({ channel, connectingSince = -Infinity }: Pooled<unknow
 }
 
 /** Records the channel's state, and returns whether the channel must be replaced. */
-function isStuck(pooled: Pooled<unknown>, isOneServer: boolean): boolean {
+function isStuck(pooled: Pooled<unknown>, { isOneServer, hasAlternatives }: Use): boolean {
   const now = performance.now();
   const connectivity = pooled.channel.getConnectivityState(false);
   if (connectivity !== connectivityState.READY) pooled.silentSince = undefined;
   let state: LinkState = pooled.silentSince === undefined ? 'ready' : 'silent';
   if (ATTEMPTING_STATES.has(connectivity)) {
-    state = isOneServer && pooled.credentials.hasSocket ? 'queued' : 'connecting';
+    const mayQueue = isOneServer === true || hasAlternatives === true;
+    state = mayQueue && pooled.credentials.hasSocket ? 'queued' : 'connecting';
     pooled.connectingSince ??= now;
   } else {
     pooled.connectingSince = undefined;

@@ -192,6 +192,24 @@ class Connections(RelayTest):
         self.relay.intercept = slow
         self.assertEqual(self.client.add(self.key).value, 1)
 
+    def test_are_kept_for_longer_at_a_member_that_was_slow(self) -> None:
+        delays = iter((1, 2.2))
+        self.relay.intercept = lambda _kinds, _request, forward: (
+            self.relay.stopped.wait(next(delays, 0)) or forward()
+        )
+        self.client.get(self.key)
+        self.assertEqual(len(self.relay.seen), 2)
+
+    def test_wait_once_in_the_queue_of_each_address(self) -> None:
+        listeners = [self.enterContext(socket.create_server(("127.0.0.1", 0))) for _ in range(2)]
+        addresses = ",".join(f"127.0.0.1:{each.getsockname()[1]}" for each in listeners)
+        with (
+            patch("atomicraft._transport.Link", side_effect=Link) as dial,
+            Client(f"atomicraft://{addresses}", timeout=timedelta(seconds=5)) as client,
+        ):
+            self.assertRaises(AtomicError, client.get, self.key)
+            self.assertLessEqual(dial.call_count, 2)
+
     @patch("atomicraft._transport._PATIENCE_SECONDS", 60)
     def test_leave_a_frozen_member_in_time_for_a_renewal(self) -> None:
         client = self.new_client(MINUTE, self.relay, self.new_relay())

@@ -2,6 +2,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { until } from '../../../scripts/until.ts';
 import { errorOf, fakeServers, script } from '../../support/client/fake-servers.ts';
+import { SilentListener } from '../../support/network/silent-listener.ts';
 
 const { serve, clientOf, proxyTo } = fakeServers();
 
@@ -61,6 +62,15 @@ describe('a client whose new connection is accepted but gets no response', () =>
 
   it("waits for it at a member's own address", async () => {
     expect(await connectionsTo('member')).toBe(1);
+  });
+
+  it('waits for it at each of several addresses, although it does not know the members yet', async () => {
+    await using first = await SilentListener.start();
+    await using second = await SilentListener.start();
+    const servers = [first, second].map(({ port }) => ({ address: `127.0.0.1:${port}` }));
+    const client = clientOf(servers, { timeoutMs: 3_500 });
+    expect(await errorOf(client.add('a'))).toMatchObject({ code: 'timeout' });
+    expect([first.sockets.length, second.sockets.length]).toEqual([1, 1]);
   });
 
   it('opens another one to a load balancer, which may choose another member', async () => {

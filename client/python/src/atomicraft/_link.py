@@ -1,6 +1,7 @@
 """One connection to one address."""
 
 import codecs
+import math
 import time
 import uuid
 from functools import partial
@@ -23,6 +24,10 @@ _OPTIONS = (
     ("grpc.enable_http_proxy", 0),
     ("grpc.service_config", '{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}]}'),
 )
+#: A member that is slow may be silent for this many times as long as its responses take, up to a
+#: limit. Leaving it would add a handshake to the group's load.
+_SLOWNESS_FACTOR = 4
+PATIENCE_SECONDS_MAX = 8.0
 
 
 def trusted_cas(url: Url) -> bytes | None:
@@ -54,6 +59,10 @@ class Link:
         self.is_closed = False
         #: When the member has last responded, on the monotonic clock.
         self.heard_at: float | None = None
+        #: The duration of the faster of the latest two responses, because one that has waited for
+        #: an election does not make a member slow.
+        self.usual_seconds = 0.0
+        self._latest_seconds = math.inf
         self._url = url
         self._address = target.address
         self._origin = origin
@@ -94,13 +103,20 @@ class Link:
             self._channels.append(channel)
         result: Pending[Any] = Pending()
         self._attempts.add(result)
+        sent_at = time.monotonic()
+        seconds = max(seconds, min(_SLOWNESS_FACTOR * self.usual_seconds, PATIENCE_SECONDS_MAX))
 
         def finish(call: Any) -> None:
             if self.is_closed:
                 return channel.close()
             if self._is_green:
                 self._channels.append(channel)
-            self._finish(result, method, self._outcome_of(call, number))
+            outcome = self._outcome_of(call, number)
+            # A wait for a lock is slow at any member.
+            if isinstance(outcome, bytes) and method != "Lock":
+                took = time.monotonic() - sent_at
+                self.usual_seconds, self._latest_seconds = min(took, self._latest_seconds), took
+            self._finish(result, method, outcome)
 
         stub: Any = channel.unary_unary(f"/atomic.v1.AtomicService/{method}")
         data = request.SerializeToString()

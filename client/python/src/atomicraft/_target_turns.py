@@ -1,5 +1,6 @@
 """Chooses the address of the next connection, and the name under which to reach it."""
 
+import random
 from collections import deque
 
 from ._url import Target
@@ -12,7 +13,10 @@ class TargetTurns:
         self._by_address: dict[str, deque[Target]] = {}
         for target in targets:
             self._by_address.setdefault(target.address, deque()).append(target)
-        self._addresses = deque(self._by_address)
+        first, *others = self._by_address
+        # The clients that lose the first member spread over the others.
+        random.shuffle(others)
+        self._addresses = deque([first, *others])
         self.address_count = len(self._addresses)
 
     def next(self) -> Target:

@@ -10,7 +10,7 @@ from ._call import Call
 from ._errors import AtomicError, closed_error
 from ._failure import Failure
 from ._generated import atomic_pb2 as pb
-from ._link import Link
+from ._link import PATIENCE_SECONDS_MAX, Link
 from ._origin import Origin
 from ._scheduler import Pending, Pool, Scheduler, until
 from ._target_turns import TargetTurns
@@ -23,9 +23,10 @@ BACKOFF_SECONDS_MAX = 0.25
 _BACKOFF_SECONDS_FIRST = 0.002
 #: A member that is silent for this long is left. The time grows, because the group may be slow.
 _PATIENCE_SECONDS = 2.0
-_PATIENCE_SECONDS_MAX = 8.0
 #: For DNS, the handshake and the first read. The client tries other members meanwhile.
 _CONNECT_SECONDS = 16.0
+#: A lone address may be a load balancer, so this many connections to it may be under way.
+_LONE_DIALS_MAX = 4
 #: A shorter time without a leader may be an ordinary failover.
 _OUTAGE_SECONDS_MIN = 5.0
 #: The client keeps connecting for this long after its latest call, to see how long an outage lasts.
@@ -52,7 +53,7 @@ class Pace:
 
     def delay_after(self, failure: Failure) -> float:
         if failure.is_silence:
-            self.patience = min(self.patience * 1.5, _PATIENCE_SECONDS_MAX)
+            self.patience = min(self.patience * 1.5, PATIENCE_SECONDS_MAX)
         backoff, self._backoff = self._backoff, min(self._backoff * 2, BACKOFF_SECONDS_MAX)
         return backoff * random.uniform(0.5, 1)
 
@@ -198,6 +199,10 @@ class Transport:
 
     async def _dial(self) -> None:
         """A connection starts with a read, so that a member that is down puts no write in doubt."""
+        if self.link is not None:
+            # The slower a member was, the wider its clients spread their next connections.
+            spread = random.uniform(0, min(self.link.usual_seconds, _PATIENCE_SECONDS))
+            self._dial_at = max(self._dial_at, time.monotonic() + spread)
         while not self._is_closed and (self.link is None or self.link.is_left):
             now = time.monotonic()
             if now > self._wanted_at + _PROBING_SECONDS:
@@ -206,14 +211,22 @@ class Transport:
             if now < self._dial_at:
                 await until(seconds=self._dial_at - now)
                 continue
-            self._probed_at, self._dial_at = now, now + self._dial_pace.delay_after(_SILENCE)
             dialed = self._dialed
-            self.scheduler.spawn(self._probe(self._targets.next()))
+            if not self._must_await_dials(now):
+                self._probed_at, self._dial_at = now, now + self._dial_pace.delay_after(_SILENCE)
+                self.scheduler.spawn(self._probe(self._targets.next()))
             await until(dialed, seconds=_PATIENCE_SECONDS)
             if not dialed.is_done:
                 self._outage_since = min(self._outage_since, now)
                 self._report(None)
         self._is_dialing, self._outage_since = False, math.inf
+
+    def _must_await_dials(self, now: float) -> bool:
+        """Whether it is too early for another connection, as every address has one under way."""
+        dials = sum(link.heard_at is None and not link.is_left for link in self._links)
+        addresses = self._targets.address_count
+        is_recent = now - self._probed_at < _PATIENCE_SECONDS * random.uniform(2, 4)
+        return is_recent and dials >= (_LONE_DIALS_MAX if addresses == 1 else addresses)
 
     async def _probe(self, target: Target) -> None:
         try:
