@@ -18,7 +18,7 @@ readonly CGROUP_TEST=test/long/cgroup-v2.test.ts
 readonly NAMESPACED_TESTS=test/cluster/long/namespaced/
 readonly QUIET_TESTS=(
   test/system/counters/reservation-expiry.test.ts test/long/envoy-redis.test.ts test/long/diagnosis.test.ts
-  test/long/overload.test.ts test/long/leader-search.test.ts test/long/redis-overload.test.ts
+  test/long/overload.test.ts test/long/leader-search.test.ts test/long/redis-overload.test.ts test/long/fleet.test.ts
 )
 readonly TIMEOUT=--testTimeout=1800000
 readonly SEEDS=25

@@ -28,6 +28,9 @@ export const pythonPrograms = cached(buildPython);
 /** Builds the scenario driver of client/go and returns its path. */
 export const goClientDriver = cached(() => buildGoModule('test/languages/clients/go', 'go-driver'));
 
+/** Builds the program that runs many clients of client/go and returns its path. */
+export const goFleet = cached(() => buildGoModule('test/languages/clients/go/fleet', 'go-fleet'));
+
 /** Builds the program that checks histories with Porcupine, with optimizations, and returns its path. */
 export const porcupineProgram = cached(() =>
   buildGoModule('test/faults/porcupine', 'porcupine', { GOFLAGS: '-buildvcs=false' }),
