@@ -30,10 +30,15 @@ export type ClientResults = {
   readonly faults: readonly string[];
 };
 
-/** @throws Error if the selection has no cell, or a driver or a system cannot be started. */
+/**
+ * @param stageMsMax - Rounds that would end later than this after the warm-up has begun have only the
+ * rows with a must. A million keys get this time again.
+ * @throws Error if the selection has no cell, or a driver or a system cannot be started.
+ */
 export async function measureClients(
   options: ModeOptions,
   selection: Selection,
+  stageMsMax = Infinity,
 ): Promise<Outcome<ClientResults>> {
   const cells = cellsOf(selection);
   if (cells.length === 0) {
@@ -51,16 +56,19 @@ export async function measureClients(
       const systems = new Set(stage.map(({ system }) => system));
       options.print(`${keys} keys: warming up`);
       for (const system of systems) await runner.fill(system, keys);
+      const endsAt = performance.now() + stageMsMax;
       await warmUp(stage, runner, loadedMs, options);
-      await runRounds(stage, runner, options);
+      await runRounds(stage, runner, endsAt, options);
       for (const system of systems) await runner.checkTotal(system, `${keys} keys`);
     }
   } catch (error) {
     // What has been measured is reported even so.
     faults.push(messageOf(error));
   }
+  const slots = (some: readonly Cell[]) => Math.max(0, ...some.map((cell) => cell.slots.length));
+  const others = cells.filter((cell) => !hasMust(cell) && cell.shape !== 'million');
   const source = describeRun(
-    `${options.rounds} rounds of ${options.length.durationMs / 1_000} s, and ${SLOTS_OF_A_MUST} times as many in the rows with a must`,
+    `${slots(others)} rounds of ${options.length.durationMs / 1_000} s, and ${slots(cells.filter(hasMust))} in the rows with a must`,
     '± is a 95 % confidence interval',
   );
   const data = { source, cells, faults, targets: targetsOf(cells), slower: slowerRows(cells) };
@@ -104,15 +112,19 @@ async function warmUp(
 async function runRounds(
   cells: readonly Cell[],
   runner: SlotRunner,
+  endsAt: number,
   { rounds, length, stop, print }: ModeOptions,
 ): Promise<void> {
+  let due = cells;
   for (let round = 1; round <= rounds; round++) {
     const startedAt = performance.now();
-    for (const cell of turnsIn(round, cells)) {
+    for (const cell of turnsIn(round, due)) {
       stop.throwIfAborted();
       const slot = await runner.run(cell, cell.slots.length, length.durationMs);
       if (slot !== undefined) cell.slots.push(slot);
     }
-    print(`round ${round} of ${rounds}: ${Math.round((performance.now() - startedAt) / 1_000)} s`);
+    const tookMs = performance.now() - startedAt;
+    print(`round ${round} of ${rounds}: ${Math.round(tookMs / 1_000)} s`);
+    if (performance.now() + tookMs > endsAt) due = cells.filter(hasMust);
   }
 }

@@ -14,6 +14,8 @@ import { PAUSE_ROWS, THROUGHPUT_ROWS } from './summary.ts';
 export const RECORDED_PARTS = ['clients', 'throughput', 'pauses', 'latency'] as const;
 export type RecordedPart = (typeof RECORDED_PARTS)[number];
 
+/** Keeps the clients' part within 17 minutes, also on a slow machine. */
+const CLIENTS_STAGE_MS_MAX = 13.5 * 60_000;
 const RAW_FOLDER = resolve(import.meta.dirname, '../../../.cache/bench');
 
 /**
@@ -62,7 +64,7 @@ async function recordPart(part: RecordedPart, options: ModeOptions): Promise<Out
   switch (part) {
     case 'clients': {
       const all = { clients: CLIENTS, features: FEATURES, shapes: SHAPES };
-      const outcome = await measureClients(options, all);
+      const outcome = await measureClients(options, all, CLIENTS_STAGE_MS_MAX);
       // A missed target is a result like any other.
       return keep(outcome, recordClients, outcome.data.faults.length);
     }
