@@ -73,8 +73,8 @@ export function targetsTextOf(cells: readonly Cell[]): string {
   const slower = slowerRows(cells).map((row) => `- ${titleOf(row)}: ${withError(row.ratio)}`);
   return [
     musts.length === 0 ? '' : table([['Row', 'Compared with', 'Ratio', 'Must', 'Aim'], ...musts]),
-    `Of ${aims.length} rows with 64 callers, ${count('met')} meet the aim of twice Valkey's throughput, ${count('MISSED')} miss it, and ${count('inconclusive')} are within their error of it.`,
-    `Of ${comparisonsOf(cells, 'baseline').length} rows, ${slower.length} are slower than with ${BASELINE.version} beyond their error. Of 40 equal rows, one is by chance.`,
+    `With 64 callers, each feature aims at twice Valkey's throughput: ${count('met')} met, ${count('MISSED')} missed, ${count('inconclusive')} inconclusive.`,
+    `Slower than with ${BASELINE.version}, beyond the error: ${slower.length} of ${comparisonsOf(cells, 'baseline').length} rows. Chance alone puts one of 40 equal rows on this list.`,
     slower.join('\n'),
   ]
     .filter((text) => text !== '')
