@@ -479,7 +479,7 @@ describe.each([
     await admin.promoteLearner(fourth);
     await group.stop(3);
     await admin.resetByPlan(pair, 'undone');
-    const raises = [{ keyspace: 'default', prefix: 'count', amount: 1_000n }];
+    const raises = [{ keyspace: LOAD_USER, prefix: 'count', amount: 1_000n }];
     await admin.resetByPlan(pair, 'completed', raises);
     for (const { amount } of raises) count += amount;
     await expectCounting();
@@ -505,7 +505,10 @@ describe.each([
     const request = api.AddRequest.create({ name: 'count', delta: 1n });
     for (const member of members) {
       await group.cluster.serving(member.server);
-      expect((await member.call(api.AtomicServiceService.add, request)).value).toBe(++count);
+      const { value } = await member.call(api.AtomicServiceService.add, request, {
+        user: LOAD_USER,
+      });
+      expect(value).toBe(++count);
     }
   }
 });
