@@ -148,6 +148,11 @@ function hasSystem({ shape, feature, client, system }: Cell): boolean {
   return hasPeer && shape !== 'million' && stepsOf(feature, 1).length > 0;
 }
 
+/** Whether the README shows the row. */
+export function isHeadline({ shape, feature, client }: Row): boolean {
+  return shape === 'shared' && feature === 'add' && CLIENT_TERMS[client].peer !== undefined;
+}
+
 export function titleOf({ shape, feature, client }: Row): string {
   return `${CLIENT_TERMS[client].title}: ${FEATURE_TERMS[feature].title} (${SHAPE_TERMS[shape].title})`;
 }

@@ -12,13 +12,24 @@ import { orderIn } from '../modes/alternation.ts';
 import type { ModeOptions, Outcome } from '../modes/mode.ts';
 import { watchRun } from '../report/source.ts';
 import { SERVERS } from '../systems/target.ts';
-import { cellsOf, SHAPE_TERMS, type Cell, type Selection, type System } from './cells.ts';
+import {
+  cellsOf,
+  isHeadline,
+  SHAPE_TERMS,
+  type Cell,
+  type Selection,
+  type System,
+} from './cells.ts';
 import { reportOf } from './report.ts';
 import { SlotRunner } from './slots.ts';
 import { hasMust, slowerRows, targetsOf } from './targets.ts';
 
 /** A row with a must gets this many slots in each round, for an error below 10 %. */
-const SLOTS_OF_A_MUST = 6;
+const SLOTS_OF_A_MUST = 9;
+/** Any other row of the README joins every third of those. */
+const MUSTS_PER_HEADLINE = 3;
+/** A lone caller needs no time to get going, so its slots have this share of the length. */
+const SINGLE_SLOT = 2 / 3;
 /** A call of the command takes longer than a slot, so it has fewer. */
 const ROUNDS_PER_COMMAND = 3;
 /** Valkey has no compiler, so only its clients need this share of the warm-up. */
@@ -66,9 +77,9 @@ export async function measureClients(
     faults.push(messageOf(error));
   }
   const slots = (some: readonly Cell[]) => Math.max(0, ...some.map((cell) => cell.slots.length));
-  const others = cells.filter((cell) => !hasMust(cell) && cell.shape !== 'million');
+  const others = cells.filter((cell) => !isFrequent(cell) && cell.shape !== 'million');
   const source = describeRun(
-    `${slots(others)} rounds of ${options.length.durationMs / 1_000} s, and ${slots(cells.filter(hasMust))} in the rows with a must`,
+    `${slots(others)} rounds of up to ${options.length.durationMs / 1_000} s, and ${slots(cells.filter(hasMust))} in the rows with a must`,
     '± is a 95 % confidence interval',
   );
   const data = { source, cells, faults, targets: targetsOf(cells), slower: slowerRows(cells) };
@@ -76,16 +87,20 @@ export async function measureClients(
   return { table: `${source}\n\n${reportOf(data)}`, data, failures: faults.length + missed.length };
 }
 
-/** Returns the slots of a round. The further ones of the musts are spread among the other rows. */
+const isFrequent = (cell: Cell): boolean => hasMust(cell) || isHeadline(cell);
+
+const lengthOf = ({ shape }: Cell, durationMs: number): number =>
+  Math.round(durationMs * (shape === 'single' ? SINGLE_SLOT : 1));
+
+/** Returns the slots of a round. Those of the frequent rows are spread among the other rows. */
 function turnsIn(round: number, cells: readonly Cell[]): readonly Cell[] {
-  const musts = cells.filter(hasMust);
   const due = cells.filter(
-    (cell) => !hasMust(cell) && (cell.client !== 'command' || round % ROUNDS_PER_COMMAND === 1),
+    (cell) => !isFrequent(cell) && (cell.client !== 'command' || round % ROUNDS_PER_COMMAND === 1),
   );
   const rows = [...Map.groupBy(due, (one) => `${one.shape} ${one.feature} ${one.client}`).values()];
   const share = Math.ceil(rows.length / SLOTS_OF_A_MUST);
   return Array.from({ length: SLOTS_OF_A_MUST }, (_, part) => [
-    ...orderIn(part, musts),
+    ...orderIn(round + part, cells.filter(part % MUSTS_PER_HEADLINE === 0 ? isFrequent : hasMust)),
     ...orderIn(round, rows.slice(part * share, (part + 1) * share).flat()),
   ]).flat();
 }
@@ -103,8 +118,8 @@ async function warmUp(
   for (; turns.length > 0; turns = turns.filter(isCold)) {
     for (const cell of turns) {
       stop.throwIfAborted();
-      await runner.run(cell, randomInt(SERVERS), durationMs);
-      loadedMs[cell.system] += durationMs;
+      await runner.run(cell, randomInt(SERVERS), lengthOf(cell, durationMs));
+      loadedMs[cell.system] += lengthOf(cell, durationMs);
     }
   }
 }
@@ -120,7 +135,7 @@ async function runRounds(
     const startedAt = performance.now();
     for (const cell of turnsIn(round, due)) {
       stop.throwIfAborted();
-      const slot = await runner.run(cell, cell.slots.length, length.durationMs);
+      const slot = await runner.run(cell, cell.slots.length, lengthOf(cell, length.durationMs));
       if (slot !== undefined) cell.slots.push(slot);
     }
     const tookMs = performance.now() - startedAt;

@@ -6,6 +6,7 @@ import {
   BASELINE,
   CLIENT_TERMS,
   FEATURE_TERMS,
+  isHeadline,
   SHAPE_TERMS,
   SYSTEM_TITLES,
   titleOf,
@@ -46,7 +47,7 @@ export function ratioTablesOf(cells: readonly Cell[], other: System): string {
 
 /** Returns the README's table: an add through each client, beside its peer. */
 export function addTableOf(cells: readonly Cell[]): string {
-  const adds = cells.filter(({ shape, feature }) => shape === 'shared' && feature === 'add');
+  const adds = cells.filter(isHeadline);
   const rate = (row: Row, system: System): string => rateTextOf(cellOf(adds, row, system));
   return table([
     ['`add` with our client', 'Atomicraft', 'Compared with', 'Ratio'],

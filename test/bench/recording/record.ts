@@ -1,5 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { isHeadline } from '../clients/cells.ts';
 import type { ClientResults } from '../clients/clients.ts';
 import {
   addTableOf,
@@ -39,8 +40,7 @@ export async function recordClients({ source, cells }: ClientResults, root = ROO
   await replaceBlock(reference, 'clients to Valkey', ratioTablesOf(cells, 'valkey'));
   await replaceBlock(reference, 'clients to the baseline', ratioTablesOf(cells, 'baseline'));
   await replaceBlock(reference, 'targets', targetsTextOf(cells));
-  const adds = cells.filter(({ shape, feature }) => shape === 'shared' && feature === 'add');
-  await replaceBlock(reference, 'processor time', cellTableOf(adds));
+  await replaceBlock(reference, 'processor time', cellTableOf(cells.filter(isHeadline)));
 }
 
 /** Writes the pauses of failovers into the reference below `root`. */
