@@ -164,7 +164,7 @@ it('takes no new work as a follow-up, and no write without numbers', async () =>
     unlock: { token: 'none' },
   });
   expect(await session.send(calls, 'sessionFollowUps')).toMatchObject([
-    rejection('set one of settle, extend, unlock'),
+    rejection('set one of settle, extend, report_usage, unlock'),
     { unlock: { applied: false } },
   ]);
   const unnumbered = api.SessionCall.create({ request: batch([add('unchanged')]) });

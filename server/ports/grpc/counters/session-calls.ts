@@ -1,6 +1,7 @@
 // The methods SessionCalls and SessionFollowUps. Each of a message's calls is a batch of its own,
 // with its own numbers, so no call depends on the others in its message.
 import { invalid, isFailure, type Failure } from '../../../../common/counters/failure.ts';
+import { wordsOf } from '../../../../common/counters/operations/table.ts';
 import type { ResultColumns } from '../../../../common/counters/results.ts';
 import type { CounterService } from '../../../../common/counters/service.ts';
 import type { WriteId } from '../../../../common/counters/write-id.ts';
@@ -46,7 +47,7 @@ function methodFor(kinds: readonly Kind[]) {
     for (const [index, { sequence, request }] of calls.entries()) {
       try {
         if (request === undefined || !kinds.includes(request.$case)) {
-          throw new ArgumentError(`request: set one of ${kinds.join(', ')}`);
+          throw new ArgumentError(`request: set one of ${wordsOf(kinds.join(', '), '_')}`);
         }
         const prepared = prepare(request);
         const writeId = numbersOf(prepared, sequence, message);
