@@ -7,14 +7,14 @@ import { requires } from '../support/requires.ts';
 
 const CLIENTS = 600;
 /**
- * With 15 %, release 0.8.0 serves the same rate from ten Go clients, but collapses with 600. JavaScript
- * opens a stream for each of such rare calls, which needs more even when all clients are connected.
+ * With 20 %, release 0.8.0 serves the same rate from ten Go clients, but collapses with 600. The other
+ * clients cost a member more: JavaScript opens a stream for each rare call, and Python begins with a read.
  */
 const CASES = [
-  { language: 'Go', percent: 15, processes: 1 },
+  { language: 'Go', percent: 20, processes: 1 },
   { language: 'JavaScript', percent: 25, processes: 1 },
   // Each client has threads, and hundreds of them would spend their time on one interpreter's lock.
-  { language: 'Python', percent: 15, processes: 20 },
+  { language: 'Python', percent: 25, processes: 20 },
 ] as const;
 const RECOVERY_MS = 20_000;
 /** A call that hangs fails within this time. */

@@ -20,7 +20,7 @@ async function expectCalm(storm: Storm): Promise<void> {
 
 it('serves many clients that connect together and lose the leader, which rejoins', async () => {
   const [go, python] = await Promise.all([FLEETS.Go(), FLEETS.Python()]);
-  await using storm = new Storm(15);
+  await using storm = new Storm(25);
   await storm.start();
   await storm.addFleet(await FLEETS.JavaScript(), CLIENTS.javascript);
   await storm.addFleet(python, CLIENTS.python);
