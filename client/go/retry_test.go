@@ -40,10 +40,7 @@ func recovering(t *testing.T, recoversAt int32) (*Client, *atomic.Int32) {
 		}
 		return errors.Join(stream.SetHeader(metadata.Pairs("atomic-lineage", lineage)), stream.SendMsg(new(emptypb.Empty)))
 	}))
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := listen(t)
 	go func() { _ = server.Serve(listener) }()
 	client, err := Connect("atomicraft://" + listener.Addr().String())
 	if err != nil {
@@ -124,4 +121,37 @@ func TestCauseTellsFullMemoryFromAFullDisk(t *testing.T) {
 	if memory.Code != ErrMemoryFull || isTransient(memory, numbered) || !isTransient(disk, numbered) {
 		t.Errorf("got %s for the memory and %s for the disk", memory.Code, disk.Code)
 	}
+}
+
+func TestReturnsToAMemberThatConnectsWhileAnotherIsFrozen(t *testing.T) {
+	t.Parallel()
+	var calls atomic.Int32
+	server := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
+		if calls.Add(1) == 1 {
+			return status.Error(codes.Unavailable, "no leader")
+		}
+		return status.Error(codes.PermissionDenied, "ends the call")
+	}))
+	frozen, serving := listen(t), listen(t)
+	go func() { _ = server.Serve(serving) }()
+	client, err := Connect("atomicraft://" + frozen.Addr().String() + "," + serving.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = client.Close(); server.Stop() })
+	// The frozen member has two turns.
+	ctx, cancel := context.WithTimeout(t.Context(), 3*silenceMax+silenceMax/2)
+	defer cancel()
+	if _, err := client.Get(ctx, "key"); calls.Load() != 2 {
+		t.Errorf("got %v after %d calls, want 2 calls", err, calls.Load())
+	}
+}
+
+func listen(t *testing.T) net.Listener {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	return listener
 }

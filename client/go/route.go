@@ -59,6 +59,8 @@ type route struct {
 	expected time.Duration
 	// slow has the links that were left while they were connecting, and what ends the wait for each.
 	slow map[*link]context.CancelFunc
+	// connected has the addresses whose latest link had connected before it was left.
+	connected map[string]bool
 }
 
 type link struct {
@@ -85,7 +87,8 @@ func (l *link) patience() time.Duration {
 }
 
 func newRoute(a *access, faults *tlsFaults) *route {
-	r := &route{access: a, tlsFaults: faults, streams: make(chan struct{}, streamsMax), slow: map[*link]context.CancelFunc{}}
+	r := &route{access: a, tlsFaults: faults, streams: make(chan struct{}, streamsMax)}
+	r.slow, r.connected = map[*link]context.CancelFunc{}, map[string]bool{}
 	// The clients that lose the first member spread over the others.
 	r.turns = slices.Clone(a.addresses)
 	others := r.turns[1:]
@@ -109,6 +112,7 @@ func (r *route) acquire(ctx context.Context) (*link, error) {
 			continue
 		}
 		address := r.turns[r.next]
+		delete(r.connected, address)
 		connection, err := dial(r.access, address)
 		if err != nil {
 			r.dialAt = time.Now().Add(backoffMax)
@@ -145,6 +149,9 @@ func (r *route) release(l *link, failure *Error, callerLeft bool) {
 	}
 	if mustLeave && l == r.current && !r.mustAwait(l) {
 		r.current = nil
+		if l.latest.Load() != 0 {
+			r.connected[l.address] = true
+		}
 		// The slower a member was, the wider its clients spread their next connections.
 		spread := min(time.Duration(l.usual.Load()), silenceMax)
 		r.dialAt = time.Now().Add(backoff(r.failures) + rand.N(spread+1))
@@ -164,13 +171,14 @@ func (r *route) release(l *link, failure *Error, callerLeft bool) {
 	r.unlockAndDrop(l)
 }
 
-// mustAwait reports whether it is too early for another connection, because every address has one under way.
+// mustAwait reports whether it is too early for another connection, because as many are under way as
+// there are addresses. They may all go to one frozen member, so any address that connects gets its turn.
 func (r *route) mustAwait(l *link) bool {
 	dialsMax := len(r.turns)
 	if dialsMax == 1 {
 		dialsMax = loneDialsMax
 	}
-	return l.GetState() == connectivity.Connecting && len(r.slow)+1 >= dialsMax &&
+	return l.GetState() == connectivity.Connecting && len(r.slow)+1 >= dialsMax && len(r.connected) == 0 &&
 		time.Since(l.dialedAt) < 2*silenceMax+rand.N(2*silenceMax)
 }
 

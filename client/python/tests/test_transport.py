@@ -210,6 +210,17 @@ class Connections(RelayTest):
             self.assertRaises(AtomicError, client.get, self.key)
             self.assertLessEqual(dial.call_count, 2)
 
+    def test_return_to_a_member_that_responds_while_another_is_frozen(self) -> None:
+        def deny(_kinds: set[str], _request: Any, _forward: Forward) -> Any:
+            raise Failed("EPERM") if len(self.relay.seen) == 1 else Failed("EACCES")
+
+        self.relay.intercept = deny
+        frozen = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        url = f"atomicraft://127.0.0.1:{frozen.getsockname()[1]},{self.relay.address}"
+        # The frozen member has two turns of 2 s.
+        with Client(url, timeout=timedelta(seconds=7)) as client:
+            self.assertRaisesRegex(AtomicError, "^refused$", client.get, self.key)
+
     @patch("atomicraft._transport._PATIENCE_SECONDS", 60)
     def test_leave_a_frozen_member_in_time_for_a_renewal(self) -> None:
         client = self.new_client(MINUTE, self.relay, self.new_relay())

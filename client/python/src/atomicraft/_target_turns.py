@@ -18,14 +18,18 @@ class TargetTurns:
         random.shuffle(others)
         self._addresses = deque([first, *others])
         self.address_count = len(self._addresses)
+        #: The addresses that have responded since their latest turn.
+        self.responsive: set[str] = set()
 
     def next(self) -> Target:
         targets = self._by_address[self._addresses[0]]
         target = targets[0]
         self._addresses.rotate(-1)
         targets.rotate(-1)
+        self.responsive.discard(target.address)
         return target
 
     def record_response(self, target: Target) -> None:
         targets = self._by_address[target.address]
         targets.rotate(-targets.index(target))
+        self.responsive.add(target.address)

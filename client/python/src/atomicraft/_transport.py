@@ -222,7 +222,10 @@ class Transport:
         self._is_dialing, self._outage_since = False, math.inf
 
     def _must_await_dials(self, now: float) -> bool:
-        """Whether it is too early for another connection, as every address has one under way."""
+        """Whether it is too early for another connection, as there is one under way per address."""
+        # They may all go to one frozen member, so any address that responds gets its turn.
+        if self._targets.responsive:
+            return False
         dials = sum(link.heard_at is None and not link.is_left for link in self._links)
         addresses = self._targets.address_count
         is_recent = now - self._probed_at < _PATIENCE_SECONDS * random.uniform(2, 4)
