@@ -267,7 +267,8 @@ export class AtomicClient implements AsyncDisposable {
       clock: this.#clock,
       timeoutMs: rest.timeoutMs,
       reservationOf: (terms) => this.#reservationOf(terms),
-      unlock: (token) => this.#settleInBackground(token, 0n, rest.timeoutMs),
+      unlock: ({ name, token }) =>
+        this.#releaseUnseen({ id: token, holds: [{ key: name, amount: 1n }], isLock: true }),
     });
   }
 
@@ -547,7 +548,7 @@ export class AtomicClient implements AsyncDisposable {
     }
   }
 
-  /** Releases a reservation of which the caller has no handle. */
+  /** Releases a reservation or a lock of which the caller has no handle. */
   async #releaseUnseen(terms: BillTerms): Promise<void> {
     // On another route, the first attempts could overtake the reservation.
     if (await this.#settleInBackground(terms.id, 0n, this.#timeoutMs)) return;

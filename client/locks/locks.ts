@@ -17,8 +17,8 @@ import { newToken } from './token.ts';
 type Dependencies = WaitDependencies & {
   readonly outage: Outage;
   readonly reservationOf: (terms: ReservationTerms) => Reservation;
-  /** Ends a token's grant or rank. It never rejects. */
-  readonly unlock: (token: string) => Promise<unknown>;
+  /** Ends a token's grant or rank. After one timeout it returns, and continues in the background. It never rejects. */
+  readonly unlock: (request: LockRequest) => Promise<unknown>;
 };
 
 export const DEFAULT_LOCK_TTL_MS = 30_000;
@@ -55,7 +55,7 @@ export class Locks {
     const granted = queue.run(wait);
     const ended = granted
       .catch(async () => {
-        if (await wait.needsUnlock()) await this.#deps.unlock(wait.request.token);
+        if (await wait.needsUnlock()) await this.#deps.unlock(wait.request);
       })
       .finally(() => this.#waits.delete(wait));
     this.#waits.set(wait, ended);

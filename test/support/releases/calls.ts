@@ -1,12 +1,18 @@
 // The calls that fill the fixtures. test/system/releases/released-data.test.ts repeats some of them on
 // the data of every release, so add calls and change none.
+import { supports } from '../../../common/counters/format.ts';
 import type { AtomicClient } from '../../../client/index.ts';
 import { DATABASE, DAY_MS, RATE, type FixtureServer } from './fixture-server.ts';
 
 const ttlMs = 30 * DAY_MS;
 
-/** Creates every kind of state in a keyspace, under keys that start with `part`. */
-export async function fill(server: FixtureServer, keyspace: string, part: string): Promise<void> {
+/** Creates every kind of state that a format has in a keyspace, under keys that start with `part`. */
+export async function fill(
+  server: FixtureServer,
+  keyspace: string,
+  part: string,
+  format: number,
+): Promise<void> {
   const client = server.client(keyspace);
   await writeCounters(client, part);
   await writeReservations(client, part);
@@ -19,9 +25,12 @@ export async function fill(server: FixtureServer, keyspace: string, part: string
   await server.redis(keyspace, ...hashWrites(part), ...lockWrites(part));
   const metered = ['below', 'above'].map((key) => ({ key: `${part}:${key}`, amount: 9n, max: 9n }));
   await client.reserve(metered, { id: `${part}-metered`, ttlMs });
-  await server.reportUsage(keyspace, `${part}-metered`, [4n, 20n]);
+  if (supports(format, 'recordedUsage'))
+    await server.reportUsage(keyspace, `${part}-metered`, [4n, 20n]);
   const sources = [{ key: `${part}:plan`, max: 5n, ttlMs }, { key: `${part}:overage` }];
-  await client.draw(sources, 8n, { once: `${part}-event`, onceTtlMs: ttlMs });
+  const event = { once: `${part}-event`, onceTtlMs: ttlMs };
+  if (supports(format, 'draws')) await client.draw(sources, 8n, event);
+  else await client.add(`${part}:overage`, 8n, event);
   const sessionId = await server.registerSession(keyspace);
   await client.exchange(`${part}:session-id`, sessionId);
   await server.addInSession(keyspace, sessionId, `${part}:in-session`);

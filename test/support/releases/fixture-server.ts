@@ -41,7 +41,7 @@ export class FixtureServer implements AsyncDisposable {
   readonly cluster: ClusterProcess;
   readonly #resources = new AsyncDisposableStack();
 
-  constructor(options: Pick<ClusterProcessOptions, 'nodeFlags' | 'program'> = {}) {
+  constructor(options: Pick<ClusterProcessOptions, 'nodeFlags' | 'program' | 'env'> = {}) {
     this.cluster = new ClusterProcess({
       ...options,
       size: 1,

@@ -18,6 +18,12 @@ export function fixturesOf(version: string) {
     backup: path('backup'),
     /** The `contents` of the server that wrote both. */
     contents: path('contents.json'),
+    /** From 0.9.0 on: the same three, from a server that keeps the format of the previous release. */
+    kept: {
+      data: path('kept/data'),
+      backup: path('kept/backup'),
+      contents: path('kept/contents.json'),
+    },
     /** The baseline of `buf breaking`; see scripts/verify.ts. */
     proto: path('proto.binpb'),
     /** The rows of its data format; see operations.ts. */

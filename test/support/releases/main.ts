@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { NEWEST_FORMAT } from '../../../common/counters/format.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { OPERATIONS } from '../../../common/counters/operations/table.ts';
+import { KEEP_FORMAT_VARIABLE } from '../../../common/model/oldest-release.ts';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 import { decodeCommand, type Command } from '../../../server/atomic/state/command.ts';
 import { LogIndex } from '../../../server/raft/index.ts';
@@ -18,7 +19,7 @@ import { FixtureServer, KEYSPACES, PEER, RULE } from './fixture-server.ts';
 import { fixturesOf } from './fixtures.ts';
 import { operationsOf } from './operations.ts';
 import { procedureSamples } from './procedures.ts';
-import { RELEASES } from './releases.ts';
+import { OLDEST_PEER, RELEASES } from './releases.ts';
 
 /** A verdict holds the state hash, which a later version must reach when it replays the log. */
 const FREQUENT_VERDICTS = [
@@ -41,14 +42,18 @@ const COMMAND_TYPES: Record<Command['type'], true> = {
 
 const fixtures = fixturesOf(packageVersion());
 
-async function writeData(): Promise<void> {
-  await using server = new FixtureServer({ nodeFlags: FREQUENT_VERDICTS });
+async function writeData(target: typeof fixtures.kept, format: number): Promise<void> {
+  for (const folder of [target.data, target.backup])
+    rmSync(folder, { recursive: true, force: true });
+  mkdirSync(dirname(target.data), { recursive: true });
+  const env = { [KEEP_FORMAT_VARIABLE]: format < NEWEST_FORMAT ? String(format) : '' };
+  await using server = new FixtureServer({ nodeFlags: FREQUENT_VERDICTS, env });
   const { cluster } = server;
   await server.start();
   const admin = server.admin();
   await server.client('removed').add('key');
   await issueNumbers(server, 'snapshot', 0);
-  for (const keyspace of KEYSPACES) await fill(server, keyspace, 'snapshot');
+  for (const keyspace of KEYSPACES) await fill(server, keyspace, 'snapshot', format);
   await admin.snapshot(PEER);
 
   // The log gets a second term, and other settings.
@@ -56,7 +61,7 @@ async function writeData(): Promise<void> {
   await server.limitShop(2 ** 21);
   cluster.restart(server.process);
   await cluster.serving(server.process);
-  for (const keyspace of KEYSPACES) await fill(server, keyspace, 'log');
+  for (const keyspace of KEYSPACES) await fill(server, keyspace, 'log', format);
   await issueNumbers(server, 'log', RULE.step);
   await admin.deleteKeyspace('removed');
 
@@ -64,16 +69,16 @@ async function writeData(): Promise<void> {
     const types = await loggedTypes(server);
     return types.lastIndexOf('verdict') > types.lastIndexOf('deleteKeyspace');
   });
-  checkComplete(await loggedTypes(server));
-  writeJson(fixtures.contents, await server.contents());
+  checkComplete(await loggedTypes(server), format);
+  writeJson(target.contents, await server.contents());
   writeLines(fixtures.redisCommands, (await server.redisCommands()).sort());
   await cluster.kill(server.process);
-  cpSync(server.dataPath, fixtures.data, { recursive: true });
+  cpSync(server.dataPath, target.data, { recursive: true });
 
   // The backup comes last, because it makes the server take a snapshot.
   cluster.restart(server.process);
   await cluster.serving(server.process);
-  await server.adminCommand('backup', `--to=${fixtures.backup}`);
+  await server.adminCommand('backup', `--to=${target.backup}`);
 }
 
 async function issueNumbers(server: FixtureServer, part: string, from: number): Promise<void> {
@@ -105,8 +110,10 @@ async function loggedTypes(server: FixtureServer): Promise<string[]> {
   return types;
 }
 
-function checkComplete(logged: readonly string[]): void {
-  const writes = Object.entries(OPERATIONS).filter(([, { layout }]) => !layout.isRead);
+function checkComplete(logged: readonly string[], format: number): void {
+  const writes = Object.entries(OPERATIONS).filter(
+    ([, { layout }]) => !layout.isRead && layout.since <= format,
+  );
   const types = [...Object.keys(COMMAND_TYPES), ...writes.map(([type]) => type)];
   const missing = types.filter((type) => !logged.includes(type));
   if (missing.length === 0) return;
@@ -126,11 +133,8 @@ if (RELEASES.some(({ version }) => version === packageVersion())) {
     `the fixtures of release ${packageVersion()} must not change; set the next version in package.json`,
   );
 }
-mkdirSync(dirname(fixtures.data), { recursive: true });
-for (const folder of [fixtures.data, fixtures.backup]) {
-  rmSync(folder, { recursive: true, force: true });
-}
-await writeData();
+await writeData(fixtures, NEWEST_FORMAT);
+await writeData(fixtures.kept, OLDEST_PEER.format);
 writeJson(fixtures.procedures, procedureSamples());
 writeLines(fixtures.operations, operationsOf(NEWEST_FORMAT));
 writeLines(fixtures.crdFields, crdFields());

@@ -89,6 +89,24 @@ describe('free locks', () => {
   });
 });
 
+it('unlocks after an outage that has outlasted the timeout of a granted call', async () => {
+  const port = leasePort();
+  const { port: leaderPort } = await cluster.leader();
+  await using proxy = await TcpProxy.listen(port, () => leaderPort);
+  await using other = newClient({ servers: `127.0.0.1:${port}`, direct: false, timeoutMs: 1_000 });
+  await other.withLock('unseen', fenceOf);
+  proxy.block('toClient');
+  const waiting = other.lock('unseen', { ...LONG, ...TRY });
+  const rejected = expect(waiting).rejects.toMatchObject({ code: 'timeout' });
+  const holders = async () => Object.keys(await holdersOf('unseen')).length;
+  await cluster.until('it is granted', async () => (await holders()) === 1);
+  proxy.cut();
+  await rejected;
+  await sleep(1_500);
+  proxy.restore();
+  await cluster.until('it is unlocked', async () => (await holders()) === 0);
+});
+
 describe('waiters', () => {
   it('take equal turns, one at a time and with rising numbers', async () => {
     const turns: { worker: number; fence: bigint }[] = [];

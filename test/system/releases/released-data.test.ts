@@ -1,5 +1,5 @@
 // Runs this version on the data of each release and of each format that it reads, and the
-// previous release on the data of this version.
+// previous release on the data that this version writes while it keeps that release's format.
 // If a test fails, fix the code and not the fixture.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, readFileSync } from 'node:fs';
@@ -30,7 +30,7 @@ const PLACES = KEYSPACES.flatMap((keyspace) => PARTS.map((part) => ({ keyspace, 
 const builds = await oldAndNewBuilds(OLDEST_PEER);
 const GOING_BACK = {
   name: `version ${packageVersion()}, after going back to ${OLDEST_PEER.version}`,
-  ...fixturesOf(packageVersion()),
+  ...fixturesOf(packageVersion()).kept,
   format: OLDEST_PEER.format,
   build: builds.old,
 };
