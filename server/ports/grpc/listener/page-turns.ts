@@ -1,7 +1,9 @@
 import type { ServedCall } from './served-call.ts';
 
 /** More than one, so that a slow reader behind a proxy does not delay the user's other callers. */
-const PAGES_MAX = 4;
+const PAGES_AT_FIRST = 4;
+/** Each page that is read allows one more, up to this. Concurrent pages share a round trip to the leader. */
+const PAGES_MAX = 64;
 
 /** Starts a call for a page. It must call `responded` once the page or an error has been written. */
 export type PageStart = (responded: () => void) => void;
@@ -13,6 +15,7 @@ export type PageStart = (responded: () => void) => void;
 export class PageTurns {
   readonly #waiting = new Map<ServedCall, PageStart[]>();
   readonly #running = new Set<{ readonly call: ServedCall }>();
+  #limit = PAGES_AT_FIRST;
   #isStarting = false;
 
   add(call: ServedCall, start: PageStart): void {
@@ -33,7 +36,7 @@ export class PageTurns {
     if (this.#isStarting) return;
     this.#isStarting = true;
     for (const [call, starts] of this.#waiting) {
-      if (this.#running.size >= PAGES_MAX) break;
+      if (this.#running.size >= this.#limit) break;
       const start = starts.shift();
       this.#waiting.delete(call);
       if (starts.length > 0) this.#waiting.set(call, starts);
@@ -45,7 +48,7 @@ export class PageTurns {
   #run(call: ServedCall, start: PageStart): void {
     const page = { call };
     const end = (): void => {
-      this.#running.delete(page);
+      if (this.#running.delete(page)) this.#limit = Math.min(this.#limit + 1, PAGES_MAX);
       this.#startNext();
     };
     this.#running.add(page);
