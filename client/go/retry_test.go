@@ -124,7 +124,6 @@ func TestCauseTellsFullMemoryFromAFullDisk(t *testing.T) {
 }
 
 func TestReturnsToAMemberThatConnectsWhileAnotherIsFrozen(t *testing.T) {
-	t.Parallel()
 	var calls atomic.Int32
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
 		if calls.Add(1) == 1 {
