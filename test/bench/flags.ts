@@ -1,6 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
-import { BASELINE, CLIENTS, FEATURES, SHAPES, type Selection } from './clients/cells.ts';
+import { BASELINE, CLIENTS, SHAPES, type Selection } from './clients/cells.ts';
+import { FEATURES } from './clients/features.ts';
 import { PARTS, WORKLOAD_NAMES, type Part, type Workload } from './comparison/workloads.ts';
 import { TIMINGS, type Timing } from './modes/timing.ts';
 import { RECORDED_PARTS, type RecordedPart } from './recording/parts.ts';

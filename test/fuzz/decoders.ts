@@ -189,7 +189,8 @@ function assertValidOrRejected(operation: Operation): void {
     assert.equal(new StateLog().configure().write([operation])[0]?.status, OVERFLOW);
   } else if (operation.type === 'add') {
     // Rows may have this field, which the APIs derive and do not accept.
-    assert.equal(problemOf({ ...operation, keepsDirection: undefined }), undefined);
+    const accepted = { ...operation, keepsDirection: undefined };
+    assert.equal(problemOf(accepted), undefined);
   } else {
     assert.equal(problemOf(operation), undefined);
   }

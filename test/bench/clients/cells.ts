@@ -1,7 +1,7 @@
 // What `--clients` measures. A row is one feature through one client, under one shape of load. It has
 // a cell for each system that can do it.
 import { stepsOf, type Step } from './valkey-steps.ts';
-import { SPENDS } from './drivers/calls.ts';
+import { FEATURE_TERMS, type Feature } from './features.ts';
 
 /** The names that `--clients` takes, in the order of the tables. */
 export const CLIENTS = ['javascript', 'go', 'asyncio', 'threads', 'redis', 'command'] as const;
@@ -28,43 +28,6 @@ export const SYSTEM_TITLES: Readonly<Record<System, string>> = {
   baseline: BASELINE.version,
   own: 'Atomicraft',
   valkey: 'Valkey',
-};
-
-/** The names that `--features` takes, in the order of the tables. */
-export const FEATURES = [
-  'add',
-  'request-id',
-  'once',
-  'transaction',
-  'draw',
-  'reserve',
-  'spend',
-  'lock',
-  'get',
-  'throttle',
-  'large-transaction',
-  'list',
-  'contended-lock',
-  'start',
-] as const;
-export type Feature = (typeof FEATURES)[number];
-
-/** `amount` is what one call adds to the sum of the counters. */
-export const FEATURE_TERMS: Readonly<Record<Feature, { title: string; amount: number }>> = {
-  add: { title: 'Add', amount: 1 },
-  'request-id': { title: 'Add with a request ID', amount: 1 },
-  once: { title: 'Add with `once`', amount: 1 },
-  transaction: { title: 'Transaction of 3', amount: 3 },
-  draw: { title: 'Draw from 2 sources', amount: 1 },
-  reserve: { title: 'Reserve and settle', amount: 1 },
-  spend: { title: `Reserve, ${SPENDS} × \`spend\`, release`, amount: SPENDS },
-  lock: { title: 'Lock and unlock', amount: 0 },
-  get: { title: 'Get', amount: 0 },
-  throttle: { title: 'Throttle', amount: 0 },
-  'large-transaction': { title: 'Transaction of 128', amount: 128 },
-  list: { title: 'List', amount: 0 },
-  'contended-lock': { title: 'Contended lock', amount: 0 },
-  start: { title: 'Start and exit', amount: 0 },
 };
 
 /** The names that `--shapes` takes. */

@@ -20,7 +20,7 @@ import {
   type Selection,
   type System,
 } from './cells.ts';
-import { reportOf } from './report.ts';
+import { reportOf, type ClientResults } from './report.ts';
 import { SlotRunner } from './slots.ts';
 import { hasMust, slowerRows, targetsOf } from './targets.ts';
 
@@ -34,12 +34,6 @@ const SINGLE_SLOT = 2 / 3;
 const ROUNDS_PER_COMMAND = 3;
 /** Valkey has no compiler, so only its clients need this share of the warm-up. */
 const VALKEY_WARM_UP = 0.2;
-
-export type ClientResults = {
-  readonly source: string;
-  readonly cells: readonly Cell[];
-  readonly faults: readonly string[];
-};
 
 /**
  * @param stageMsMax - Rounds that would end later than this after the warm-up has begun have only the

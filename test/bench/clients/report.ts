@@ -5,7 +5,6 @@ import { SERVERS } from '../systems/target.ts';
 import {
   BASELINE,
   CLIENT_TERMS,
-  FEATURE_TERMS,
   isHeadline,
   SHAPE_TERMS,
   SYSTEM_TITLES,
@@ -14,8 +13,14 @@ import {
   type Row,
   type System,
 } from './cells.ts';
-import type { ClientResults } from './clients.ts';
+import { FEATURE_TERMS } from './features.ts';
 import { cellOf, comparisonsOf, rateOf, slowerRows, targetsOf, type Goal } from './targets.ts';
+
+export type ClientResults = {
+  readonly source: string;
+  readonly cells: readonly Cell[];
+  readonly faults: readonly string[];
+};
 
 const MICROSECONDS = 1_000_000;
 

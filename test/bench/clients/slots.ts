@@ -8,7 +8,6 @@ import { DriverProcess } from '../systems/driver-process.ts';
 import { cpuTimeUs } from '../systems/process-usage.ts';
 import { HANG_GUARD_MS, SERVERS } from '../systems/target.ts';
 import {
-  FEATURE_TERMS,
   SHAPE_TERMS,
   SYSTEM_TITLES,
   titleOf,
@@ -17,6 +16,7 @@ import {
   type Slot,
   type System,
 } from './cells.ts';
+import { FEATURE_TERMS } from './features.ts';
 import { FEW_KEYS, startGroup, type Group } from './group.ts';
 import { prepareDriver, type Launch } from './programs.ts';
 import { stepsOf } from './valkey-steps.ts';

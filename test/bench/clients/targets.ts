@@ -1,7 +1,8 @@
 // The speed that the clients must reach, and the verdicts of a run.
 import { ratioOf, type Estimate } from '../report/estimate.ts';
 import { SERVERS } from '../systems/target.ts';
-import type { Cell, Client, Feature, Row, Slot, System } from './cells.ts';
+import type { Cell, Client, Row, Slot, System } from './cells.ts';
+import type { Feature } from './features.ts';
 
 /** The lowest ratio of a client's throughput to that with `other`, with 64 callers on 64 keys. */
 type Must = readonly [client: Client, feature: Feature, other: System, ratioMin: number];

@@ -2,8 +2,8 @@
 // commands. They do the least that the feature needs: a lock has no fencing number and no queue,
 // and nothing releases the expired reservations.
 import { hash } from 'node:crypto';
-import type { Feature } from './cells.ts';
-import { NO_LIMIT, ONCE_TTL_MS, RATE, SPENDS, TTL_MS } from './drivers/calls.ts';
+import type { Feature } from './features.ts';
+import { NO_LIMIT, ONCE_TTL_MS, RATE, SPENDS, TTL_MS } from './arguments.ts';
 
 /** A driver appends the index of the call's key plus `offset`, or an ID that is unique to the call. */
 export type Word = { readonly text: string; readonly offset?: number; readonly hasId?: true };

@@ -1,7 +1,8 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { messageOf } from '../../../common/model/error.ts';
-import { CLIENTS, FEATURES, SHAPES } from '../clients/cells.ts';
+import { CLIENTS, SHAPES } from '../clients/cells.ts';
+import { FEATURES } from '../clients/features.ts';
 import { measureClients } from '../clients/clients.ts';
 import { measureComparison } from '../comparison/starts.ts';
 import { workloadsOf, type Row } from '../comparison/workloads.ts';

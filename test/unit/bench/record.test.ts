@@ -2,7 +2,8 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { cellsOf, CLIENTS, FEATURES, SHAPES } from '../../bench/clients/cells.ts';
+import { cellsOf, CLIENTS, SHAPES } from '../../bench/clients/cells.ts';
+import { FEATURES } from '../../bench/clients/features.ts';
 import type { Row } from '../../bench/comparison/workloads.ts';
 import { snapshotsBetween, type Latency } from '../../bench/modes/latency.ts';
 import {

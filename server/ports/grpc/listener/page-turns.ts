@@ -1,5 +1,7 @@
 import type { ServedCall } from './served-call.ts';
 
+type PageCall = Pick<ServedCall, 'isOpen' | 'whenSent'>;
+
 /** More than one, so that a slow reader behind a proxy does not delay the user's other callers. */
 const PAGES_AT_FIRST = 4;
 /** Each page that is read allows one more, up to this. Concurrent pages share a round trip to the leader. */
@@ -13,19 +15,19 @@ export type PageStart = (responded: () => void) => void;
  * 100 KiB, so the others wait as requests, which are small. The calls that wait take turns.
  */
 export class PageTurns {
-  readonly #waiting = new Map<ServedCall, PageStart[]>();
-  readonly #running = new Set<{ readonly call: ServedCall }>();
+  readonly #waiting = new Map<PageCall, PageStart[]>();
+  readonly #running = new Set<{ readonly call: PageCall }>();
   #limit = PAGES_AT_FIRST;
   #isStarting = false;
 
-  add(call: ServedCall, start: PageStart): void {
+  add(call: PageCall, start: PageStart): void {
     if (!call.isOpen) return;
     this.#waiting.getOrInsert(call, []).push(start);
     this.#startNext();
   }
 
   /** Drops the pages of a call whose stream has closed. */
-  remove(call: ServedCall): void {
+  remove(call: PageCall): void {
     this.#waiting.delete(call);
     for (const page of this.#running) if (page.call === call) this.#running.delete(page);
     this.#startNext();
@@ -45,7 +47,7 @@ export class PageTurns {
     this.#isStarting = false;
   }
 
-  #run(call: ServedCall, start: PageStart): void {
+  #run(call: PageCall, start: PageStart): void {
     const page = { call };
     const end = (): void => {
       if (this.#running.delete(page)) this.#limit = Math.min(this.#limit + 1, PAGES_MAX);

@@ -1,15 +1,6 @@
 // What the drivers in Node.js share.
-import type { Feature, Plan } from '../cells.ts';
-
-export const LISTED_MAX = 1_000;
-export const NO_LIMIT = 1_000_000_000;
-export const TTL_MS = 60_000;
-/** No load reaches this rate, in calls a second. */
-export const RATE = 1_000_000;
-/** Longer than a run, so that no event's marker expires during another feature's slot. */
-export const ONCE_TTL_MS = 3_600_000;
-/** `spend` reserves this much, and spends it one by one. */
-export const SPENDS = 10;
+import type { Plan } from '../cells.ts';
+import type { Feature } from '../features.ts';
 
 /** Runs a feature at the key with this index, and resolves with whether its result is right. */
 type Call = (index: number, caller: number) => Promise<boolean>;

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { run } from '../../../../scripts/local-kubernetes/command.ts';
-import { keysFrom, NO_LIMIT, RATE, type Calls } from './calls.ts';
+import { NO_LIMIT, RATE } from '../arguments.ts';
+import { keysFrom, type Calls } from './calls.ts';
 
 /** Each call starts `program`, the bundle of `atomic`. It exits with 0 only if a write was applied. */
 export function commandCalls(program: string): Calls {

@@ -1,17 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { pathToFileURL } from 'node:url';
 import type { AtomicClient, connect } from '../../../../client/index.ts';
-import {
-  keysFrom,
-  LISTED_MAX,
-  NO_LIMIT,
-  ONCE_TTL_MS,
-  RATE,
-  SPENDS,
-  TTL_MS,
-  watchFences,
-  type Calls,
-} from './calls.ts';
+import { LISTED_MAX, NO_LIMIT, ONCE_TTL_MS, RATE, SPENDS, TTL_MS } from '../arguments.ts';
+import { keysFrom, watchFences, type Calls } from './calls.ts';
 
 /** All callers share one client of the package whose entry point is `file`. */
 export async function javascriptCalls(file: string): Promise<Calls> {

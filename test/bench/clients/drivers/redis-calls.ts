@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { Redis } from 'ioredis';
-import { keysFrom, LISTED_MAX, NO_LIMIT, RATE, TTL_MS, watchFences, type Calls } from './calls.ts';
+import { LISTED_MAX, NO_LIMIT, RATE, TTL_MS } from '../arguments.ts';
+import { keysFrom, watchFences, type Calls } from './calls.ts';
 
 /** Calls our Redis port. Each caller has its own connection, and they take the members in turn. */
 export function redisCalls(): Calls {

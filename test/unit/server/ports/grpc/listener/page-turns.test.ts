@@ -1,11 +1,10 @@
 import { expect, it } from '@jest/globals';
 import { PageTurns } from '../../../../../../server/ports/grpc/listener/page-turns.ts';
-import type { ServedCall } from '../../../../../../server/ports/grpc/listener/served-call.ts';
 
 it('allows more pages at once as the caller reads, up to a bound', () => {
   const unread: (() => void)[] = [];
   const whenSent = (callback: () => void): void => void unread.push(callback);
-  const call = { isOpen: true, whenSent } as ServedCall;
+  const call = { isOpen: true, whenSent };
   const turns = new PageTurns();
   for (let page = 0; page < 1_000; page++) turns.add(call, (responded) => responded());
   const rounds = Array.from({ length: 7 }, () => {
