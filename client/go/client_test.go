@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"net/http"
@@ -79,34 +80,49 @@ var (
 )
 
 // relay lets handle forward each call to the server, which then runs even if its caller has left.
+// A message of SessionCallStream counts as a call of SessionCalls.
 func relay(t *testing.T, handle func(method string, calls *atomicv1.SessionCallsRequest, forward func() error) error) string {
 	backend := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials())))
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
-		var request, response emptypb.Empty // They keep their unknown fields.
-		var header, trailer metadata.MD
 		method, _ := grpc.MethodFromServerStream(stream)
-		err := stream.RecvMsg(&request)
-		calls := new(atomicv1.SessionCallsRequest)
-		if strings.HasPrefix(path.Base(method), "Session") {
-			_ = proto.Unmarshal(must(proto.Marshal(&request)), calls)
+		name, isStream := path.Base(method), method == atomicv1.AtomicService_SessionCallStream_FullMethodName
+		if isStream {
+			name = "SessionCalls"
 		}
-		if err == nil {
-			err = handle(path.Base(method), calls, func() error {
-				ctx := context.WithoutCancel(stream.Context())
-				return backend.Invoke(ctx, method, &request, &response, grpc.Header(&header), grpc.Trailer(&trailer))
-			})
-		}
-		if errors.Is(err, errOverloaded) || errors.Is(err, errFormatDelayed) {
-			outcome := &atomicv1.OutcomeDetail{
-				Outcome: atomicv1.OutcomeDetail_OUTCOME_NOT_PROPOSED, Status: uint32(status.Code(err)), Reason: status.Convert(err).Message(),
+		for {
+			var request, response emptypb.Empty // They keep their unknown fields.
+			var header, trailer metadata.MD
+			err := stream.RecvMsg(&request)
+			if err == io.EOF {
+				return nil
 			}
-			trailer = metadata.Pairs("atomic-outcome-bin", string(must(proto.Marshal(outcome))))
+			calls := new(atomicv1.SessionCallsRequest)
+			if strings.HasPrefix(name, "Session") {
+				_ = proto.Unmarshal(must(proto.Marshal(&request)), calls)
+			}
+			if err == nil {
+				err = handle(name, calls, func() error {
+					ctx := context.WithoutCancel(stream.Context())
+					return backend.Invoke(ctx, method, &request, &response, grpc.Header(&header), grpc.Trailer(&trailer))
+				})
+			}
+			if errors.Is(err, errOverloaded) || errors.Is(err, errFormatDelayed) {
+				outcome := &atomicv1.OutcomeDetail{
+					Outcome: atomicv1.OutcomeDetail_OUTCOME_NOT_PROPOSED, Status: uint32(status.Code(err)), Reason: status.Convert(err).Message(),
+				}
+				trailer = metadata.Pairs("atomic-outcome-bin", string(must(proto.Marshal(outcome))))
+			}
+			if err != nil {
+				stream.SetTrailer(trailer)
+				return err
+			}
+			if !isStream {
+				return errors.Join(stream.SetHeader(header), stream.SendMsg(&response))
+			}
+			if err := stream.SendMsg(&response); err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			stream.SetTrailer(trailer)
-			return err
-		}
-		return errors.Join(stream.SetHeader(header), stream.SendMsg(&response))
 	}))
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	go func() { _ = server.Serve(listener) }()

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
+
+	"atomicraft.dev/client/go/atomicv1"
 )
 
 // An effect says why a request is safe to resend.
@@ -142,25 +144,41 @@ func recovered(lineage string) *Error {
 
 // invoke makes the gRPC call and observes its metadata. A success sets the request's epoch.
 func (c *Client) invoke(ctx context.Context, l *link, r *request, seen view) *Error {
-	var header, trailer metadata.MD
 	sent := &callMetadata{view: seen, authorization: r.route.access.authorization}
-	// The caller's metadata is meant for other services.
-	err := l.Invoke(metadata.NewOutgoingContext(ctx, nil), r.method, r.message, r.response,
-		grpc.PerRPCCredentials(sent), grpc.Header(&header), grpc.Trailer(&trailer))
-	if err == nil {
-		epoch, mismatch := c.history.observe(l.address, seen, header, true)
+	var ended ending
+	if r.method == atomicv1.AtomicService_SessionCalls_FullMethodName {
+		ended = l.streams.call(ctx, l, r, sent)
+	} else {
+		ended = l.callOnce(ctx, r, sent)
+	}
+	if ended.err == nil {
+		epoch, mismatch := c.history.observe(l.address, seen, ended.header, true)
 		if mismatch != nil {
 			return mismatch.withOutcome(true)
 		}
 		r.epoch = epoch
 		return nil
 	}
-	failure := failureOfCall(l.address, err, header, trailer)
+	failure := failureOfCall(l.address, ended.err, ended.header, ended.trailer)
 	// gRPC resends a refused stream by itself, although a proxy may have forwarded it.
-	copies := sent.copies.Load()
-	mayBeApplied := copies > 1 || copies == 1 && failure.MayBeApplied
-	_, mismatch := c.history.observe(l.address, seen, trailer, false)
+	mayBeApplied := ended.copies > 1 || ended.copies == 1 && failure.MayBeApplied
+	_, mismatch := c.history.observe(l.address, seen, ended.trailer, false)
 	return cmp.Or(mismatch, failure).withOutcome(mayBeApplied)
+}
+
+// An ending is what gRPC reports about an attempt.
+type ending struct {
+	err             error
+	header, trailer metadata.MD
+	copies          int32 // How often the request was sent.
+}
+
+func (l *link) callOnce(ctx context.Context, r *request, sent *callMetadata) (ended ending) {
+	// The caller's metadata is meant for other services.
+	ended.err = l.Invoke(metadata.NewOutgoingContext(ctx, nil), r.method, r.message, r.response,
+		grpc.PerRPCCredentials(sent), grpc.Header(&ended.header), grpc.Trailer(&ended.trailer))
+	ended.copies = sent.copies.Load()
+	return ended
 }
 
 // hasEnded does not depend on the context's timer, which gRPC's own check can overtake.

@@ -68,6 +68,7 @@ type link struct {
 	address  string
 	dialedAt time.Time
 	expected time.Duration
+	streams  callStreams
 	// These belong to the route's mutex.
 	users       int
 	silentSince time.Time
@@ -119,6 +120,7 @@ func (r *route) acquire(ctx context.Context) (*link, error) {
 			return nil, err
 		}
 		r.current = &link{ClientConn: connection, address: address, dialedAt: time.Now(), expected: r.expected}
+		r.current.streams.idle = map[*callStream]bool{}
 		r.next = (r.next + 1) % len(r.turns)
 	}
 	if r.current.silentSince.IsZero() {

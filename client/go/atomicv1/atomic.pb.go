@@ -259,7 +259,7 @@ func (x OperationBatch_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OperationBatch_Kind.Descriptor instead.
 func (OperationBatch_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62, 0}
 }
 
 type OutcomeDetail_Outcome int32
@@ -311,7 +311,7 @@ func (x OutcomeDetail_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeDetail_Outcome.Descriptor instead.
 func (OutcomeDetail_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65, 0}
 }
 
 // Makes a write exactly-once: a retry with the same sequence number returns the stored result.
@@ -3501,6 +3501,132 @@ func (x *SessionCallsResponse) GetResults() []*SessionCallResult {
 	return nil
 }
 
+type SessionCallStreamRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in `SessionCallsRequest`.
+	Calls []*SessionCall `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	// As in `SessionCallsRequest`.
+	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// As in `SessionCallsRequest`.
+	LowestPending uint64 `protobuf:"varint,3,opt,name=lowest_pending,json=lowestPending,proto3" json:"lowest_pending,omitempty"`
+	// Replaces the metadata `atomic-position` of the stream.
+	Position      string `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionCallStreamRequest) Reset() {
+	*x = SessionCallStreamRequest{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionCallStreamRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionCallStreamRequest) ProtoMessage() {}
+
+func (x *SessionCallStreamRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionCallStreamRequest.ProtoReflect.Descriptor instead.
+func (*SessionCallStreamRequest) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *SessionCallStreamRequest) GetCalls() []*SessionCall {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+func (x *SessionCallStreamRequest) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
+func (x *SessionCallStreamRequest) GetLowestPending() uint64 {
+	if x != nil {
+		return x.LowestPending
+	}
+	return 0
+}
+
+func (x *SessionCallStreamRequest) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+type SessionCallStreamResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One result for each call, in order.
+	Results []*SessionCallResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	// The response metadata that SessionCalls would send, such as `atomic-position`.
+	Metadata      map[string]string `protobuf:"bytes,2,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionCallStreamResponse) Reset() {
+	*x = SessionCallStreamResponse{}
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionCallStreamResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionCallStreamResponse) ProtoMessage() {}
+
+func (x *SessionCallStreamResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionCallStreamResponse.ProtoReflect.Descriptor instead.
+func (*SessionCallStreamResponse) Descriptor() ([]byte, []int) {
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *SessionCallStreamResponse) GetResults() []*SessionCallResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+func (x *SessionCallStreamResponse) GetMetadata() map[string]string {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
 type SessionFollowUpsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in `SessionCallsRequest`.
@@ -3515,7 +3641,7 @@ type SessionFollowUpsRequest struct {
 
 func (x *SessionFollowUpsRequest) Reset() {
 	*x = SessionFollowUpsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3653,7 @@ func (x *SessionFollowUpsRequest) String() string {
 func (*SessionFollowUpsRequest) ProtoMessage() {}
 
 func (x *SessionFollowUpsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[43]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3666,7 @@ func (x *SessionFollowUpsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionFollowUpsRequest.ProtoReflect.Descriptor instead.
 func (*SessionFollowUpsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{43}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SessionFollowUpsRequest) GetCalls() []*SessionCall {
@@ -3574,7 +3700,7 @@ type SessionFollowUpsResponse struct {
 
 func (x *SessionFollowUpsResponse) Reset() {
 	*x = SessionFollowUpsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3586,7 +3712,7 @@ func (x *SessionFollowUpsResponse) String() string {
 func (*SessionFollowUpsResponse) ProtoMessage() {}
 
 func (x *SessionFollowUpsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[44]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +3725,7 @@ func (x *SessionFollowUpsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionFollowUpsResponse.ProtoReflect.Descriptor instead.
 func (*SessionFollowUpsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{44}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SessionFollowUpsResponse) GetResults() []*SessionCallResult {
@@ -3634,7 +3760,7 @@ type SessionCall struct {
 
 func (x *SessionCall) Reset() {
 	*x = SessionCall{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3772,7 @@ func (x *SessionCall) String() string {
 func (*SessionCall) ProtoMessage() {}
 
 func (x *SessionCall) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[45]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3785,7 @@ func (x *SessionCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCall.ProtoReflect.Descriptor instead.
 func (*SessionCall) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{45}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SessionCall) GetSequence() uint64 {
@@ -3831,7 +3957,7 @@ type SessionCallResult struct {
 
 func (x *SessionCallResult) Reset() {
 	*x = SessionCallResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3843,7 +3969,7 @@ func (x *SessionCallResult) String() string {
 func (*SessionCallResult) ProtoMessage() {}
 
 func (x *SessionCallResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[46]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3856,7 +3982,7 @@ func (x *SessionCallResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCallResult.ProtoReflect.Descriptor instead.
 func (*SessionCallResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{46}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SessionCallResult) GetResponse() isSessionCallResult_Response {
@@ -4042,7 +4168,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4054,7 +4180,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[47]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4067,7 +4193,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{47}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *BatchResponse) GetResults() []*OperationResult {
@@ -4094,7 +4220,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4106,7 +4232,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[48]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4119,7 +4245,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{48}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -4165,7 +4291,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4177,7 +4303,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[49]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4190,7 +4316,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{49}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListResponse) GetCounters() []*Counter {
@@ -4244,7 +4370,7 @@ type MemoryUsage struct {
 
 func (x *MemoryUsage) Reset() {
 	*x = MemoryUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4256,7 +4382,7 @@ func (x *MemoryUsage) String() string {
 func (*MemoryUsage) ProtoMessage() {}
 
 func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[50]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4269,7 +4395,7 @@ func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUsage.ProtoReflect.Descriptor instead.
 func (*MemoryUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{50}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MemoryUsage) GetKeys() uint64 {
@@ -4370,7 +4496,7 @@ type Counter struct {
 
 func (x *Counter) Reset() {
 	*x = Counter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4382,7 +4508,7 @@ func (x *Counter) String() string {
 func (*Counter) ProtoMessage() {}
 
 func (x *Counter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[51]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4395,7 +4521,7 @@ func (x *Counter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counter.ProtoReflect.Descriptor instead.
 func (*Counter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{51}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Counter) GetName() string {
@@ -4475,7 +4601,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4487,7 +4613,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[52]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4500,7 +4626,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{52}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DescribeRequest) GetId() int64 {
@@ -4562,7 +4688,7 @@ type DescribeResponse struct {
 
 func (x *DescribeResponse) Reset() {
 	*x = DescribeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4574,7 +4700,7 @@ func (x *DescribeResponse) String() string {
 func (*DescribeResponse) ProtoMessage() {}
 
 func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[53]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4587,7 +4713,7 @@ func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DescribeResponse) GetKind() string {
@@ -4696,7 +4822,7 @@ type RegisterSessionRequest struct {
 
 func (x *RegisterSessionRequest) Reset() {
 	*x = RegisterSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4708,7 +4834,7 @@ func (x *RegisterSessionRequest) String() string {
 func (*RegisterSessionRequest) ProtoMessage() {}
 
 func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[54]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4721,7 +4847,7 @@ func (x *RegisterSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionRequest.ProtoReflect.Descriptor instead.
 func (*RegisterSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{54}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
 }
 
 type RegisterSessionResponse struct {
@@ -4734,7 +4860,7 @@ type RegisterSessionResponse struct {
 
 func (x *RegisterSessionResponse) Reset() {
 	*x = RegisterSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4746,7 +4872,7 @@ func (x *RegisterSessionResponse) String() string {
 func (*RegisterSessionResponse) ProtoMessage() {}
 
 func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[55]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4759,7 +4885,7 @@ func (x *RegisterSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterSessionResponse.ProtoReflect.Descriptor instead.
 func (*RegisterSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RegisterSessionResponse) GetSessionId() uint64 {
@@ -4779,7 +4905,7 @@ type CloseSessionRequest struct {
 
 func (x *CloseSessionRequest) Reset() {
 	*x = CloseSessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4791,7 +4917,7 @@ func (x *CloseSessionRequest) String() string {
 func (*CloseSessionRequest) ProtoMessage() {}
 
 func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[56]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4804,7 +4930,7 @@ func (x *CloseSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionRequest.ProtoReflect.Descriptor instead.
 func (*CloseSessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{56}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CloseSessionRequest) GetSessionId() uint64 {
@@ -4822,7 +4948,7 @@ type CloseSessionResponse struct {
 
 func (x *CloseSessionResponse) Reset() {
 	*x = CloseSessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4834,7 +4960,7 @@ func (x *CloseSessionResponse) String() string {
 func (*CloseSessionResponse) ProtoMessage() {}
 
 func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[57]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4847,7 +4973,7 @@ func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSessionResponse.ProtoReflect.Descriptor instead.
 func (*CloseSessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{57}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
 }
 
 type SessionRequest struct {
@@ -4866,7 +4992,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4878,7 +5004,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[58]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4891,7 +5017,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{58}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SessionRequest) GetBatches() []*OperationBatch {
@@ -4937,7 +5063,7 @@ type FollowerEvidence struct {
 
 func (x *FollowerEvidence) Reset() {
 	*x = FollowerEvidence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4949,7 +5075,7 @@ func (x *FollowerEvidence) String() string {
 func (*FollowerEvidence) ProtoMessage() {}
 
 func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[59]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4962,7 +5088,7 @@ func (x *FollowerEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerEvidence.ProtoReflect.Descriptor instead.
 func (*FollowerEvidence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{59}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FollowerEvidence) GetTerm() uint64 {
@@ -5038,7 +5164,7 @@ type OperationBatch struct {
 
 func (x *OperationBatch) Reset() {
 	*x = OperationBatch{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5050,7 +5176,7 @@ func (x *OperationBatch) String() string {
 func (*OperationBatch) ProtoMessage() {}
 
 func (x *OperationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[60]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5063,7 +5189,7 @@ func (x *OperationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch.ProtoReflect.Descriptor instead.
 func (*OperationBatch) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *OperationBatch) GetNumber() uint32 {
@@ -5207,7 +5333,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5219,7 +5345,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[61]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5232,7 +5358,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{61}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SessionResponse) GetResults() []*BatchResult {
@@ -5290,7 +5416,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5302,7 +5428,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[62]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5315,7 +5441,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BatchResult) GetNumber() uint32 {
@@ -5420,7 +5546,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5432,7 +5558,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[63]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5445,7 +5571,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{63}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *OutcomeDetail) GetOutcome() OutcomeDetail_Outcome {
@@ -5502,7 +5628,7 @@ type GetStateHashRequest struct {
 
 func (x *GetStateHashRequest) Reset() {
 	*x = GetStateHashRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5514,7 +5640,7 @@ func (x *GetStateHashRequest) String() string {
 func (*GetStateHashRequest) ProtoMessage() {}
 
 func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[64]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5527,7 +5653,7 @@ func (x *GetStateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashRequest.ProtoReflect.Descriptor instead.
 func (*GetStateHashRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{64}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetStateHashRequest) GetGroup() string {
@@ -5558,7 +5684,7 @@ type GetStateHashResponse struct {
 
 func (x *GetStateHashResponse) Reset() {
 	*x = GetStateHashResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5570,7 +5696,7 @@ func (x *GetStateHashResponse) String() string {
 func (*GetStateHashResponse) ProtoMessage() {}
 
 func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[65]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5583,7 +5709,7 @@ func (x *GetStateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateHashResponse.ProtoReflect.Descriptor instead.
 func (*GetStateHashResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{65}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetStateHashResponse) GetFound() bool {
@@ -5619,7 +5745,7 @@ type GetDesiredSettingsRequest struct {
 
 func (x *GetDesiredSettingsRequest) Reset() {
 	*x = GetDesiredSettingsRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5631,7 +5757,7 @@ func (x *GetDesiredSettingsRequest) String() string {
 func (*GetDesiredSettingsRequest) ProtoMessage() {}
 
 func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[66]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5644,7 +5770,7 @@ func (x *GetDesiredSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{66}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetDesiredSettingsRequest) GetGroup() string {
@@ -5681,7 +5807,7 @@ type GetDesiredSettingsResponse struct {
 
 func (x *GetDesiredSettingsResponse) Reset() {
 	*x = GetDesiredSettingsResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5693,7 +5819,7 @@ func (x *GetDesiredSettingsResponse) String() string {
 func (*GetDesiredSettingsResponse) ProtoMessage() {}
 
 func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[67]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5706,7 +5832,7 @@ func (x *GetDesiredSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDesiredSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetDesiredSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{67}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GetDesiredSettingsResponse) GetMemoryBudgetBytes() uint64 {
@@ -5761,7 +5887,7 @@ type GetContinuityRequest struct {
 
 func (x *GetContinuityRequest) Reset() {
 	*x = GetContinuityRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5773,7 +5899,7 @@ func (x *GetContinuityRequest) String() string {
 func (*GetContinuityRequest) ProtoMessage() {}
 
 func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[68]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5786,7 +5912,7 @@ func (x *GetContinuityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityRequest.ProtoReflect.Descriptor instead.
 func (*GetContinuityRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{68}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetContinuityRequest) GetGroup() string {
@@ -5815,7 +5941,7 @@ type GetContinuityResponse struct {
 
 func (x *GetContinuityResponse) Reset() {
 	*x = GetContinuityResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5827,7 +5953,7 @@ func (x *GetContinuityResponse) String() string {
 func (*GetContinuityResponse) ProtoMessage() {}
 
 func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[69]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5840,7 +5966,7 @@ func (x *GetContinuityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContinuityResponse.ProtoReflect.Descriptor instead.
 func (*GetContinuityResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{69}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetContinuityResponse) GetTerm() uint64 {
@@ -5888,7 +6014,7 @@ type ListKeyspacesRequest struct {
 
 func (x *ListKeyspacesRequest) Reset() {
 	*x = ListKeyspacesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5900,7 +6026,7 @@ func (x *ListKeyspacesRequest) String() string {
 func (*ListKeyspacesRequest) ProtoMessage() {}
 
 func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[70]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5913,7 +6039,7 @@ func (x *ListKeyspacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{70}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListKeyspacesRequest) GetGroup() string {
@@ -5933,7 +6059,7 @@ type ListKeyspacesResponse struct {
 
 func (x *ListKeyspacesResponse) Reset() {
 	*x = ListKeyspacesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5945,7 +6071,7 @@ func (x *ListKeyspacesResponse) String() string {
 func (*ListKeyspacesResponse) ProtoMessage() {}
 
 func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[71]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5958,7 +6084,7 @@ func (x *ListKeyspacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyspacesResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyspacesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{71}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListKeyspacesResponse) GetKeyspaces() []*KeyspaceUsage {
@@ -5988,7 +6114,7 @@ type KeyspaceUsage struct {
 
 func (x *KeyspaceUsage) Reset() {
 	*x = KeyspaceUsage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6000,7 +6126,7 @@ func (x *KeyspaceUsage) String() string {
 func (*KeyspaceUsage) ProtoMessage() {}
 
 func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[72]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6013,7 +6139,7 @@ func (x *KeyspaceUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceUsage.ProtoReflect.Descriptor instead.
 func (*KeyspaceUsage) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{72}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *KeyspaceUsage) GetName() string {
@@ -6063,7 +6189,7 @@ type DeleteKeyspaceRequest struct {
 
 func (x *DeleteKeyspaceRequest) Reset() {
 	*x = DeleteKeyspaceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6075,7 +6201,7 @@ func (x *DeleteKeyspaceRequest) String() string {
 func (*DeleteKeyspaceRequest) ProtoMessage() {}
 
 func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[73]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6088,7 +6214,7 @@ func (x *DeleteKeyspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{73}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DeleteKeyspaceRequest) GetGroup() string {
@@ -6115,7 +6241,7 @@ type DeleteKeyspaceResponse struct {
 
 func (x *DeleteKeyspaceResponse) Reset() {
 	*x = DeleteKeyspaceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6127,7 +6253,7 @@ func (x *DeleteKeyspaceResponse) String() string {
 func (*DeleteKeyspaceResponse) ProtoMessage() {}
 
 func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[74]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6140,7 +6266,7 @@ func (x *DeleteKeyspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyspaceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteKeyspaceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{74}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DeleteKeyspaceResponse) GetExisted() bool {
@@ -6165,7 +6291,7 @@ type SequenceRule struct {
 
 func (x *SequenceRule) Reset() {
 	*x = SequenceRule{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6303,7 @@ func (x *SequenceRule) String() string {
 func (*SequenceRule) ProtoMessage() {}
 
 func (x *SequenceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[75]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6190,7 +6316,7 @@ func (x *SequenceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceRule.ProtoReflect.Descriptor instead.
 func (*SequenceRule) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{75}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SequenceRule) GetKeyspace() string {
@@ -6248,7 +6374,7 @@ type SequenceStatus struct {
 
 func (x *SequenceStatus) Reset() {
 	*x = SequenceStatus{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6260,7 +6386,7 @@ func (x *SequenceStatus) String() string {
 func (*SequenceStatus) ProtoMessage() {}
 
 func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[76]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6273,7 +6399,7 @@ func (x *SequenceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceStatus.ProtoReflect.Descriptor instead.
 func (*SequenceStatus) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{76}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SequenceStatus) GetKeyspace() string {
@@ -6363,7 +6489,7 @@ type ListSequencesRequest struct {
 
 func (x *ListSequencesRequest) Reset() {
 	*x = ListSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6375,7 +6501,7 @@ func (x *ListSequencesRequest) String() string {
 func (*ListSequencesRequest) ProtoMessage() {}
 
 func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[77]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6388,7 +6514,7 @@ func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesRequest.ProtoReflect.Descriptor instead.
 func (*ListSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{77}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListSequencesRequest) GetGroup() string {
@@ -6408,7 +6534,7 @@ type ListSequencesResponse struct {
 
 func (x *ListSequencesResponse) Reset() {
 	*x = ListSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6420,7 +6546,7 @@ func (x *ListSequencesResponse) String() string {
 func (*ListSequencesResponse) ProtoMessage() {}
 
 func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[78]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6433,7 +6559,7 @@ func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesResponse.ProtoReflect.Descriptor instead.
 func (*ListSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{78}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListSequencesResponse) GetSequences() []*SequenceStatus {
@@ -6465,7 +6591,7 @@ type GrantRangeRequest struct {
 
 func (x *GrantRangeRequest) Reset() {
 	*x = GrantRangeRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6477,7 +6603,7 @@ func (x *GrantRangeRequest) String() string {
 func (*GrantRangeRequest) ProtoMessage() {}
 
 func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[79]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6490,7 +6616,7 @@ func (x *GrantRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeRequest.ProtoReflect.Descriptor instead.
 func (*GrantRangeRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{79}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *GrantRangeRequest) GetGroup() string {
@@ -6552,7 +6678,7 @@ type GrantRangeResponse struct {
 
 func (x *GrantRangeResponse) Reset() {
 	*x = GrantRangeResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6564,7 +6690,7 @@ func (x *GrantRangeResponse) String() string {
 func (*GrantRangeResponse) ProtoMessage() {}
 
 func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[80]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6577,7 +6703,7 @@ func (x *GrantRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRangeResponse.ProtoReflect.Descriptor instead.
 func (*GrantRangeResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{80}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *GrantRangeResponse) GetApplied() bool {
@@ -6597,7 +6723,7 @@ type CloseSequencesRequest struct {
 
 func (x *CloseSequencesRequest) Reset() {
 	*x = CloseSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6609,7 +6735,7 @@ func (x *CloseSequencesRequest) String() string {
 func (*CloseSequencesRequest) ProtoMessage() {}
 
 func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[81]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6622,7 +6748,7 @@ func (x *CloseSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesRequest.ProtoReflect.Descriptor instead.
 func (*CloseSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{81}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CloseSequencesRequest) GetGroup() string {
@@ -6640,7 +6766,7 @@ type CloseSequencesResponse struct {
 
 func (x *CloseSequencesResponse) Reset() {
 	*x = CloseSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6652,7 +6778,7 @@ func (x *CloseSequencesResponse) String() string {
 func (*CloseSequencesResponse) ProtoMessage() {}
 
 func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[82]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6665,7 +6791,7 @@ func (x *CloseSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSequencesResponse.ProtoReflect.Descriptor instead.
 func (*CloseSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{82}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
 }
 
 type DeleteSequenceRequest struct {
@@ -6684,7 +6810,7 @@ type DeleteSequenceRequest struct {
 
 func (x *DeleteSequenceRequest) Reset() {
 	*x = DeleteSequenceRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6696,7 +6822,7 @@ func (x *DeleteSequenceRequest) String() string {
 func (*DeleteSequenceRequest) ProtoMessage() {}
 
 func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[83]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6709,7 +6835,7 @@ func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{83}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DeleteSequenceRequest) GetGroup() string {
@@ -6750,7 +6876,7 @@ type DeleteSequenceResponse struct {
 
 func (x *DeleteSequenceResponse) Reset() {
 	*x = DeleteSequenceResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6762,7 +6888,7 @@ func (x *DeleteSequenceResponse) String() string {
 func (*DeleteSequenceResponse) ProtoMessage() {}
 
 func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[84]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6775,7 +6901,7 @@ func (x *DeleteSequenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{84}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DeleteSequenceResponse) GetExisted() bool {
@@ -6801,7 +6927,7 @@ type SetSequencesRequest struct {
 
 func (x *SetSequencesRequest) Reset() {
 	*x = SetSequencesRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6813,7 +6939,7 @@ func (x *SetSequencesRequest) String() string {
 func (*SetSequencesRequest) ProtoMessage() {}
 
 func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[85]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6826,7 +6952,7 @@ func (x *SetSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesRequest.ProtoReflect.Descriptor instead.
 func (*SetSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{85}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetSequencesRequest) GetGroup() string {
@@ -6869,7 +6995,7 @@ type SequenceValue struct {
 
 func (x *SequenceValue) Reset() {
 	*x = SequenceValue{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6881,7 +7007,7 @@ func (x *SequenceValue) String() string {
 func (*SequenceValue) ProtoMessage() {}
 
 func (x *SequenceValue) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[86]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6894,7 +7020,7 @@ func (x *SequenceValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceValue.ProtoReflect.Descriptor instead.
 func (*SequenceValue) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{86}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SequenceValue) GetKey() string {
@@ -6921,7 +7047,7 @@ type SetSequencesResponse struct {
 
 func (x *SetSequencesResponse) Reset() {
 	*x = SetSequencesResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6933,7 +7059,7 @@ func (x *SetSequencesResponse) String() string {
 func (*SetSequencesResponse) ProtoMessage() {}
 
 func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[87]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6946,7 +7072,7 @@ func (x *SetSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequencesResponse.ProtoReflect.Descriptor instead.
 func (*SetSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{87}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SetSequencesResponse) GetResults() []*SetSequenceResult {
@@ -6969,7 +7095,7 @@ type SetSequenceResult struct {
 
 func (x *SetSequenceResult) Reset() {
 	*x = SetSequenceResult{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6981,7 +7107,7 @@ func (x *SetSequenceResult) String() string {
 func (*SetSequenceResult) ProtoMessage() {}
 
 func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[88]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6994,7 +7120,7 @@ func (x *SetSequenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSequenceResult.ProtoReflect.Descriptor instead.
 func (*SetSequenceResult) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{88}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SetSequenceResult) GetOutcome() string {
@@ -7027,7 +7153,7 @@ type PrepareReopeningRequest struct {
 
 func (x *PrepareReopeningRequest) Reset() {
 	*x = PrepareReopeningRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7039,7 +7165,7 @@ func (x *PrepareReopeningRequest) String() string {
 func (*PrepareReopeningRequest) ProtoMessage() {}
 
 func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[89]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7052,7 +7178,7 @@ func (x *PrepareReopeningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{89}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PrepareReopeningRequest) GetGroup() string {
@@ -7098,7 +7224,7 @@ type CounterRaise struct {
 
 func (x *CounterRaise) Reset() {
 	*x = CounterRaise{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7110,7 +7236,7 @@ func (x *CounterRaise) String() string {
 func (*CounterRaise) ProtoMessage() {}
 
 func (x *CounterRaise) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[90]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7123,7 +7249,7 @@ func (x *CounterRaise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterRaise.ProtoReflect.Descriptor instead.
 func (*CounterRaise) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{90}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CounterRaise) GetKeyspace() string {
@@ -7155,7 +7281,7 @@ type PrepareReopeningResponse struct {
 
 func (x *PrepareReopeningResponse) Reset() {
 	*x = PrepareReopeningResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7167,7 +7293,7 @@ func (x *PrepareReopeningResponse) String() string {
 func (*PrepareReopeningResponse) ProtoMessage() {}
 
 func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[91]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7180,7 +7306,7 @@ func (x *PrepareReopeningResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReopeningResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReopeningResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{91}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{93}
 }
 
 type StageBackupRequest struct {
@@ -7199,7 +7325,7 @@ type StageBackupRequest struct {
 
 func (x *StageBackupRequest) Reset() {
 	*x = StageBackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7211,7 +7337,7 @@ func (x *StageBackupRequest) String() string {
 func (*StageBackupRequest) ProtoMessage() {}
 
 func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[92]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7224,7 +7350,7 @@ func (x *StageBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupRequest.ProtoReflect.Descriptor instead.
 func (*StageBackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{92}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *StageBackupRequest) GetGroup() string {
@@ -7263,7 +7389,7 @@ type StageBackupResponse struct {
 
 func (x *StageBackupResponse) Reset() {
 	*x = StageBackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7275,7 +7401,7 @@ func (x *StageBackupResponse) String() string {
 func (*StageBackupResponse) ProtoMessage() {}
 
 func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[93]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7288,7 +7414,7 @@ func (x *StageBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBackupResponse.ProtoReflect.Descriptor instead.
 func (*StageBackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{93}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{95}
 }
 
 type BackupRequest struct {
@@ -7303,7 +7429,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7315,7 +7441,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[94]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7328,7 +7454,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{94}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *BackupRequest) GetGroup() string {
@@ -7380,7 +7506,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7392,7 +7518,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[95]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7405,7 +7531,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{95}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *BackupResponse) GetFile() string {
@@ -7506,7 +7632,7 @@ type BackupElection struct {
 
 func (x *BackupElection) Reset() {
 	*x = BackupElection{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7518,7 +7644,7 @@ func (x *BackupElection) String() string {
 func (*BackupElection) ProtoMessage() {}
 
 func (x *BackupElection) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[96]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7531,7 +7657,7 @@ func (x *BackupElection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupElection.ProtoReflect.Descriptor instead.
 func (*BackupElection) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{96}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *BackupElection) GetTerm() int64 {
@@ -7568,7 +7694,7 @@ type ReportUsageRequest_Usage struct {
 
 func (x *ReportUsageRequest_Usage) Reset() {
 	*x = ReportUsageRequest_Usage{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7580,7 +7706,7 @@ func (x *ReportUsageRequest_Usage) String() string {
 func (*ReportUsageRequest_Usage) ProtoMessage() {}
 
 func (x *ReportUsageRequest_Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[97]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7625,7 +7751,7 @@ type Reservation_HeldAmount struct {
 
 func (x *Reservation_HeldAmount) Reset() {
 	*x = Reservation_HeldAmount{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7637,7 +7763,7 @@ func (x *Reservation_HeldAmount) String() string {
 func (*Reservation_HeldAmount) ProtoMessage() {}
 
 func (x *Reservation_HeldAmount) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[98]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7686,7 +7812,7 @@ type DescribeResponse_Field struct {
 
 func (x *DescribeResponse_Field) Reset() {
 	*x = DescribeResponse_Field{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7698,7 +7824,7 @@ func (x *DescribeResponse_Field) String() string {
 func (*DescribeResponse_Field) ProtoMessage() {}
 
 func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[99]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7711,7 +7837,7 @@ func (x *DescribeResponse_Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Field.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Field) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 0}
 }
 
 func (x *DescribeResponse_Field) GetName() []byte {
@@ -7744,7 +7870,7 @@ type DescribeResponse_Rate struct {
 
 func (x *DescribeResponse_Rate) Reset() {
 	*x = DescribeResponse_Rate{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7756,7 +7882,7 @@ func (x *DescribeResponse_Rate) String() string {
 func (*DescribeResponse_Rate) ProtoMessage() {}
 
 func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[100]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7769,7 +7895,7 @@ func (x *DescribeResponse_Rate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Rate.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Rate) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 1}
 }
 
 func (x *DescribeResponse_Rate) GetUsedTokens() int64 {
@@ -7810,7 +7936,7 @@ type DescribeResponse_Sequence struct {
 
 func (x *DescribeResponse_Sequence) Reset() {
 	*x = DescribeResponse_Sequence{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[101]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7822,7 +7948,7 @@ func (x *DescribeResponse_Sequence) String() string {
 func (*DescribeResponse_Sequence) ProtoMessage() {}
 
 func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[101]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7835,7 +7961,7 @@ func (x *DescribeResponse_Sequence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Sequence.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Sequence) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 2}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 2}
 }
 
 func (x *DescribeResponse_Sequence) GetPrefix() string {
@@ -7882,7 +8008,7 @@ type DescribeResponse_Holder struct {
 
 func (x *DescribeResponse_Holder) Reset() {
 	*x = DescribeResponse_Holder{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7894,7 +8020,7 @@ func (x *DescribeResponse_Holder) String() string {
 func (*DescribeResponse_Holder) ProtoMessage() {}
 
 func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[102]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7907,7 +8033,7 @@ func (x *DescribeResponse_Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Holder.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Holder) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 3}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 3}
 }
 
 func (x *DescribeResponse_Holder) GetId() string {
@@ -7951,7 +8077,7 @@ type DescribeResponse_Waiter struct {
 
 func (x *DescribeResponse_Waiter) Reset() {
 	*x = DescribeResponse_Waiter{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[103]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7963,7 +8089,7 @@ func (x *DescribeResponse_Waiter) String() string {
 func (*DescribeResponse_Waiter) ProtoMessage() {}
 
 func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[103]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7976,7 +8102,7 @@ func (x *DescribeResponse_Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse_Waiter.ProtoReflect.Descriptor instead.
 func (*DescribeResponse_Waiter) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{53, 4}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{55, 4}
 }
 
 func (x *DescribeResponse_Waiter) GetToken() string {
@@ -8015,7 +8141,7 @@ type OperationBatch_Lock struct {
 
 func (x *OperationBatch_Lock) Reset() {
 	*x = OperationBatch_Lock{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[104]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8027,7 +8153,7 @@ func (x *OperationBatch_Lock) String() string {
 func (*OperationBatch_Lock) ProtoMessage() {}
 
 func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[104]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8040,7 +8166,7 @@ func (x *OperationBatch_Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Lock.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Lock) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60, 0}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62, 0}
 }
 
 func (x *OperationBatch_Lock) GetName() string {
@@ -8100,7 +8226,7 @@ type OperationBatch_Arrival struct {
 
 func (x *OperationBatch_Arrival) Reset() {
 	*x = OperationBatch_Arrival{}
-	mi := &file_atomic_v1_atomic_proto_msgTypes[105]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8112,7 +8238,7 @@ func (x *OperationBatch_Arrival) String() string {
 func (*OperationBatch_Arrival) ProtoMessage() {}
 
 func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
-	mi := &file_atomic_v1_atomic_proto_msgTypes[105]
+	mi := &file_atomic_v1_atomic_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8125,7 +8251,7 @@ func (x *OperationBatch_Arrival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationBatch_Arrival.ProtoReflect.Descriptor instead.
 func (*OperationBatch_Arrival) Descriptor() ([]byte, []int) {
-	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{60, 1}
+	return file_atomic_v1_atomic_proto_rawDescGZIP(), []int{62, 1}
 }
 
 func (x *OperationBatch_Arrival) GetFirst() uint32 {
@@ -8474,7 +8600,19 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"session_id\x18\x02 \x01(\x04B\x020\x02R\tsessionId\x12)\n" +
 	"\x0elowest_pending\x18\x03 \x01(\x04B\x020\x02R\rlowestPending\"N\n" +
 	"\x14SessionCallsResponse\x126\n" +
-	"\aresults\x18\x01 \x03(\v2\x1c.atomic.v1.SessionCallResultR\aresults\"\x95\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x1c.atomic.v1.SessionCallResultR\aresults\"\xb2\x01\n" +
+	"\x18SessionCallStreamRequest\x12,\n" +
+	"\x05calls\x18\x01 \x03(\v2\x16.atomic.v1.SessionCallR\x05calls\x12!\n" +
+	"\n" +
+	"session_id\x18\x02 \x01(\x04B\x020\x02R\tsessionId\x12)\n" +
+	"\x0elowest_pending\x18\x03 \x01(\x04B\x020\x02R\rlowestPending\x12\x1a\n" +
+	"\bposition\x18\x04 \x01(\tR\bposition\"\xe0\x01\n" +
+	"\x19SessionCallStreamResponse\x126\n" +
+	"\aresults\x18\x01 \x03(\v2\x1c.atomic.v1.SessionCallResultR\aresults\x12N\n" +
+	"\bmetadata\x18\x02 \x03(\v22.atomic.v1.SessionCallStreamResponse.MetadataEntryR\bmetadata\x1a;\n" +
+	"\rMetadataEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x01\n" +
 	"\x17SessionFollowUpsRequest\x12,\n" +
 	"\x05calls\x18\x01 \x03(\v2\x16.atomic.v1.SessionCallR\x05calls\x12!\n" +
 	"\n" +
@@ -8870,7 +9008,7 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x17CONSISTENCY_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18CONSISTENCY_LINEARIZABLE\x10\x01\x12\x15\n" +
 	"\x11CONSISTENCY_LEASE\x10\x02\x12\x16\n" +
-	"\x12CONSISTENCY_MEMBER\x10\x032\xe7\f\n" +
+	"\x12CONSISTENCY_MEMBER\x10\x032\xcb\r\n" +
 	"\rAtomicService\x124\n" +
 	"\x03Add\x12\x15.atomic.v1.AddRequest\x1a\x16.atomic.v1.AddResponse\x124\n" +
 	"\x03Get\x12\x15.atomic.v1.GetRequest\x1a\x16.atomic.v1.GetResponse\x12C\n" +
@@ -8888,7 +9026,8 @@ const file_atomic_v1_atomic_proto_rawDesc = "" +
 	"\x10ListReservations\x12\".atomic.v1.ListReservationsRequest\x1a#.atomic.v1.ListReservationsResponse\x12L\n" +
 	"\vTransaction\x12\x1d.atomic.v1.TransactionRequest\x1a\x1e.atomic.v1.TransactionResponse\x12:\n" +
 	"\x05Batch\x12\x17.atomic.v1.BatchRequest\x1a\x18.atomic.v1.BatchResponse\x12O\n" +
-	"\fSessionCalls\x12\x1e.atomic.v1.SessionCallsRequest\x1a\x1f.atomic.v1.SessionCallsResponse\x12[\n" +
+	"\fSessionCalls\x12\x1e.atomic.v1.SessionCallsRequest\x1a\x1f.atomic.v1.SessionCallsResponse\x12b\n" +
+	"\x11SessionCallStream\x12#.atomic.v1.SessionCallStreamRequest\x1a$.atomic.v1.SessionCallStreamResponse(\x010\x01\x12[\n" +
 	"\x10SessionFollowUps\x12\".atomic.v1.SessionFollowUpsRequest\x1a#.atomic.v1.SessionFollowUpsResponse\x127\n" +
 	"\x04List\x12\x16.atomic.v1.ListRequest\x1a\x17.atomic.v1.ListResponse\x12C\n" +
 	"\bDescribe\x12\x1a.atomic.v1.DescribeRequest\x1a\x1b.atomic.v1.DescribeResponse\x12D\n" +
@@ -8925,7 +9064,7 @@ func file_atomic_v1_atomic_proto_rawDescGZIP() []byte {
 }
 
 var file_atomic_v1_atomic_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
+var file_atomic_v1_atomic_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
 var file_atomic_v1_atomic_proto_goTypes = []any{
 	(Consistency)(0),                   // 0: atomic.v1.Consistency
 	(ReportUsageResponse_Result)(0),    // 1: atomic.v1.ReportUsageResponse.Result
@@ -8974,95 +9113,98 @@ var file_atomic_v1_atomic_proto_goTypes = []any{
 	(*BatchRequest)(nil),               // 44: atomic.v1.BatchRequest
 	(*SessionCallsRequest)(nil),        // 45: atomic.v1.SessionCallsRequest
 	(*SessionCallsResponse)(nil),       // 46: atomic.v1.SessionCallsResponse
-	(*SessionFollowUpsRequest)(nil),    // 47: atomic.v1.SessionFollowUpsRequest
-	(*SessionFollowUpsResponse)(nil),   // 48: atomic.v1.SessionFollowUpsResponse
-	(*SessionCall)(nil),                // 49: atomic.v1.SessionCall
-	(*SessionCallResult)(nil),          // 50: atomic.v1.SessionCallResult
-	(*BatchResponse)(nil),              // 51: atomic.v1.BatchResponse
-	(*ListRequest)(nil),                // 52: atomic.v1.ListRequest
-	(*ListResponse)(nil),               // 53: atomic.v1.ListResponse
-	(*MemoryUsage)(nil),                // 54: atomic.v1.MemoryUsage
-	(*Counter)(nil),                    // 55: atomic.v1.Counter
-	(*DescribeRequest)(nil),            // 56: atomic.v1.DescribeRequest
-	(*DescribeResponse)(nil),           // 57: atomic.v1.DescribeResponse
-	(*RegisterSessionRequest)(nil),     // 58: atomic.v1.RegisterSessionRequest
-	(*RegisterSessionResponse)(nil),    // 59: atomic.v1.RegisterSessionResponse
-	(*CloseSessionRequest)(nil),        // 60: atomic.v1.CloseSessionRequest
-	(*CloseSessionResponse)(nil),       // 61: atomic.v1.CloseSessionResponse
-	(*SessionRequest)(nil),             // 62: atomic.v1.SessionRequest
-	(*FollowerEvidence)(nil),           // 63: atomic.v1.FollowerEvidence
-	(*OperationBatch)(nil),             // 64: atomic.v1.OperationBatch
-	(*SessionResponse)(nil),            // 65: atomic.v1.SessionResponse
-	(*BatchResult)(nil),                // 66: atomic.v1.BatchResult
-	(*OutcomeDetail)(nil),              // 67: atomic.v1.OutcomeDetail
-	(*GetStateHashRequest)(nil),        // 68: atomic.v1.GetStateHashRequest
-	(*GetStateHashResponse)(nil),       // 69: atomic.v1.GetStateHashResponse
-	(*GetDesiredSettingsRequest)(nil),  // 70: atomic.v1.GetDesiredSettingsRequest
-	(*GetDesiredSettingsResponse)(nil), // 71: atomic.v1.GetDesiredSettingsResponse
-	(*GetContinuityRequest)(nil),       // 72: atomic.v1.GetContinuityRequest
-	(*GetContinuityResponse)(nil),      // 73: atomic.v1.GetContinuityResponse
-	(*ListKeyspacesRequest)(nil),       // 74: atomic.v1.ListKeyspacesRequest
-	(*ListKeyspacesResponse)(nil),      // 75: atomic.v1.ListKeyspacesResponse
-	(*KeyspaceUsage)(nil),              // 76: atomic.v1.KeyspaceUsage
-	(*DeleteKeyspaceRequest)(nil),      // 77: atomic.v1.DeleteKeyspaceRequest
-	(*DeleteKeyspaceResponse)(nil),     // 78: atomic.v1.DeleteKeyspaceResponse
-	(*SequenceRule)(nil),               // 79: atomic.v1.SequenceRule
-	(*SequenceStatus)(nil),             // 80: atomic.v1.SequenceStatus
-	(*ListSequencesRequest)(nil),       // 81: atomic.v1.ListSequencesRequest
-	(*ListSequencesResponse)(nil),      // 82: atomic.v1.ListSequencesResponse
-	(*GrantRangeRequest)(nil),          // 83: atomic.v1.GrantRangeRequest
-	(*GrantRangeResponse)(nil),         // 84: atomic.v1.GrantRangeResponse
-	(*CloseSequencesRequest)(nil),      // 85: atomic.v1.CloseSequencesRequest
-	(*CloseSequencesResponse)(nil),     // 86: atomic.v1.CloseSequencesResponse
-	(*DeleteSequenceRequest)(nil),      // 87: atomic.v1.DeleteSequenceRequest
-	(*DeleteSequenceResponse)(nil),     // 88: atomic.v1.DeleteSequenceResponse
-	(*SetSequencesRequest)(nil),        // 89: atomic.v1.SetSequencesRequest
-	(*SequenceValue)(nil),              // 90: atomic.v1.SequenceValue
-	(*SetSequencesResponse)(nil),       // 91: atomic.v1.SetSequencesResponse
-	(*SetSequenceResult)(nil),          // 92: atomic.v1.SetSequenceResult
-	(*PrepareReopeningRequest)(nil),    // 93: atomic.v1.PrepareReopeningRequest
-	(*CounterRaise)(nil),               // 94: atomic.v1.CounterRaise
-	(*PrepareReopeningResponse)(nil),   // 95: atomic.v1.PrepareReopeningResponse
-	(*StageBackupRequest)(nil),         // 96: atomic.v1.StageBackupRequest
-	(*StageBackupResponse)(nil),        // 97: atomic.v1.StageBackupResponse
-	(*BackupRequest)(nil),              // 98: atomic.v1.BackupRequest
-	(*BackupResponse)(nil),             // 99: atomic.v1.BackupResponse
-	(*BackupElection)(nil),             // 100: atomic.v1.BackupElection
-	(*ReportUsageRequest_Usage)(nil),   // 101: atomic.v1.ReportUsageRequest.Usage
-	(*Reservation_HeldAmount)(nil),     // 102: atomic.v1.Reservation.HeldAmount
-	(*DescribeResponse_Field)(nil),     // 103: atomic.v1.DescribeResponse.Field
-	(*DescribeResponse_Rate)(nil),      // 104: atomic.v1.DescribeResponse.Rate
-	(*DescribeResponse_Sequence)(nil),  // 105: atomic.v1.DescribeResponse.Sequence
-	(*DescribeResponse_Holder)(nil),    // 106: atomic.v1.DescribeResponse.Holder
-	(*DescribeResponse_Waiter)(nil),    // 107: atomic.v1.DescribeResponse.Waiter
-	(*OperationBatch_Lock)(nil),        // 108: atomic.v1.OperationBatch.Lock
-	(*OperationBatch_Arrival)(nil),     // 109: atomic.v1.OperationBatch.Arrival
-	(*durationpb.Duration)(nil),        // 110: google.protobuf.Duration
+	(*SessionCallStreamRequest)(nil),   // 47: atomic.v1.SessionCallStreamRequest
+	(*SessionCallStreamResponse)(nil),  // 48: atomic.v1.SessionCallStreamResponse
+	(*SessionFollowUpsRequest)(nil),    // 49: atomic.v1.SessionFollowUpsRequest
+	(*SessionFollowUpsResponse)(nil),   // 50: atomic.v1.SessionFollowUpsResponse
+	(*SessionCall)(nil),                // 51: atomic.v1.SessionCall
+	(*SessionCallResult)(nil),          // 52: atomic.v1.SessionCallResult
+	(*BatchResponse)(nil),              // 53: atomic.v1.BatchResponse
+	(*ListRequest)(nil),                // 54: atomic.v1.ListRequest
+	(*ListResponse)(nil),               // 55: atomic.v1.ListResponse
+	(*MemoryUsage)(nil),                // 56: atomic.v1.MemoryUsage
+	(*Counter)(nil),                    // 57: atomic.v1.Counter
+	(*DescribeRequest)(nil),            // 58: atomic.v1.DescribeRequest
+	(*DescribeResponse)(nil),           // 59: atomic.v1.DescribeResponse
+	(*RegisterSessionRequest)(nil),     // 60: atomic.v1.RegisterSessionRequest
+	(*RegisterSessionResponse)(nil),    // 61: atomic.v1.RegisterSessionResponse
+	(*CloseSessionRequest)(nil),        // 62: atomic.v1.CloseSessionRequest
+	(*CloseSessionResponse)(nil),       // 63: atomic.v1.CloseSessionResponse
+	(*SessionRequest)(nil),             // 64: atomic.v1.SessionRequest
+	(*FollowerEvidence)(nil),           // 65: atomic.v1.FollowerEvidence
+	(*OperationBatch)(nil),             // 66: atomic.v1.OperationBatch
+	(*SessionResponse)(nil),            // 67: atomic.v1.SessionResponse
+	(*BatchResult)(nil),                // 68: atomic.v1.BatchResult
+	(*OutcomeDetail)(nil),              // 69: atomic.v1.OutcomeDetail
+	(*GetStateHashRequest)(nil),        // 70: atomic.v1.GetStateHashRequest
+	(*GetStateHashResponse)(nil),       // 71: atomic.v1.GetStateHashResponse
+	(*GetDesiredSettingsRequest)(nil),  // 72: atomic.v1.GetDesiredSettingsRequest
+	(*GetDesiredSettingsResponse)(nil), // 73: atomic.v1.GetDesiredSettingsResponse
+	(*GetContinuityRequest)(nil),       // 74: atomic.v1.GetContinuityRequest
+	(*GetContinuityResponse)(nil),      // 75: atomic.v1.GetContinuityResponse
+	(*ListKeyspacesRequest)(nil),       // 76: atomic.v1.ListKeyspacesRequest
+	(*ListKeyspacesResponse)(nil),      // 77: atomic.v1.ListKeyspacesResponse
+	(*KeyspaceUsage)(nil),              // 78: atomic.v1.KeyspaceUsage
+	(*DeleteKeyspaceRequest)(nil),      // 79: atomic.v1.DeleteKeyspaceRequest
+	(*DeleteKeyspaceResponse)(nil),     // 80: atomic.v1.DeleteKeyspaceResponse
+	(*SequenceRule)(nil),               // 81: atomic.v1.SequenceRule
+	(*SequenceStatus)(nil),             // 82: atomic.v1.SequenceStatus
+	(*ListSequencesRequest)(nil),       // 83: atomic.v1.ListSequencesRequest
+	(*ListSequencesResponse)(nil),      // 84: atomic.v1.ListSequencesResponse
+	(*GrantRangeRequest)(nil),          // 85: atomic.v1.GrantRangeRequest
+	(*GrantRangeResponse)(nil),         // 86: atomic.v1.GrantRangeResponse
+	(*CloseSequencesRequest)(nil),      // 87: atomic.v1.CloseSequencesRequest
+	(*CloseSequencesResponse)(nil),     // 88: atomic.v1.CloseSequencesResponse
+	(*DeleteSequenceRequest)(nil),      // 89: atomic.v1.DeleteSequenceRequest
+	(*DeleteSequenceResponse)(nil),     // 90: atomic.v1.DeleteSequenceResponse
+	(*SetSequencesRequest)(nil),        // 91: atomic.v1.SetSequencesRequest
+	(*SequenceValue)(nil),              // 92: atomic.v1.SequenceValue
+	(*SetSequencesResponse)(nil),       // 93: atomic.v1.SetSequencesResponse
+	(*SetSequenceResult)(nil),          // 94: atomic.v1.SetSequenceResult
+	(*PrepareReopeningRequest)(nil),    // 95: atomic.v1.PrepareReopeningRequest
+	(*CounterRaise)(nil),               // 96: atomic.v1.CounterRaise
+	(*PrepareReopeningResponse)(nil),   // 97: atomic.v1.PrepareReopeningResponse
+	(*StageBackupRequest)(nil),         // 98: atomic.v1.StageBackupRequest
+	(*StageBackupResponse)(nil),        // 99: atomic.v1.StageBackupResponse
+	(*BackupRequest)(nil),              // 100: atomic.v1.BackupRequest
+	(*BackupResponse)(nil),             // 101: atomic.v1.BackupResponse
+	(*BackupElection)(nil),             // 102: atomic.v1.BackupElection
+	(*ReportUsageRequest_Usage)(nil),   // 103: atomic.v1.ReportUsageRequest.Usage
+	(*Reservation_HeldAmount)(nil),     // 104: atomic.v1.Reservation.HeldAmount
+	nil,                                // 105: atomic.v1.SessionCallStreamResponse.MetadataEntry
+	(*DescribeResponse_Field)(nil),     // 106: atomic.v1.DescribeResponse.Field
+	(*DescribeResponse_Rate)(nil),      // 107: atomic.v1.DescribeResponse.Rate
+	(*DescribeResponse_Sequence)(nil),  // 108: atomic.v1.DescribeResponse.Sequence
+	(*DescribeResponse_Holder)(nil),    // 109: atomic.v1.DescribeResponse.Holder
+	(*DescribeResponse_Waiter)(nil),    // 110: atomic.v1.DescribeResponse.Waiter
+	(*OperationBatch_Lock)(nil),        // 111: atomic.v1.OperationBatch.Lock
+	(*OperationBatch_Arrival)(nil),     // 112: atomic.v1.OperationBatch.Arrival
+	(*durationpb.Duration)(nil),        // 113: google.protobuf.Duration
 }
 var file_atomic_v1_atomic_proto_depIdxs = []int32{
-	110, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
-	110, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
+	113, // 0: atomic.v1.AddRequest.ttl:type_name -> google.protobuf.Duration
+	113, // 1: atomic.v1.AddResponse.ttl:type_name -> google.protobuf.Duration
 	0,   // 2: atomic.v1.GetRequest.consistency:type_name -> atomic.v1.Consistency
-	110, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
+	113, // 3: atomic.v1.GetResponse.ttl:type_name -> google.protobuf.Duration
 	4,   // 4: atomic.v1.ExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	110, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
+	113, // 5: atomic.v1.ExchangeRequest.ttl:type_name -> google.protobuf.Duration
 	4,   // 6: atomic.v1.CompareExchangeRequest.write_id:type_name -> atomic.v1.WriteId
-	110, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
-	110, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
-	110, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
-	110, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
-	110, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
-	110, // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
+	113, // 7: atomic.v1.ExpireRequest.ttl:type_name -> google.protobuf.Duration
+	113, // 8: atomic.v1.ExpireResponse.ttl:type_name -> google.protobuf.Duration
+	113, // 9: atomic.v1.ThrottleRequest.period:type_name -> google.protobuf.Duration
+	113, // 10: atomic.v1.ThrottleResponse.retry_after:type_name -> google.protobuf.Duration
+	113, // 11: atomic.v1.ThrottleResponse.reset_after:type_name -> google.protobuf.Duration
+	113, // 12: atomic.v1.ReserveRequest.ttl:type_name -> google.protobuf.Duration
 	20,  // 13: atomic.v1.ReserveRequest.holds:type_name -> atomic.v1.Hold
-	110, // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
-	110, // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
-	101, // 16: atomic.v1.ReportUsageRequest.usages:type_name -> atomic.v1.ReportUsageRequest.Usage
+	113, // 14: atomic.v1.Hold.ttl:type_name -> google.protobuf.Duration
+	113, // 15: atomic.v1.ExtendRequest.ttl:type_name -> google.protobuf.Duration
+	103, // 16: atomic.v1.ReportUsageRequest.usages:type_name -> atomic.v1.ReportUsageRequest.Usage
 	1,   // 17: atomic.v1.ReportUsageResponse.results:type_name -> atomic.v1.ReportUsageResponse.Result
-	110, // 18: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
-	110, // 19: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
+	113, // 18: atomic.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
+	113, // 19: atomic.v1.LockRequest.wait:type_name -> google.protobuf.Duration
 	34,  // 20: atomic.v1.ListReservationsResponse.reservations:type_name -> atomic.v1.Reservation
-	110, // 21: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
-	102, // 22: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
+	113, // 21: atomic.v1.Reservation.ttl:type_name -> google.protobuf.Duration
+	104, // 22: atomic.v1.Reservation.holds:type_name -> atomic.v1.Reservation.HeldAmount
 	36,  // 23: atomic.v1.TransactionRequest.operations:type_name -> atomic.v1.Operation
 	5,   // 24: atomic.v1.Operation.add:type_name -> atomic.v1.AddRequest
 	7,   // 25: atomic.v1.Operation.get:type_name -> atomic.v1.GetRequest
@@ -9074,9 +9216,9 @@ var file_atomic_v1_atomic_proto_depIdxs = []int32{
 	37,  // 31: atomic.v1.Operation.once:type_name -> atomic.v1.OnceRequest
 	39,  // 32: atomic.v1.Operation.draw:type_name -> atomic.v1.DrawRequest
 	5,   // 33: atomic.v1.Operation.saturating_add:type_name -> atomic.v1.AddRequest
-	110, // 34: atomic.v1.OnceRequest.ttl:type_name -> google.protobuf.Duration
+	113, // 34: atomic.v1.OnceRequest.ttl:type_name -> google.protobuf.Duration
 	40,  // 35: atomic.v1.DrawRequest.sources:type_name -> atomic.v1.Source
-	110, // 36: atomic.v1.Source.ttl:type_name -> google.protobuf.Duration
+	113, // 36: atomic.v1.Source.ttl:type_name -> google.protobuf.Duration
 	43,  // 37: atomic.v1.TransactionResponse.results:type_name -> atomic.v1.OperationResult
 	6,   // 38: atomic.v1.OperationResult.add:type_name -> atomic.v1.AddResponse
 	8,   // 39: atomic.v1.OperationResult.get:type_name -> atomic.v1.GetResponse
@@ -9085,144 +9227,149 @@ var file_atomic_v1_atomic_proto_depIdxs = []int32{
 	14,  // 42: atomic.v1.OperationResult.delete:type_name -> atomic.v1.DeleteResponse
 	16,  // 43: atomic.v1.OperationResult.expire:type_name -> atomic.v1.ExpireResponse
 	18,  // 44: atomic.v1.OperationResult.throttle:type_name -> atomic.v1.ThrottleResponse
-	67,  // 45: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
+	69,  // 45: atomic.v1.OperationResult.failure:type_name -> atomic.v1.OutcomeDetail
 	38,  // 46: atomic.v1.OperationResult.once:type_name -> atomic.v1.OnceResponse
 	41,  // 47: atomic.v1.OperationResult.draw:type_name -> atomic.v1.DrawResponse
 	36,  // 48: atomic.v1.BatchRequest.operations:type_name -> atomic.v1.Operation
-	49,  // 49: atomic.v1.SessionCallsRequest.calls:type_name -> atomic.v1.SessionCall
-	50,  // 50: atomic.v1.SessionCallsResponse.results:type_name -> atomic.v1.SessionCallResult
-	49,  // 51: atomic.v1.SessionFollowUpsRequest.calls:type_name -> atomic.v1.SessionCall
-	50,  // 52: atomic.v1.SessionFollowUpsResponse.results:type_name -> atomic.v1.SessionCallResult
-	44,  // 53: atomic.v1.SessionCall.batch:type_name -> atomic.v1.BatchRequest
-	35,  // 54: atomic.v1.SessionCall.transaction:type_name -> atomic.v1.TransactionRequest
-	19,  // 55: atomic.v1.SessionCall.reserve:type_name -> atomic.v1.ReserveRequest
-	22,  // 56: atomic.v1.SessionCall.settle:type_name -> atomic.v1.SettleRequest
-	24,  // 57: atomic.v1.SessionCall.extend:type_name -> atomic.v1.ExtendRequest
-	28,  // 58: atomic.v1.SessionCall.lock:type_name -> atomic.v1.LockRequest
-	30,  // 59: atomic.v1.SessionCall.unlock:type_name -> atomic.v1.UnlockRequest
-	26,  // 60: atomic.v1.SessionCall.report_usage:type_name -> atomic.v1.ReportUsageRequest
-	51,  // 61: atomic.v1.SessionCallResult.batch:type_name -> atomic.v1.BatchResponse
-	42,  // 62: atomic.v1.SessionCallResult.transaction:type_name -> atomic.v1.TransactionResponse
-	21,  // 63: atomic.v1.SessionCallResult.reserve:type_name -> atomic.v1.ReserveResponse
-	23,  // 64: atomic.v1.SessionCallResult.settle:type_name -> atomic.v1.SettleResponse
-	25,  // 65: atomic.v1.SessionCallResult.extend:type_name -> atomic.v1.ExtendResponse
-	29,  // 66: atomic.v1.SessionCallResult.lock:type_name -> atomic.v1.LockResponse
-	31,  // 67: atomic.v1.SessionCallResult.unlock:type_name -> atomic.v1.UnlockResponse
-	67,  // 68: atomic.v1.SessionCallResult.rejection:type_name -> atomic.v1.OutcomeDetail
-	67,  // 69: atomic.v1.SessionCallResult.failure:type_name -> atomic.v1.OutcomeDetail
-	27,  // 70: atomic.v1.SessionCallResult.report_usage:type_name -> atomic.v1.ReportUsageResponse
-	43,  // 71: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
-	55,  // 72: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
-	54,  // 73: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
-	110, // 74: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
-	103, // 75: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
-	110, // 76: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
-	104, // 77: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
-	105, // 78: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
-	106, // 79: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
-	107, // 80: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
-	64,  // 81: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
-	63,  // 82: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
-	0,   // 83: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
-	4,   // 84: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
-	2,   // 85: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
-	52,  // 86: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
-	32,  // 87: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
-	108, // 88: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
-	109, // 89: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
-	56,  // 90: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
-	66,  // 91: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
-	67,  // 92: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
-	53,  // 93: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
-	33,  // 94: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
-	57,  // 95: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
-	3,   // 96: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
-	79,  // 97: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
-	76,  // 98: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
-	80,  // 99: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
-	90,  // 100: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
-	92,  // 101: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
-	94,  // 102: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
-	100, // 103: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
-	110, // 104: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
-	110, // 105: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
-	5,   // 106: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
-	7,   // 107: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
-	9,   // 108: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
-	11,  // 109: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
-	13,  // 110: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
-	15,  // 111: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
-	17,  // 112: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
-	19,  // 113: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
-	22,  // 114: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
-	24,  // 115: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
-	26,  // 116: atomic.v1.AtomicService.ReportUsage:input_type -> atomic.v1.ReportUsageRequest
-	28,  // 117: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
-	30,  // 118: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
-	32,  // 119: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
-	35,  // 120: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
-	44,  // 121: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
-	45,  // 122: atomic.v1.AtomicService.SessionCalls:input_type -> atomic.v1.SessionCallsRequest
-	47,  // 123: atomic.v1.AtomicService.SessionFollowUps:input_type -> atomic.v1.SessionFollowUpsRequest
-	52,  // 124: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
-	56,  // 125: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
-	62,  // 126: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
-	58,  // 127: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
-	60,  // 128: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
-	68,  // 129: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
-	70,  // 130: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
-	72,  // 131: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
-	98,  // 132: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
-	74,  // 133: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
-	77,  // 134: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
-	81,  // 135: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
-	83,  // 136: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
-	85,  // 137: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
-	87,  // 138: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
-	89,  // 139: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
-	93,  // 140: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
-	96,  // 141: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
-	6,   // 142: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
-	8,   // 143: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
-	10,  // 144: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
-	12,  // 145: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
-	14,  // 146: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
-	16,  // 147: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
-	18,  // 148: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
-	21,  // 149: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
-	23,  // 150: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
-	25,  // 151: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
-	27,  // 152: atomic.v1.AtomicService.ReportUsage:output_type -> atomic.v1.ReportUsageResponse
-	29,  // 153: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
-	31,  // 154: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
-	33,  // 155: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
-	42,  // 156: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
-	51,  // 157: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
-	46,  // 158: atomic.v1.AtomicService.SessionCalls:output_type -> atomic.v1.SessionCallsResponse
-	48,  // 159: atomic.v1.AtomicService.SessionFollowUps:output_type -> atomic.v1.SessionFollowUpsResponse
-	53,  // 160: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
-	57,  // 161: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
-	65,  // 162: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
-	59,  // 163: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
-	61,  // 164: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
-	69,  // 165: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
-	71,  // 166: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
-	73,  // 167: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
-	99,  // 168: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
-	75,  // 169: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
-	78,  // 170: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
-	82,  // 171: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
-	84,  // 172: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
-	86,  // 173: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
-	88,  // 174: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
-	91,  // 175: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
-	95,  // 176: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
-	97,  // 177: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
-	142, // [142:178] is the sub-list for method output_type
-	106, // [106:142] is the sub-list for method input_type
-	106, // [106:106] is the sub-list for extension type_name
-	106, // [106:106] is the sub-list for extension extendee
-	0,   // [0:106] is the sub-list for field type_name
+	51,  // 49: atomic.v1.SessionCallsRequest.calls:type_name -> atomic.v1.SessionCall
+	52,  // 50: atomic.v1.SessionCallsResponse.results:type_name -> atomic.v1.SessionCallResult
+	51,  // 51: atomic.v1.SessionCallStreamRequest.calls:type_name -> atomic.v1.SessionCall
+	52,  // 52: atomic.v1.SessionCallStreamResponse.results:type_name -> atomic.v1.SessionCallResult
+	105, // 53: atomic.v1.SessionCallStreamResponse.metadata:type_name -> atomic.v1.SessionCallStreamResponse.MetadataEntry
+	51,  // 54: atomic.v1.SessionFollowUpsRequest.calls:type_name -> atomic.v1.SessionCall
+	52,  // 55: atomic.v1.SessionFollowUpsResponse.results:type_name -> atomic.v1.SessionCallResult
+	44,  // 56: atomic.v1.SessionCall.batch:type_name -> atomic.v1.BatchRequest
+	35,  // 57: atomic.v1.SessionCall.transaction:type_name -> atomic.v1.TransactionRequest
+	19,  // 58: atomic.v1.SessionCall.reserve:type_name -> atomic.v1.ReserveRequest
+	22,  // 59: atomic.v1.SessionCall.settle:type_name -> atomic.v1.SettleRequest
+	24,  // 60: atomic.v1.SessionCall.extend:type_name -> atomic.v1.ExtendRequest
+	28,  // 61: atomic.v1.SessionCall.lock:type_name -> atomic.v1.LockRequest
+	30,  // 62: atomic.v1.SessionCall.unlock:type_name -> atomic.v1.UnlockRequest
+	26,  // 63: atomic.v1.SessionCall.report_usage:type_name -> atomic.v1.ReportUsageRequest
+	53,  // 64: atomic.v1.SessionCallResult.batch:type_name -> atomic.v1.BatchResponse
+	42,  // 65: atomic.v1.SessionCallResult.transaction:type_name -> atomic.v1.TransactionResponse
+	21,  // 66: atomic.v1.SessionCallResult.reserve:type_name -> atomic.v1.ReserveResponse
+	23,  // 67: atomic.v1.SessionCallResult.settle:type_name -> atomic.v1.SettleResponse
+	25,  // 68: atomic.v1.SessionCallResult.extend:type_name -> atomic.v1.ExtendResponse
+	29,  // 69: atomic.v1.SessionCallResult.lock:type_name -> atomic.v1.LockResponse
+	31,  // 70: atomic.v1.SessionCallResult.unlock:type_name -> atomic.v1.UnlockResponse
+	69,  // 71: atomic.v1.SessionCallResult.rejection:type_name -> atomic.v1.OutcomeDetail
+	69,  // 72: atomic.v1.SessionCallResult.failure:type_name -> atomic.v1.OutcomeDetail
+	27,  // 73: atomic.v1.SessionCallResult.report_usage:type_name -> atomic.v1.ReportUsageResponse
+	43,  // 74: atomic.v1.BatchResponse.results:type_name -> atomic.v1.OperationResult
+	57,  // 75: atomic.v1.ListResponse.counters:type_name -> atomic.v1.Counter
+	56,  // 76: atomic.v1.ListResponse.usage:type_name -> atomic.v1.MemoryUsage
+	113, // 77: atomic.v1.Counter.ttl:type_name -> google.protobuf.Duration
+	106, // 78: atomic.v1.DescribeResponse.fields:type_name -> atomic.v1.DescribeResponse.Field
+	113, // 79: atomic.v1.DescribeResponse.ttl:type_name -> google.protobuf.Duration
+	107, // 80: atomic.v1.DescribeResponse.rate:type_name -> atomic.v1.DescribeResponse.Rate
+	108, // 81: atomic.v1.DescribeResponse.sequence:type_name -> atomic.v1.DescribeResponse.Sequence
+	109, // 82: atomic.v1.DescribeResponse.holders:type_name -> atomic.v1.DescribeResponse.Holder
+	110, // 83: atomic.v1.DescribeResponse.waiters:type_name -> atomic.v1.DescribeResponse.Waiter
+	66,  // 84: atomic.v1.SessionRequest.batches:type_name -> atomic.v1.OperationBatch
+	65,  // 85: atomic.v1.SessionRequest.evidence:type_name -> atomic.v1.FollowerEvidence
+	0,   // 86: atomic.v1.OperationBatch.consistency:type_name -> atomic.v1.Consistency
+	4,   // 87: atomic.v1.OperationBatch.first_write_id:type_name -> atomic.v1.WriteId
+	2,   // 88: atomic.v1.OperationBatch.kind:type_name -> atomic.v1.OperationBatch.Kind
+	54,  // 89: atomic.v1.OperationBatch.list:type_name -> atomic.v1.ListRequest
+	32,  // 90: atomic.v1.OperationBatch.reservations:type_name -> atomic.v1.ListReservationsRequest
+	111, // 91: atomic.v1.OperationBatch.lock:type_name -> atomic.v1.OperationBatch.Lock
+	112, // 92: atomic.v1.OperationBatch.arrivals:type_name -> atomic.v1.OperationBatch.Arrival
+	58,  // 93: atomic.v1.OperationBatch.describe:type_name -> atomic.v1.DescribeRequest
+	68,  // 94: atomic.v1.SessionResponse.results:type_name -> atomic.v1.BatchResult
+	69,  // 95: atomic.v1.BatchResult.failure:type_name -> atomic.v1.OutcomeDetail
+	55,  // 96: atomic.v1.BatchResult.page:type_name -> atomic.v1.ListResponse
+	33,  // 97: atomic.v1.BatchResult.reservations:type_name -> atomic.v1.ListReservationsResponse
+	59,  // 98: atomic.v1.BatchResult.description:type_name -> atomic.v1.DescribeResponse
+	3,   // 99: atomic.v1.OutcomeDetail.outcome:type_name -> atomic.v1.OutcomeDetail.Outcome
+	81,  // 100: atomic.v1.GetDesiredSettingsResponse.sequences:type_name -> atomic.v1.SequenceRule
+	78,  // 101: atomic.v1.ListKeyspacesResponse.keyspaces:type_name -> atomic.v1.KeyspaceUsage
+	82,  // 102: atomic.v1.ListSequencesResponse.sequences:type_name -> atomic.v1.SequenceStatus
+	92,  // 103: atomic.v1.SetSequencesRequest.values:type_name -> atomic.v1.SequenceValue
+	94,  // 104: atomic.v1.SetSequencesResponse.results:type_name -> atomic.v1.SetSequenceResult
+	96,  // 105: atomic.v1.PrepareReopeningRequest.raises:type_name -> atomic.v1.CounterRaise
+	102, // 106: atomic.v1.BackupResponse.elections:type_name -> atomic.v1.BackupElection
+	113, // 107: atomic.v1.DescribeResponse.Rate.period:type_name -> google.protobuf.Duration
+	113, // 108: atomic.v1.DescribeResponse.Holder.ttl:type_name -> google.protobuf.Duration
+	5,   // 109: atomic.v1.AtomicService.Add:input_type -> atomic.v1.AddRequest
+	7,   // 110: atomic.v1.AtomicService.Get:input_type -> atomic.v1.GetRequest
+	9,   // 111: atomic.v1.AtomicService.Exchange:input_type -> atomic.v1.ExchangeRequest
+	11,  // 112: atomic.v1.AtomicService.CompareExchange:input_type -> atomic.v1.CompareExchangeRequest
+	13,  // 113: atomic.v1.AtomicService.Delete:input_type -> atomic.v1.DeleteRequest
+	15,  // 114: atomic.v1.AtomicService.Expire:input_type -> atomic.v1.ExpireRequest
+	17,  // 115: atomic.v1.AtomicService.Throttle:input_type -> atomic.v1.ThrottleRequest
+	19,  // 116: atomic.v1.AtomicService.Reserve:input_type -> atomic.v1.ReserveRequest
+	22,  // 117: atomic.v1.AtomicService.Settle:input_type -> atomic.v1.SettleRequest
+	24,  // 118: atomic.v1.AtomicService.Extend:input_type -> atomic.v1.ExtendRequest
+	26,  // 119: atomic.v1.AtomicService.ReportUsage:input_type -> atomic.v1.ReportUsageRequest
+	28,  // 120: atomic.v1.AtomicService.Lock:input_type -> atomic.v1.LockRequest
+	30,  // 121: atomic.v1.AtomicService.Unlock:input_type -> atomic.v1.UnlockRequest
+	32,  // 122: atomic.v1.AtomicService.ListReservations:input_type -> atomic.v1.ListReservationsRequest
+	35,  // 123: atomic.v1.AtomicService.Transaction:input_type -> atomic.v1.TransactionRequest
+	44,  // 124: atomic.v1.AtomicService.Batch:input_type -> atomic.v1.BatchRequest
+	45,  // 125: atomic.v1.AtomicService.SessionCalls:input_type -> atomic.v1.SessionCallsRequest
+	47,  // 126: atomic.v1.AtomicService.SessionCallStream:input_type -> atomic.v1.SessionCallStreamRequest
+	49,  // 127: atomic.v1.AtomicService.SessionFollowUps:input_type -> atomic.v1.SessionFollowUpsRequest
+	54,  // 128: atomic.v1.AtomicService.List:input_type -> atomic.v1.ListRequest
+	58,  // 129: atomic.v1.AtomicService.Describe:input_type -> atomic.v1.DescribeRequest
+	64,  // 130: atomic.v1.AtomicService.Session:input_type -> atomic.v1.SessionRequest
+	60,  // 131: atomic.v1.AtomicService.RegisterSession:input_type -> atomic.v1.RegisterSessionRequest
+	62,  // 132: atomic.v1.AtomicService.CloseSession:input_type -> atomic.v1.CloseSessionRequest
+	70,  // 133: atomic.v1.MaintenanceService.GetStateHash:input_type -> atomic.v1.GetStateHashRequest
+	72,  // 134: atomic.v1.MaintenanceService.GetDesiredSettings:input_type -> atomic.v1.GetDesiredSettingsRequest
+	74,  // 135: atomic.v1.MaintenanceService.GetContinuity:input_type -> atomic.v1.GetContinuityRequest
+	100, // 136: atomic.v1.MaintenanceService.Backup:input_type -> atomic.v1.BackupRequest
+	76,  // 137: atomic.v1.MaintenanceService.ListKeyspaces:input_type -> atomic.v1.ListKeyspacesRequest
+	79,  // 138: atomic.v1.MaintenanceService.DeleteKeyspace:input_type -> atomic.v1.DeleteKeyspaceRequest
+	83,  // 139: atomic.v1.MaintenanceService.ListSequences:input_type -> atomic.v1.ListSequencesRequest
+	85,  // 140: atomic.v1.MaintenanceService.GrantRange:input_type -> atomic.v1.GrantRangeRequest
+	87,  // 141: atomic.v1.MaintenanceService.CloseSequences:input_type -> atomic.v1.CloseSequencesRequest
+	89,  // 142: atomic.v1.MaintenanceService.DeleteSequence:input_type -> atomic.v1.DeleteSequenceRequest
+	91,  // 143: atomic.v1.MaintenanceService.SetSequences:input_type -> atomic.v1.SetSequencesRequest
+	95,  // 144: atomic.v1.MaintenanceService.PrepareReopening:input_type -> atomic.v1.PrepareReopeningRequest
+	98,  // 145: atomic.v1.MaintenanceService.StageBackup:input_type -> atomic.v1.StageBackupRequest
+	6,   // 146: atomic.v1.AtomicService.Add:output_type -> atomic.v1.AddResponse
+	8,   // 147: atomic.v1.AtomicService.Get:output_type -> atomic.v1.GetResponse
+	10,  // 148: atomic.v1.AtomicService.Exchange:output_type -> atomic.v1.ExchangeResponse
+	12,  // 149: atomic.v1.AtomicService.CompareExchange:output_type -> atomic.v1.CompareExchangeResponse
+	14,  // 150: atomic.v1.AtomicService.Delete:output_type -> atomic.v1.DeleteResponse
+	16,  // 151: atomic.v1.AtomicService.Expire:output_type -> atomic.v1.ExpireResponse
+	18,  // 152: atomic.v1.AtomicService.Throttle:output_type -> atomic.v1.ThrottleResponse
+	21,  // 153: atomic.v1.AtomicService.Reserve:output_type -> atomic.v1.ReserveResponse
+	23,  // 154: atomic.v1.AtomicService.Settle:output_type -> atomic.v1.SettleResponse
+	25,  // 155: atomic.v1.AtomicService.Extend:output_type -> atomic.v1.ExtendResponse
+	27,  // 156: atomic.v1.AtomicService.ReportUsage:output_type -> atomic.v1.ReportUsageResponse
+	29,  // 157: atomic.v1.AtomicService.Lock:output_type -> atomic.v1.LockResponse
+	31,  // 158: atomic.v1.AtomicService.Unlock:output_type -> atomic.v1.UnlockResponse
+	33,  // 159: atomic.v1.AtomicService.ListReservations:output_type -> atomic.v1.ListReservationsResponse
+	42,  // 160: atomic.v1.AtomicService.Transaction:output_type -> atomic.v1.TransactionResponse
+	53,  // 161: atomic.v1.AtomicService.Batch:output_type -> atomic.v1.BatchResponse
+	46,  // 162: atomic.v1.AtomicService.SessionCalls:output_type -> atomic.v1.SessionCallsResponse
+	48,  // 163: atomic.v1.AtomicService.SessionCallStream:output_type -> atomic.v1.SessionCallStreamResponse
+	50,  // 164: atomic.v1.AtomicService.SessionFollowUps:output_type -> atomic.v1.SessionFollowUpsResponse
+	55,  // 165: atomic.v1.AtomicService.List:output_type -> atomic.v1.ListResponse
+	59,  // 166: atomic.v1.AtomicService.Describe:output_type -> atomic.v1.DescribeResponse
+	67,  // 167: atomic.v1.AtomicService.Session:output_type -> atomic.v1.SessionResponse
+	61,  // 168: atomic.v1.AtomicService.RegisterSession:output_type -> atomic.v1.RegisterSessionResponse
+	63,  // 169: atomic.v1.AtomicService.CloseSession:output_type -> atomic.v1.CloseSessionResponse
+	71,  // 170: atomic.v1.MaintenanceService.GetStateHash:output_type -> atomic.v1.GetStateHashResponse
+	73,  // 171: atomic.v1.MaintenanceService.GetDesiredSettings:output_type -> atomic.v1.GetDesiredSettingsResponse
+	75,  // 172: atomic.v1.MaintenanceService.GetContinuity:output_type -> atomic.v1.GetContinuityResponse
+	101, // 173: atomic.v1.MaintenanceService.Backup:output_type -> atomic.v1.BackupResponse
+	77,  // 174: atomic.v1.MaintenanceService.ListKeyspaces:output_type -> atomic.v1.ListKeyspacesResponse
+	80,  // 175: atomic.v1.MaintenanceService.DeleteKeyspace:output_type -> atomic.v1.DeleteKeyspaceResponse
+	84,  // 176: atomic.v1.MaintenanceService.ListSequences:output_type -> atomic.v1.ListSequencesResponse
+	86,  // 177: atomic.v1.MaintenanceService.GrantRange:output_type -> atomic.v1.GrantRangeResponse
+	88,  // 178: atomic.v1.MaintenanceService.CloseSequences:output_type -> atomic.v1.CloseSequencesResponse
+	90,  // 179: atomic.v1.MaintenanceService.DeleteSequence:output_type -> atomic.v1.DeleteSequenceResponse
+	93,  // 180: atomic.v1.MaintenanceService.SetSequences:output_type -> atomic.v1.SetSequencesResponse
+	97,  // 181: atomic.v1.MaintenanceService.PrepareReopening:output_type -> atomic.v1.PrepareReopeningResponse
+	99,  // 182: atomic.v1.MaintenanceService.StageBackup:output_type -> atomic.v1.StageBackupResponse
+	146, // [146:183] is the sub-list for method output_type
+	109, // [109:146] is the sub-list for method input_type
+	109, // [109:109] is the sub-list for extension type_name
+	109, // [109:109] is the sub-list for extension extendee
+	0,   // [0:109] is the sub-list for field type_name
 }
 
 func init() { file_atomic_v1_atomic_proto_init() }
@@ -9281,7 +9428,7 @@ func file_atomic_v1_atomic_proto_init() {
 		(*OperationResult_Once)(nil),
 		(*OperationResult_Draw)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[45].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[47].OneofWrappers = []any{
 		(*SessionCall_Batch)(nil),
 		(*SessionCall_Transaction)(nil),
 		(*SessionCall_Reserve)(nil),
@@ -9291,7 +9438,7 @@ func file_atomic_v1_atomic_proto_init() {
 		(*SessionCall_Unlock)(nil),
 		(*SessionCall_ReportUsage)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[46].OneofWrappers = []any{
+	file_atomic_v1_atomic_proto_msgTypes[48].OneofWrappers = []any{
 		(*SessionCallResult_Batch)(nil),
 		(*SessionCallResult_Transaction)(nil),
 		(*SessionCallResult_Reserve)(nil),
@@ -9303,29 +9450,29 @@ func file_atomic_v1_atomic_proto_init() {
 		(*SessionCallResult_Failure)(nil),
 		(*SessionCallResult_ReportUsage)(nil),
 	}
-	file_atomic_v1_atomic_proto_msgTypes[48].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[50].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[51].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[52].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[53].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[58].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[54].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[55].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[60].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[61].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[62].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[63].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[66].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[67].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[98].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[101].OneofWrappers = []any{}
-	file_atomic_v1_atomic_proto_msgTypes[102].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[64].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[65].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[68].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[69].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[100].OneofWrappers = []any{}
 	file_atomic_v1_atomic_proto_msgTypes[104].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[105].OneofWrappers = []any{}
+	file_atomic_v1_atomic_proto_msgTypes[107].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_atomic_v1_atomic_proto_rawDesc), len(file_atomic_v1_atomic_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   106,
+			NumMessages:   109,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -55,29 +55,30 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	AtomicService_Add_FullMethodName              = "/atomic.v1.AtomicService/Add"
-	AtomicService_Get_FullMethodName              = "/atomic.v1.AtomicService/Get"
-	AtomicService_Exchange_FullMethodName         = "/atomic.v1.AtomicService/Exchange"
-	AtomicService_CompareExchange_FullMethodName  = "/atomic.v1.AtomicService/CompareExchange"
-	AtomicService_Delete_FullMethodName           = "/atomic.v1.AtomicService/Delete"
-	AtomicService_Expire_FullMethodName           = "/atomic.v1.AtomicService/Expire"
-	AtomicService_Throttle_FullMethodName         = "/atomic.v1.AtomicService/Throttle"
-	AtomicService_Reserve_FullMethodName          = "/atomic.v1.AtomicService/Reserve"
-	AtomicService_Settle_FullMethodName           = "/atomic.v1.AtomicService/Settle"
-	AtomicService_Extend_FullMethodName           = "/atomic.v1.AtomicService/Extend"
-	AtomicService_ReportUsage_FullMethodName      = "/atomic.v1.AtomicService/ReportUsage"
-	AtomicService_Lock_FullMethodName             = "/atomic.v1.AtomicService/Lock"
-	AtomicService_Unlock_FullMethodName           = "/atomic.v1.AtomicService/Unlock"
-	AtomicService_ListReservations_FullMethodName = "/atomic.v1.AtomicService/ListReservations"
-	AtomicService_Transaction_FullMethodName      = "/atomic.v1.AtomicService/Transaction"
-	AtomicService_Batch_FullMethodName            = "/atomic.v1.AtomicService/Batch"
-	AtomicService_SessionCalls_FullMethodName     = "/atomic.v1.AtomicService/SessionCalls"
-	AtomicService_SessionFollowUps_FullMethodName = "/atomic.v1.AtomicService/SessionFollowUps"
-	AtomicService_List_FullMethodName             = "/atomic.v1.AtomicService/List"
-	AtomicService_Describe_FullMethodName         = "/atomic.v1.AtomicService/Describe"
-	AtomicService_Session_FullMethodName          = "/atomic.v1.AtomicService/Session"
-	AtomicService_RegisterSession_FullMethodName  = "/atomic.v1.AtomicService/RegisterSession"
-	AtomicService_CloseSession_FullMethodName     = "/atomic.v1.AtomicService/CloseSession"
+	AtomicService_Add_FullMethodName               = "/atomic.v1.AtomicService/Add"
+	AtomicService_Get_FullMethodName               = "/atomic.v1.AtomicService/Get"
+	AtomicService_Exchange_FullMethodName          = "/atomic.v1.AtomicService/Exchange"
+	AtomicService_CompareExchange_FullMethodName   = "/atomic.v1.AtomicService/CompareExchange"
+	AtomicService_Delete_FullMethodName            = "/atomic.v1.AtomicService/Delete"
+	AtomicService_Expire_FullMethodName            = "/atomic.v1.AtomicService/Expire"
+	AtomicService_Throttle_FullMethodName          = "/atomic.v1.AtomicService/Throttle"
+	AtomicService_Reserve_FullMethodName           = "/atomic.v1.AtomicService/Reserve"
+	AtomicService_Settle_FullMethodName            = "/atomic.v1.AtomicService/Settle"
+	AtomicService_Extend_FullMethodName            = "/atomic.v1.AtomicService/Extend"
+	AtomicService_ReportUsage_FullMethodName       = "/atomic.v1.AtomicService/ReportUsage"
+	AtomicService_Lock_FullMethodName              = "/atomic.v1.AtomicService/Lock"
+	AtomicService_Unlock_FullMethodName            = "/atomic.v1.AtomicService/Unlock"
+	AtomicService_ListReservations_FullMethodName  = "/atomic.v1.AtomicService/ListReservations"
+	AtomicService_Transaction_FullMethodName       = "/atomic.v1.AtomicService/Transaction"
+	AtomicService_Batch_FullMethodName             = "/atomic.v1.AtomicService/Batch"
+	AtomicService_SessionCalls_FullMethodName      = "/atomic.v1.AtomicService/SessionCalls"
+	AtomicService_SessionCallStream_FullMethodName = "/atomic.v1.AtomicService/SessionCallStream"
+	AtomicService_SessionFollowUps_FullMethodName  = "/atomic.v1.AtomicService/SessionFollowUps"
+	AtomicService_List_FullMethodName              = "/atomic.v1.AtomicService/List"
+	AtomicService_Describe_FullMethodName          = "/atomic.v1.AtomicService/Describe"
+	AtomicService_Session_FullMethodName           = "/atomic.v1.AtomicService/Session"
+	AtomicService_RegisterSession_FullMethodName   = "/atomic.v1.AtomicService/RegisterSession"
+	AtomicService_CloseSession_FullMethodName      = "/atomic.v1.AtomicService/CloseSession"
 )
 
 // AtomicServiceClient is the client API for AtomicService service.
@@ -134,6 +135,10 @@ type AtomicServiceClient interface {
 	// result for each. The Go and Python packages use it. If the attempts of all calls fail alike,
 	// the method fails in that way instead.
 	SessionCalls(ctx context.Context, in *SessionCallsRequest, opts ...grpc.CallOption) (*SessionCallsResponse, error)
+	// Like SessionCalls for each message, at a lower cost for a busy client. Send a message after the
+	// response to the previous one. A failure ends the stream, and so does the first response after
+	// 100 ms, so send later messages in a new stream. The deadline is that of the stream.
+	SessionCallStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[SessionCallStreamRequest, SessionCallStreamResponse], error)
 	// Like SessionCalls, for `settle`, `extend`, `report_usage` and `unlock` only. An overloaded member
 	// still serves it. Give these calls a session of their own, so that new work cannot fill their window.
 	SessionFollowUps(ctx context.Context, in *SessionFollowUpsRequest, opts ...grpc.CallOption) (*SessionFollowUpsResponse, error)
@@ -331,6 +336,19 @@ func (c *atomicServiceClient) SessionCalls(ctx context.Context, in *SessionCalls
 	return out, nil
 }
 
+func (c *atomicServiceClient) SessionCallStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[SessionCallStreamRequest, SessionCallStreamResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &AtomicService_ServiceDesc.Streams[0], AtomicService_SessionCallStream_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[SessionCallStreamRequest, SessionCallStreamResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type AtomicService_SessionCallStreamClient = grpc.BidiStreamingClient[SessionCallStreamRequest, SessionCallStreamResponse]
+
 func (c *atomicServiceClient) SessionFollowUps(ctx context.Context, in *SessionFollowUpsRequest, opts ...grpc.CallOption) (*SessionFollowUpsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SessionFollowUpsResponse)
@@ -363,7 +381,7 @@ func (c *atomicServiceClient) Describe(ctx context.Context, in *DescribeRequest,
 
 func (c *atomicServiceClient) Session(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[SessionRequest, SessionResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &AtomicService_ServiceDesc.Streams[0], AtomicService_Session_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &AtomicService_ServiceDesc.Streams[1], AtomicService_Session_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -448,6 +466,10 @@ type AtomicServiceServer interface {
 	// result for each. The Go and Python packages use it. If the attempts of all calls fail alike,
 	// the method fails in that way instead.
 	SessionCalls(context.Context, *SessionCallsRequest) (*SessionCallsResponse, error)
+	// Like SessionCalls for each message, at a lower cost for a busy client. Send a message after the
+	// response to the previous one. A failure ends the stream, and so does the first response after
+	// 100 ms, so send later messages in a new stream. The deadline is that of the stream.
+	SessionCallStream(grpc.BidiStreamingServer[SessionCallStreamRequest, SessionCallStreamResponse]) error
 	// Like SessionCalls, for `settle`, `extend`, `report_usage` and `unlock` only. An overloaded member
 	// still serves it. Give these calls a session of their own, so that new work cannot fill their window.
 	SessionFollowUps(context.Context, *SessionFollowUpsRequest) (*SessionFollowUpsResponse, error)
@@ -525,6 +547,9 @@ func (UnimplementedAtomicServiceServer) Batch(context.Context, *BatchRequest) (*
 }
 func (UnimplementedAtomicServiceServer) SessionCalls(context.Context, *SessionCallsRequest) (*SessionCallsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SessionCalls not implemented")
+}
+func (UnimplementedAtomicServiceServer) SessionCallStream(grpc.BidiStreamingServer[SessionCallStreamRequest, SessionCallStreamResponse]) error {
+	return status.Error(codes.Unimplemented, "method SessionCallStream not implemented")
 }
 func (UnimplementedAtomicServiceServer) SessionFollowUps(context.Context, *SessionFollowUpsRequest) (*SessionFollowUpsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SessionFollowUps not implemented")
@@ -871,6 +896,13 @@ func _AtomicService_SessionCalls_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AtomicService_SessionCallStream_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(AtomicServiceServer).SessionCallStream(&grpc.GenericServerStream[SessionCallStreamRequest, SessionCallStreamResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type AtomicService_SessionCallStreamServer = grpc.BidiStreamingServer[SessionCallStreamRequest, SessionCallStreamResponse]
+
 func _AtomicService_SessionFollowUps_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SessionFollowUpsRequest)
 	if err := dec(in); err != nil {
@@ -1065,6 +1097,12 @@ var AtomicService_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "SessionCallStream",
+			Handler:       _AtomicService_SessionCallStream_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
 		{
 			StreamName:    "Session",
 			Handler:       _AtomicService_Session_Handler,

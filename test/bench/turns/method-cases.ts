@@ -146,18 +146,20 @@ const COUNTER_CASES = [
       { ...LONG_KEYS, title: 'of reads' },
     ),
   ]),
-  method(
-    COUNTERS.sessionCalls,
-    () => {
-      const get = (n: number) => ({ request: { $case: 'get', get: { id: BigInt(n) } } }) as const;
-      const batch = { operations: times(MESSAGE_NUMBERS_MAX / MESSAGE_CALLS_MAX, get) };
-      const calls = times(
-        MESSAGE_CALLS_MAX,
-        () => ({ request: { $case: 'batch', batch } }) as const,
-      );
-      return api.SessionCallsRequest.create({ calls });
-    },
-    { title: 'of reads' },
+  ...[COUNTERS.sessionCalls, COUNTERS.sessionCallStream].map((shared) =>
+    method(
+      shared,
+      () => {
+        const get = (n: number) => ({ request: { $case: 'get', get: { id: BigInt(n) } } }) as const;
+        const batch = { operations: times(MESSAGE_NUMBERS_MAX / MESSAGE_CALLS_MAX, get) };
+        const calls = times(
+          MESSAGE_CALLS_MAX,
+          () => ({ request: { $case: 'batch', batch } }) as const,
+        );
+        return api.SessionCallStreamRequest.create({ calls });
+      },
+      { title: 'of reads' },
+    ),
   ),
   method(
     COUNTERS.sessionFollowUps,

@@ -20,6 +20,7 @@ import { OTHER_USER, type Target } from './target.ts';
 /** The version that added each method which the oldest peer release lacks, unless it is an operation. */
 export const ADDED_METHODS: Readonly<Record<string, VersionNumber>> = {
   [api.AtomicServiceService.reportUsage.path]: '0.9.0',
+  [api.AtomicServiceService.sessionCallStream.path]: '0.9.0',
 };
 
 const COUNTERS = api.AtomicServiceService;
@@ -174,6 +175,10 @@ async function sessionCalls(target: Target): Promise<void> {
     await check(COUNTERS.sessionCalls, taking, {
       results: taken.map((response) => ({ response })),
     });
+    if (target.memberHas('0.9.0')) {
+      const results = taken.map((response) => ({ response }));
+      await check(COUNTERS.sessionCallStream, { ...taking, position: '' }, { results });
+    }
     await check(COUNTERS.sessionFollowUps, ending, {
       results: ended.map((response) => ({ response })),
     });

@@ -101,14 +101,17 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
     api.BatchRequest.create({ operations: [READ], requestId: 'c' }),
     ' of reads with a request ID',
   ),
-  ...[COUNTERS.sessionCalls, COUNTERS.sessionFollowUps].map((method) => ({
-    ...write(method, {
-      calls: [{ sequence: 1, request: { $case: 'unlock', unlock: { token: reservationId } } }],
-      sessionId: 1,
-      lowestPending: 1,
+  ...[COUNTERS.sessionCalls, COUNTERS.sessionCallStream, COUNTERS.sessionFollowUps].map(
+    (method) => ({
+      ...write(method, {
+        calls: [{ sequence: 1, request: { $case: 'unlock', unlock: { token: reservationId } } }],
+        sessionId: 1,
+        lowestPending: 1,
+        position: '',
+      }),
+      codeIfPermitted: status.FAILED_PRECONDITION,
     }),
-    codeIfPermitted: status.FAILED_PRECONDITION,
-  })),
+  ),
   write(BRAFT.exchange, { id: ID, value: 1n }),
   write(BRAFT.compareExchange, { id: ID, expectedValue: VALUE, newValue: 1n }),
   read(COUNTERS.describe, api.DescribeRequest.create({ name }), ({ value }) => value === VALUE),

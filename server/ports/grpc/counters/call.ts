@@ -2,22 +2,28 @@ import type { ServerUnaryCall } from '@grpc/grpc-js';
 import { wordsOf } from '../../../../common/counters/operations/table.ts';
 import type { Failure } from '../../../../common/counters/failure.ts';
 import type { Call, CounterService } from '../../../../common/counters/service.ts';
+import type { CallMetadata } from '../../../../common/grpc/call-metadata.ts';
 import type { CommitPosition } from '../../../../common/model/commit-position.ts';
 import { checkKey } from '../../../../common/counters/validation.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import type { Identity } from '../../access/identity.ts';
 import type { CallReport, SingleCall } from '../../calls/call-report.ts';
 
-/** A unary call of grpc-js, with the fields that the listener adds. */
-export type UnaryCall<Request> = ServerUnaryCall<Request, unknown> & {
+/** What the handlers use of a unary call of grpc-js, and the fields that the listener adds. */
+export type UnaryCall<Request> = Pick<
+  ServerUnaryCall<Request, unknown>,
+  'request' | 'cancelled' | 'getDeadline' | 'getPath' | 'sendMetadata'
+> & {
+  readonly metadata: CallMetadata;
+  once(event: 'cancelled', listener: () => void): unknown;
   /** The listener sets it for each method that uses a keyspace. */
   readonly identity?: Identity | undefined;
   /** The caller's IP address. */
-  readonly host?: string;
+  readonly host?: string | undefined;
   /** See `ServedCall`. The caller's timeout has been running for this long. */
-  readonly unreadMs?: number;
+  readonly unreadMs?: number | undefined;
   /** Runs code of this call in a later callback. An exception then ends only this call. */
-  readonly guard?: (code: () => void) => void;
+  readonly guard?: ((code: () => void) => void) | undefined;
 };
 
 /** Ends a unary call. `failed` or the result of `succeededWith` must be called, exactly once. */

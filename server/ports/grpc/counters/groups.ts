@@ -42,7 +42,7 @@ export type ServedGroup = {
 
 /** The part of a streaming call needed to select its group, send metadata and reject it. */
 export type ServedStream = {
-  readonly metadata: Metadata;
+  readonly metadata: CallMetadata;
   readonly identity?: Identity | undefined;
   readonly cancelled: boolean;
   readonly guard?: UnaryCall<unknown>['guard'];

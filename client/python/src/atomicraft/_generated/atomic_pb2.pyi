@@ -531,6 +531,33 @@ class SessionCallsResponse(_message.Message):
     results: _containers.RepeatedCompositeFieldContainer[SessionCallResult]
     def __init__(self, results: _Optional[_Iterable[_Union[SessionCallResult, _Mapping]]] = ...) -> None: ...
 
+class SessionCallStreamRequest(_message.Message):
+    __slots__ = ("calls", "session_id", "lowest_pending", "position")
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    LOWEST_PENDING_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    calls: _containers.RepeatedCompositeFieldContainer[SessionCall]
+    session_id: int
+    lowest_pending: int
+    position: str
+    def __init__(self, calls: _Optional[_Iterable[_Union[SessionCall, _Mapping]]] = ..., session_id: _Optional[int] = ..., lowest_pending: _Optional[int] = ..., position: _Optional[str] = ...) -> None: ...
+
+class SessionCallStreamResponse(_message.Message):
+    __slots__ = ("results", "metadata")
+    class MetadataEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    METADATA_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[SessionCallResult]
+    metadata: _containers.ScalarMap[str, str]
+    def __init__(self, results: _Optional[_Iterable[_Union[SessionCallResult, _Mapping]]] = ..., metadata: _Optional[_Mapping[str, str]] = ...) -> None: ...
+
 class SessionFollowUpsRequest(_message.Message):
     __slots__ = ("calls", "session_id", "lowest_pending")
     CALLS_FIELD_NUMBER: _ClassVar[int]
