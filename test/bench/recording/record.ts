@@ -38,7 +38,6 @@ export async function recordClients({ source, cells }: ClientResults, root = ROO
   const rates = `${await recordSource('clients', source, root)}\n\n${rateTablesOf(cells)}`;
   await replaceBlock(reference, 'clients', rates);
   await replaceBlock(reference, 'clients to Valkey', ratioTablesOf(cells, 'valkey'));
-  await replaceBlock(reference, 'clients to the baseline', ratioTablesOf(cells, 'baseline'));
   await replaceBlock(reference, 'targets', targetsTextOf(cells));
   await replaceBlock(reference, 'processor time', cellTableOf(cells.filter(isHeadline)));
 }
