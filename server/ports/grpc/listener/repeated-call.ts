@@ -23,11 +23,15 @@ export function repeatCall(
   const endsAt = clock.now() + REPEAT_MS;
   // As for a unary call, a caller that sends nothing has stalled.
   served.isReceiving = true;
-  const onSent = (bytes: number): void => {
-    served.sent(bytes);
-    served.isReceiving = !stream.readableEnded;
-    if (stream.readableEnded || clock.now() >= endsAt) stream.end();
-    else stream.resume();
+  const send = (response?: Buffer | null): void => {
+    // The caller can have the response, and rely on its time, long before the write calls back.
+    const isLast = clock.now() >= endsAt;
+    stream.write(response, () => {
+      served.sent(response?.length ?? 0);
+      served.isReceiving = !stream.readableEnded;
+      if (stream.readableEnded || isLast) stream.end();
+      else stream.resume();
+    });
   };
   stream.on('data', (request: Buffer) => {
     stream.pause();
@@ -35,7 +39,8 @@ export function repeatCall(
     stream.request = request;
     start((error, response) => {
       served.release(heldBytesOf(request.length));
-      if (error === null) stream.write(response, () => onSent(response?.length ?? 0));
+      stream.request = served.request = undefined;
+      if (error === null) send(response);
       else stream.emit('error', error);
     });
   });
