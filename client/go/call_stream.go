@@ -52,10 +52,17 @@ func (all *callStreams) call(ctx context.Context, l *link, r *request, sent *cal
 		return all.record(ctx, nil, l.callOnce(ctx, r, sent))
 	}
 	ended := all.record(ctx, s, s.exchange(ctx, r, sent.position))
-	if status.Code(ended.err) == codes.Unimplemented && ended.copies == 1 && len(ended.header) == 0 {
+	if lacksMethod(ended) && ended.copies == 1 {
 		return l.callOnce(ctx, r, &callMetadata{view: sent.view, authorization: sent.authorization})
 	}
 	return ended
+}
+
+// lacksMethod reports whether a stream was rejected for its method. A proxy may deny those that it does not know.
+func lacksMethod(ended ending) bool {
+	code := status.Code(ended.err)
+	return (code == codes.Unimplemented || code == codes.PermissionDenied) &&
+		len(ended.header) == 0 && len(ended.trailer["atomic-outcome-bin"]) == 0
 }
 
 // take returns a stream that suits an attempt, or else whether a new one is worthwhile.
@@ -97,7 +104,7 @@ func (all *callStreams) open(ctx context.Context, l *link, sent *callMetadata, d
 func (all *callStreams) record(ctx context.Context, s *callStream, ended ending) ending {
 	all.mutex.Lock()
 	defer all.mutex.Unlock()
-	all.isUnknown = all.isUnknown || s != nil && status.Code(ended.err) == codes.Unimplemented
+	all.isUnknown = all.isUnknown || s != nil && lacksMethod(ended)
 	if ended.err == nil {
 		all.respondedAt = time.Now()
 	}

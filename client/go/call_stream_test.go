@@ -103,12 +103,15 @@ func TestRareCallsOpenNoStream(t *testing.T) {
 }
 
 func TestMemberWithoutStreamsIsAskedOnce(t *testing.T) {
-	member := &streamingMember{reply: func(*atomicv1.SessionCallStreamRequest) (map[string]string, error) {
-		return nil, status.Error(codes.Unimplemented, "")
-	}}
-	sendMany(t, member.start(t), 100, 0)
-	if member.streams.Load() != 1 || member.calls.Load() != 100 {
-		t.Errorf("got %d streams and %d calls, want 1 and 100", member.streams.Load(), member.calls.Load())
+	// A proxy that allows only the methods that it knows denies the others.
+	for _, code := range []codes.Code{codes.Unimplemented, codes.PermissionDenied} {
+		member := &streamingMember{reply: func(*atomicv1.SessionCallStreamRequest) (map[string]string, error) {
+			return nil, status.Error(code, "")
+		}}
+		sendMany(t, member.start(t), 100, 0)
+		if member.streams.Load() != 1 || member.calls.Load() != 100 {
+			t.Errorf("%v: got %d streams and %d calls, want 1 and 100", code, member.streams.Load(), member.calls.Load())
+		}
 	}
 }
 
