@@ -1,6 +1,7 @@
 import type { ServedCall } from './served-call.ts';
 
 type PageCall = Pick<ServedCall, 'isOpen' | 'whenSent'>;
+type Page = { readonly call: PageCall };
 
 /** More than one, so that a slow reader behind a proxy does not delay the user's other callers. */
 const PAGES_AT_FIRST = 4;
@@ -16,7 +17,7 @@ export type PageStart = (responded: () => void) => void;
  */
 export class PageTurns {
   readonly #waiting = new Map<PageCall, PageStart[]>();
-  readonly #running = new Set<{ readonly call: PageCall }>();
+  readonly #running = new Set<Page>();
   #limit = PAGES_AT_FIRST;
   #isStarting = false;
 
@@ -26,10 +27,10 @@ export class PageTurns {
     this.#startNext();
   }
 
-  /** Drops the pages of a call whose stream has closed. */
+  /** Drops the pages of a call whose stream has closed. That is how the page of a unary call ends. */
   remove(call: PageCall): void {
     this.#waiting.delete(call);
-    for (const page of this.#running) if (page.call === call) this.#running.delete(page);
+    for (const page of this.#running) if (page.call === call) this.#end(page);
     this.#startNext();
   }
 
@@ -49,13 +50,16 @@ export class PageTurns {
 
   #run(call: PageCall, start: PageStart): void {
     const page = { call };
-    const end = (): void => {
-      if (this.#running.delete(page)) this.#limit = Math.min(this.#limit + 1, PAGES_MAX);
-      this.#startNext();
-    };
     this.#running.add(page);
     start(() => {
-      call.whenSent(end);
+      call.whenSent(() => {
+        this.#end(page);
+        this.#startNext();
+      });
     });
+  }
+
+  #end(page: Page): void {
+    if (this.#running.delete(page)) this.#limit = Math.min(this.#limit + 1, PAGES_MAX);
   }
 }

@@ -14,3 +14,18 @@ it('allows more pages at once as the caller reads, up to a bound', () => {
   });
   expect(rounds).toEqual([4, 8, 16, 32, 64, 64, 64]);
 });
+
+it('allows more pages at once as unary calls end', () => {
+  const turns = new PageTurns();
+  const running: { isOpen: boolean; whenSent: () => void }[] = [];
+  for (let page = 0; page < 1_000; page++) {
+    const call = { isOpen: true, whenSent: () => undefined };
+    turns.add(call, () => running.push(call));
+  }
+  const rounds = Array.from({ length: 6 }, () => {
+    const calls = running.splice(0);
+    for (const call of calls) turns.remove(call);
+    return calls.length;
+  });
+  expect(rounds).toEqual([4, 8, 16, 32, 64, 64]);
+});
