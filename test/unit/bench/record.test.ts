@@ -100,11 +100,13 @@ it('records each part with its own commit, and keeps the text of the documents',
 });
 
 it('names a commit and its machine once, however many parts they measured', async () => {
-  const source = 'Commit aaaa; steal time: 3 %.';
+  const source = 'Commit aaaa; steal time: 3.21 %.';
   await recordThroughput(runOf(THROUGHPUT_ROWS, source), root);
   await recordPauses(runOf(PAUSE_ROWS, source), root);
-  expect(read(REFERENCE).match(/aaaa.*/g)).toEqual([expect.stringMatching(/throughput, pauses/)]);
-  expect(read(REFERENCE).match(/Steal time: 3 %/g)).toHaveLength(2);
+  // The parts keep the order that the page has.
+  const both = /: (throughput, pauses|pauses, throughput)\.$/;
+  expect(read(REFERENCE).match(/aaaa.*/g)).toEqual([expect.stringMatching(both)]);
+  expect(read(REFERENCE).match(/Steal time: 3\.21 %/g)).toHaveLength(2);
 });
 
 it.each([
