@@ -2,6 +2,7 @@ import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'nod
 import { status, type MethodDefinition } from '@grpc/grpc-js';
 import type { TurnQueues } from '../../../../common/scheduling/turn-queue.ts';
 import { trailersOf, type CallStatus } from './call-status.ts';
+import type { CallPages } from './page-turns.ts';
 import { STALLED_AFTER_MS, type Account } from '../../resources/caller-memory.ts';
 import type { Identity } from '../../access/identity.ts';
 import type { ErrorKind } from '../../calls/error-kind.ts';
@@ -60,8 +61,8 @@ export class ServedCall {
   unreadMs = 0;
   /** Whether the server waits for the rest of a request. */
   isReceiving = false;
-  /** Whether the caller has asked for a page, so that large responses are not urgent. */
-  hasPages = false;
+  /** Set once the caller has asked for a page, so that large responses are not urgent. */
+  pages: CallPages | undefined;
   /** Receives the result of the handler, which a caller that does not read may never get. */
   onResult: ((result: CallStatus) => void) | undefined;
   /** Sends a status. Replaced once grpc-js serves the call, because it then owns the response. */

@@ -1,10 +1,10 @@
 import { expect, it } from '@jest/globals';
-import { PageTurns } from '../../../../../../server/ports/grpc/listener/page-turns.ts';
+import { CallPages, PageTurns } from '../../../../../../server/ports/grpc/listener/page-turns.ts';
 
 it('allows more pages at once as the caller reads, up to a bound', () => {
   const unread: (() => void)[] = [];
   const whenSent = (callback: () => void): void => void unread.push(callback);
-  const call = { isOpen: true, whenSent };
+  const call = new CallPages({ isOpen: true, whenSent });
   const turns = new PageTurns();
   for (let page = 0; page < 1_000; page++) turns.add(call, (responded) => responded());
   const rounds = Array.from({ length: 7 }, () => {
@@ -17,9 +17,9 @@ it('allows more pages at once as the caller reads, up to a bound', () => {
 
 it('allows more pages at once as unary calls end', () => {
   const turns = new PageTurns();
-  const running: { isOpen: boolean; whenSent: () => void }[] = [];
+  const running: CallPages[] = [];
   for (let page = 0; page < 1_000; page++) {
-    const call = { isOpen: true, whenSent: () => undefined };
+    const call = new CallPages({ isOpen: true, whenSent: () => undefined });
     turns.add(call, () => running.push(call));
   }
   const rounds = Array.from({ length: 6 }, () => {
