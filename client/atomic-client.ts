@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
+import { LinkedList } from '../common/scheduling/linked-list.ts';
 import type { Failure } from '../common/counters/failure.ts';
 import type { Description } from '../common/counters/descriptions.ts';
 import { unlockOperations } from '../common/counters/locks.ts';
@@ -188,7 +189,7 @@ export class AtomicClient implements AsyncDisposable {
   readonly #positions = new SeenPositions();
   readonly #timeoutMs: number;
   /** Notifies the reservations that have timers. */
-  readonly #onClose = new Set<() => void>();
+  readonly #onClose = new LinkedList<() => void>();
   readonly #clock = new ElapsedClock();
   readonly #locks: Locks;
   readonly #allowances: Allowances;
@@ -832,7 +833,7 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   readonly #notifyReservations = (): void => {
-    for (const notify of this.#onClose) notify();
+    for (const notify of this.#onClose.items()) notify();
   };
 
   #reservationOf(terms: ReservationTerms): Reservation {

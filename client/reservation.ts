@@ -1,3 +1,4 @@
+import type { Link, LinkedList } from '../common/scheduling/linked-list.ts';
 import { extendOperations, type ReserveResult } from '../common/counters/reservations.ts';
 import { messageOf } from '../common/model/error.ts';
 import { TIMER_MS_MAX } from '../common/scheduling/timer-limit.ts';
@@ -14,7 +15,7 @@ type Clock = Pick<ElapsedClock, 'now' | 'jumpMsSince'>;
 type Dependencies = BillDependencies & {
   readonly extend: (id: string, ttlMs: number, options?: CallOptions) => Promise<boolean>;
   /** The client calls these functions when it is closed. */
-  readonly onClose: Set<() => void>;
+  readonly onClose: LinkedList<() => void>;
   readonly clock: Clock;
 };
 
@@ -75,6 +76,7 @@ export class Reservation implements AsyncDisposable {
   #isWatched = true;
   #isLost = false;
   readonly #bill: Bill;
+  readonly #closeLink: Link<() => void> | undefined;
   /** The reservation cannot expire before this time. */
   #trustedUntil = -Infinity;
   #ttlMs: number;
@@ -105,7 +107,7 @@ export class Reservation implements AsyncDisposable {
     });
     this.#ttlMs = this.#shortestTtlMs = terms.ttlMs;
     if (terms.applied) {
-      deps.onClose.add(this.#onClose);
+      this.#closeLink = deps.onClose.add(() => this.#lose('closed'));
       this.#confirm(terms.sentAt);
     } else {
       this.#lose('ended', DENIED);
@@ -261,10 +263,6 @@ export class Reservation implements AsyncDisposable {
     this.#lose('expiring', jumpMs > this.#ttlMs * JUMP_SHARE ? jumpText(jumpMs) : text);
   };
 
-  readonly #onClose = (): void => {
-    this.#lose('closed');
-  };
-
   #lose(loss: Loss, text?: string): void {
     if (!this.#isWatched) return;
     this.#unwatch();
@@ -280,7 +278,7 @@ export class Reservation implements AsyncDisposable {
     this.#isWatched = false;
     this.#expiry.clear();
     this.#renewal.clear();
-    this.#deps.onClose.delete(this.#onClose);
+    if (this.#closeLink !== undefined) this.#deps.onClose.remove(this.#closeLink);
   }
 }
 

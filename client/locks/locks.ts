@@ -1,3 +1,4 @@
+import { LinkedList } from '../../common/scheduling/linked-list.ts';
 import { checkWaitMs, lockRequestOf, type LockRequest } from '../../common/counters/locks.ts';
 import { messageOf } from '../../common/model/error.ts';
 import { checkCallOptions, checkType, DIALECT, OPTION_NAMES } from '../api/arguments.ts';
@@ -31,7 +32,7 @@ const CLOSED = 'the client was closed';
 export class Locks {
   readonly #deps: Dependencies;
   /** Each promise resolves when the caller has the lock, or the wait has left nothing behind. */
-  readonly #waits = new Map<LockWait, Promise<unknown>>();
+  readonly #waits = new LinkedList<{ readonly wait: LockWait; readonly ended: Promise<unknown> }>();
   readonly #queues = new Map<string, LockQueue>();
   #isClosed = false;
 
@@ -53,12 +54,12 @@ export class Locks {
     signal?.addEventListener('abort', cancel);
     const queue = this.#queues.getOrInsertComputed(name, () => new LockQueue());
     const granted = queue.run(wait);
-    const ended = granted
+    const ended: Promise<unknown> = granted
       .catch(async () => {
         if (await wait.needsUnlock()) await this.#deps.unlock(wait.request);
       })
-      .finally(() => this.#waits.delete(wait));
-    this.#waits.set(wait, ended);
+      .finally(() => this.#waits.remove(link));
+    const link = this.#waits.add({ wait, ended });
     try {
       return this.#lockOf(wait.request, await granted, renew);
     } finally {
@@ -70,9 +71,10 @@ export class Locks {
   /** Ends the waits and unlocks their tokens. Returns undefined if there are none. */
   close(): Promise<void> | undefined {
     this.#isClosed = true;
-    if (this.#waits.size === 0) return undefined;
-    for (const wait of this.#waits.keys()) wait.stop('closed', CLOSED);
-    return briefly(Promise.all(this.#waits.values()));
+    const waits = this.#waits.items();
+    if (waits.length === 0) return undefined;
+    for (const { wait } of waits) wait.stop('closed', CLOSED);
+    return briefly(Promise.all(waits.map(({ ended }) => ended)));
   }
 
   /** @throws AtomicError if the call must fail at once. */

@@ -1,5 +1,6 @@
 // Usage must not vanish with the process, and must not keep it alive for as long as the servers stay away.
 import process from 'node:process';
+import { FleetingMap } from '../../common/scheduling/fleeting-map.ts';
 
 const DELAY_MS = 60_000;
 
@@ -7,16 +8,19 @@ type Listener = () => void;
 
 /** Returns a function that adds a listener, and returns what removes it. The process gets only one. */
 function listenersOf(event: 'beforeExit' | 'exit'): (listener: Listener) => () => void {
-  const listeners = new Set<Listener>();
+  const listeners = new FleetingMap<number, Listener>();
+  let added = 0;
   const notify = (): void => {
     // After an exit, a listener that another one has added would get no further chance.
-    for (const listener of event === 'exit' ? listeners : [...listeners]) listener();
+    const due = event === 'exit' ? listeners.values() : [...listeners.values()];
+    for (const listener of due) listener();
   };
   return (listener) => {
     if (listeners.size === 0) process.on(event, notify);
-    listeners.add(listener);
+    const number = added++;
+    listeners.set(number, listener);
     return () => {
-      listeners.delete(listener);
+      listeners.delete(number);
       if (listeners.size === 0) process.off(event, notify);
     };
   };

@@ -110,8 +110,8 @@ export class Bill {
   #substitute: Amounts = 0n;
   /** Whether `#owed` comes from the holder's `settle`. */
   #hasCost = false;
-  #unwatchProcess: (() => void) | undefined;
-  #unwatchExit: (() => void) | undefined;
+  /** Stops reporting the usage, and watching for the end of the client or the process. */
+  #endUsage: (() => void) | undefined;
   /** It stays once the group has answered, so a repeat is not sent: the ID may be in use again. */
   #started: Started | undefined;
   /** The latest write of `#started`. */
@@ -168,13 +168,19 @@ export class Bill {
       this.recordAbsence();
       this.#lease.onGone?.();
     });
-    settlements.unsettled.add(this);
+    const link = settlements.unsettled.add(this);
     settlements.reporter.add(usage);
-    this.#unwatchProcess = onProcessEnd(() => void this.release());
-    this.#unwatchExit = onProcessExit(() => {
+    const unwatchProcess = onProcessEnd(() => void this.release());
+    const unwatchExit = onProcessExit(() => {
       if (usage.totals.every((total, at) => total === usage.recorded[at])) return;
       this.#warn({ amounts: usage.totals }, 'was dropped, because the process is exiting');
     });
+    this.#endUsage = () => {
+      settlements.unsettled.remove(link);
+      settlements.reporter.delete(usage);
+      unwatchProcess();
+      unwatchExit();
+    };
     return usage;
   }
 
@@ -237,12 +243,8 @@ export class Bill {
       if (error instanceof AtomicError) this.#recordFailure(settlement, error);
       throw error;
     });
-    const { settlements } = this.#deps;
-    settlements.unsettled.delete(this);
-    if (this.#usage !== undefined) settlements.reporter.delete(this.#usage);
-    this.#unwatchProcess?.();
-    this.#unwatchExit?.();
-    settlements.add(this.#terms.id, result);
+    this.#endUsage?.();
+    this.#deps.settlements.add(this.#terms.id, result);
     if (this.#hasStake(settlement)) this.#guard({ settlement, result });
     return { settlement, result };
   }
@@ -263,7 +265,7 @@ export class Bill {
   /** Makes `close` wait for a settlement, and warns if the process exits before its end. */
   #guard({ settlement, result }: Started): void {
     const { owed } = this.#deps.settlements;
-    owed.add(result);
+    const link = owed.add(result);
     const unwatch = onProcessExit(() => {
       const mayBeCharged = this.#doubt !== undefined || this.#call?.batch.mayBeApplied === true;
       const fate = mayBeCharged ? 'is in doubt' : 'was dropped';
@@ -271,7 +273,7 @@ export class Bill {
     });
     const end = (): void => {
       unwatch();
-      owed.delete(result);
+      owed.remove(link);
     };
     // This runs before the caller continues, who may exit at once.
     result.then(end, end);

@@ -1,3 +1,5 @@
+import { FleetingMap } from '../../common/scheduling/fleeting-map.ts';
+import { LinkedList } from '../../common/scheduling/linked-list.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import type { LineageGuard } from '../routing/lineage-guard.ts';
 import { briefly } from '../waiting/briefly.ts';
@@ -9,13 +11,13 @@ export class Settlements {
   /** How often the group's history has changed. */
   lineageChanges = 0;
   /** The reservations that have recorded usage, and have not begun to settle it. */
-  readonly unsettled = new Set<{ release(): Promise<void> }>();
+  readonly unsettled = new LinkedList<{ release(): Promise<void> }>();
   /** The running settlements that would lose usage if they were dropped. */
-  readonly owed = new Set<Promise<unknown>>();
+  readonly owed = new LinkedList<Promise<unknown>>();
   readonly reporter: UsageReporter;
   isClosed = false;
   /** By reservation ID. The promises never reject. */
-  readonly #running = new Map<string, Promise<unknown>>();
+  readonly #running = new FleetingMap<string, Promise<unknown>>();
   /** Those whose callers no longer wait. */
   readonly #postponed = new Set<Promise<unknown>>();
   readonly #postponedMax: number;
@@ -56,7 +58,7 @@ export class Settlements {
   }
 
   has(id: string): boolean {
-    return this.#running.has(id);
+    return this.#running.get(id) !== undefined;
   }
 
   /** Waits for the settlements of an ID, which would otherwise end its next reservation. */
@@ -72,7 +74,7 @@ export class Settlements {
    */
   close(timeoutMs: number): Promise<unknown> | undefined {
     this.isClosed = true;
-    const usage = [...Array.from(this.unsettled, (bill) => bill.release()), ...this.owed];
+    const usage = [...this.unsettled.items().map((bill) => bill.release()), ...this.owed.items()];
     if (usage.length + this.#running.size === 0) return undefined;
     const others = briefly(Promise.all(this.#running.values()));
     return Promise.all([briefly(Promise.allSettled(usage), timeoutMs), others]);

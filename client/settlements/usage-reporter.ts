@@ -1,4 +1,5 @@
 import { performance } from 'node:perf_hooks';
+import { FleetingMap } from '../../common/scheduling/fleeting-map.ts';
 import type { Failure } from '../../common/counters/failure.ts';
 import { HOLDS_MAX } from '../../common/counters/operations/reservation-rows.ts';
 import { REPORT_ROWS_MAX, reportOperations } from '../../common/counters/reservations.ts';
@@ -25,7 +26,7 @@ export type ReportSender = Pick<ClientRoute['sender'], 'enqueue'>;
  */
 export class UsageReporter {
   readonly #sender: ReportSender;
-  readonly #open = new Set<Usage>();
+  readonly #open = new FleetingMap<string, Usage>();
   /** It runs while a reservation is open, and does not keep the process alive. */
   #timer: NodeJS.Timeout | undefined;
   #state: 'idle' | 'reporting' = 'idle';
@@ -37,18 +38,18 @@ export class UsageReporter {
   }
 
   add(usage: Usage): void {
-    this.#open.add(usage);
+    this.#open.set(usage.id, usage);
     this.#timer ??= untraced(() => setInterval(() => void this.#check(), CHECK_MS).unref());
   }
 
   /** Call it when the settlement begins, which replaces further reports. */
   delete(usage: Usage): void {
-    this.#open.delete(usage);
+    this.#open.delete(usage.id);
   }
 
   /** Call it after a recovery. */
   reportAgain(): void {
-    for (const usage of this.#open) usage.reportAgain();
+    for (const usage of this.#open.values()) usage.reportAgain();
   }
 
   async #check(): Promise<void> {
@@ -71,7 +72,7 @@ export class UsageReporter {
   *#dueUsages(time: number): Generator<readonly Usage[]> {
     let usages: Usage[] = [];
     let rows = 0;
-    for (const usage of this.#open) {
+    for (const usage of this.#open.values()) {
       if (!usage.isUnreportedAt(time)) continue;
       usages.push(usage);
       rows += 1 + usage.totals.length;

@@ -6,6 +6,7 @@ import { AtomicError } from '../../../client/index.ts';
 import { Reservation } from '../../../client/reservation.ts';
 import { Settlements } from '../../../client/settlements/settlements.ts';
 import { isTracing } from '../../../client/tracing/spans.ts';
+import { LinkedList } from '../../../common/scheduling/linked-list.ts';
 import { DONE, NOT_APPLIED } from '../../../common/counters/results.ts';
 import { decodeRows } from '../../../common/counters/row-reader.ts';
 import { joinRows } from '../../../common/counters/row-writer.ts';
@@ -51,7 +52,7 @@ function reserved(terms: Partial<ConstructorParameters<typeof Reservation>[1]> =
   };
   const settlements = new Settlements({ onChange: () => undefined }, route.sender, 1);
   const extend = jest.fn((_id: string, _ttlMs: number) => Promise.resolve(true));
-  const onClose = new Set<() => void>();
+  const onClose = new LinkedList<() => void>();
   const result = { applied: true, failedIndex: undefined, values: [30n, 40n] };
   const hold = new Reservation(
     { route, settlements, timeoutMs: TTL_MS, extend, onClose, clock: new ElapsedClock() },
@@ -68,7 +69,7 @@ describe('ending a reservation', () => {
     expect(await hold.settle(5)).toBe(false);
     expect(await hold.extend(TTL_MS)).toBe(false);
     expect(settled()).toEqual(['0']);
-    expect([jest.getTimerCount(), onClose.size, signal.aborted]).toEqual([0, 0, false]);
+    expect([jest.getTimerCount(), onClose.items().length, signal.aborted]).toEqual([0, 0, false]);
   });
 
   it('does not release after a settlement, even one that was not awaited', async () => {
