@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Cell } from '../bench/clients/cells.ts';
-import type { ClientResults } from '../bench/clients/clients.ts';
+import type { ClientResults } from '../bench/clients/report.ts';
 import type { Change } from '../bench/comparison/verdict.ts';
 import type { Measurements } from '../bench/comparison/workloads.ts';
 import type { Run } from '../bench/modes/turns.ts';

@@ -1,13 +1,13 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { isHeadline } from '../clients/cells.ts';
-import type { ClientResults } from '../clients/clients.ts';
 import {
   addTableOf,
   cellTableOf,
   rateTablesOf,
   ratioTablesOf,
   targetsTextOf,
+  type ClientResults,
 } from '../clients/report.ts';
 import type { Measurements } from '../comparison/workloads.ts';
 import { latencyTableOf, millisecondsOf, type Latency } from '../modes/latency.ts';
