@@ -1,3 +1,4 @@
+import { ALLOCATOR_SETTINGS } from '../../../common/process/launch.ts';
 import { bundleProgram } from '../../../scripts/bundle-programs.ts';
 import { ClusterProcess, type ServerProcess } from '../../support/processes/cluster-process.ts';
 import { metricOf } from './metric.ts';
@@ -21,6 +22,8 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
   private constructor(options: AtomicraftOptions, program: string) {
     this.cluster = new ClusterProcess({
       ...options,
+      // Release 0.8.0 gets these from its image, and does not set them itself.
+      env: { ...ALLOCATOR_SETTINGS, ...options.env },
       size: SERVERS,
       program,
       ownProcessGroup: true,
