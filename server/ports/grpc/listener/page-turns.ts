@@ -2,11 +2,13 @@ import { LinkedList, type Link } from '../../../../common/scheduling/linked-list
 
 /** More than one, so that a slow reader behind a proxy does not delay the user's other callers. */
 const PAGES_AT_FIRST = 4;
-/** Each page that ends allows one more, up to this. Concurrent pages share a round trip to the leader. */
+/** Each page that is read allows one more, up to this. Concurrent pages share a round trip to the leader. */
 const PAGES_MAX = 64;
 
 /** Starts a call for a page. It must call `responded` once the page or an error has been written. */
 export type PageStart = (responded: () => void) => void;
+
+type PageFate = 'read' | 'cancelled';
 
 /** The part of a `ServedCall` that its pages use. */
 type PageCall = { readonly isOpen: boolean; whenSent(callback: () => void): void };
@@ -42,9 +44,9 @@ export class PageTurns {
   }
 
   /** Drops the pages of a call whose stream has closed. That is how the page of a unary call ends. */
-  remove(pages: CallPages): void {
+  remove(pages: CallPages, fate: PageFate): void {
     if (pages.turn !== undefined) this.#queue.remove(pages.turn);
-    this.#end(pages, pages.running);
+    this.#end(pages, pages.running, fate);
   }
 
   #startNext(): void {
@@ -66,14 +68,14 @@ export class PageTurns {
     this.#running++;
     start?.(() => {
       // The call may have been removed meanwhile.
-      pages.call.whenSent(() => this.#end(pages, Math.min(1, pages.running)));
+      pages.call.whenSent(() => this.#end(pages, Math.min(1, pages.running), 'read'));
     });
   }
 
-  #end(pages: CallPages, count: number): void {
+  #end(pages: CallPages, count: number, fate: PageFate): void {
     pages.running -= count;
     this.#running -= count;
-    this.#limit = Math.min(this.#limit + count, PAGES_MAX);
+    if (fate === 'read') this.#limit = Math.min(this.#limit + count, PAGES_MAX);
     this.#startNext();
   }
 }

@@ -15,7 +15,10 @@ it('allows more pages at once as the caller reads, up to a bound', () => {
   expect(rounds).toEqual([4, 8, 16, 32, 64, 64, 64]);
 });
 
-it('allows more pages at once as unary calls end', () => {
+it.each([
+  ['read', [4, 8, 16, 32, 64, 64]],
+  ['cancelled', [4, 4, 4, 4, 4, 4]],
+] as const)('starts further pages as unary calls are %s', (fate, expected) => {
   const turns = new PageTurns();
   const running: CallPages[] = [];
   for (let page = 0; page < 1_000; page++) {
@@ -24,8 +27,8 @@ it('allows more pages at once as unary calls end', () => {
   }
   const rounds = Array.from({ length: 6 }, () => {
     const calls = running.splice(0);
-    for (const call of calls) turns.remove(call);
+    for (const call of calls) turns.remove(call, fate);
     return calls.length;
   });
-  expect(rounds).toEqual([4, 8, 16, 32, 64, 64]);
+  expect(rounds).toEqual(expected);
 });
