@@ -101,7 +101,8 @@ func WithWait(wait time.Duration) Option {
 	return Option{"WithWait", func(o *options) { o.wait = &wait }}
 }
 
-// WithPermits makes a lock a semaphore with this many holders. Give all callers the same number.
+// WithPermits makes a lock a semaphore with this many holders. The lock does not store the
+// number: each caller waits until there are fewer holders than its own, and 1 excludes all others.
 func WithPermits(holders uint32) Option {
 	return Option{"WithPermits", func(o *options) { o.permits = &holders }}
 }

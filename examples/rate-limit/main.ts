@@ -1,5 +1,6 @@
 // A web server that allows each address five requests a minute, summed over all its instances.
 // Start it with PORT=3000 and with PORT=3001, and send requests to both.
+// While the cluster is down, requests fail with status 500, and this program cannot start.
 // For a rediss:// REDIS_URL, set NODE_EXTRA_CA_CERTS to the file ca.crt of the user's Secret.
 import type { AddressInfo } from 'node:net';
 import express from 'express';
@@ -10,6 +11,7 @@ import { RedisStore, type RedisReply } from 'rate-limit-redis';
 // By default ioredis resends a command whose reply was lost, which can count it twice.
 const redis = new Redis(process.env['REDIS_URL'] ?? 'redis://127.0.0.1:6379', {
   maxRetriesPerRequest: 0,
+  socketTimeout: 5_000, // Leaves a frozen member.
 });
 
 // The default port may belong to a real Redis, which this example must not write to.
